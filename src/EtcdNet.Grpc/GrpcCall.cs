@@ -1,10 +1,8 @@
 using System.Diagnostics;
-using System.IO.Pipelines;
-using System.Runtime.CompilerServices;
 using System.Security.Cryptography.X509Certificates;
 using EtcdNet.Grpc.Hosting;
 using EtcdNet.Grpc.Transport;
-using Google.Protobuf;
+using EtcdNet.Memory;
 using Grpc.AspNetCore.Server;
 using Grpc.Core;
 using Microsoft.AspNetCore.Http;
@@ -19,8 +17,10 @@ namespace EtcdNet.Grpc;
 /// copying all of them. It must not be used after the handler's task has ended.
 /// </summary>
 /// <remarks>Grpc.AspNetCore uses it as both the service instance and the request's service provider.</remarks>
-public sealed class GrpcCall : IServiceProvidersFeature, IServiceProvider
+public sealed partial class GrpcCall : IServiceProvidersFeature, IServiceProvider
 {
+    private const int Http2Cancel = 8;
+
     private readonly HostState _host;
     private readonly long _startedAt = Stopwatch.GetTimestamp();
     private readonly TimeSpan? _timeout;
@@ -105,7 +105,7 @@ public sealed class GrpcCall : IServiceProvidersFeature, IServiceProvider
     public object? Answer { get; internal set; }
 
     /// <summary>The encoded size of the response of a unary call, or 0 if there was none.</summary>
-    public long ResponseBytes => (Answer as IMessage)?.CalculateSize() ?? _output?.Size ?? 0;
+    public long ResponseBytes => _output?.Size ?? AnswerSize;
 
     /// <summary>
     /// Sends the responses of a stream, or the response of a <see cref="GrpcMethod.LargeUnary"/> method.
@@ -126,7 +126,7 @@ public sealed class GrpcCall : IServiceProvidersFeature, IServiceProvider
     internal HttpContext Http => _http ?? throw new ObjectDisposedException(nameof(GrpcCall), "the call has ended");
 
     /// <summary>Whether part of a message has been sent, and the rest has not.</summary>
-    internal bool IsTorn => _output is { Missing: > 0 };
+    internal bool IsTorn => IsAnswerPending || _output is { Missing: > 0 };
 
     /// <summary>Whether the stream was reset or the connection has closed.</summary>
     internal bool IsAborted => _lifetime.RequestAborted.IsCancellationRequested;
@@ -182,37 +182,6 @@ public sealed class GrpcCall : IServiceProvidersFeature, IServiceProvider
     }
 
     /// <summary>
-    /// Waits until the client has closed the request stream of a call that has a single request message. Otherwise
-    /// Grpc.AspNetCore would decompress and parse the message as soon as it arrives and then hold the result, which can
-    /// be far larger, for as long as the stream stays open.
-    /// </summary>
-    /// <returns>False if the call was rejected instead.</returns>
-    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
-    internal async ValueTask<bool> AwaitRequestAsync()
-    {
-        try
-        {
-            PipeReader body = Http.Request.BodyReader;
-            while (_rejection is null)
-            {
-                if (!body.TryRead(out ReadResult read))
-                    read = await body.ReadAsync(Cancellation).ConfigureAwait(false);
-                if (!read.IsCompleted)
-                    _rejection = RequestError.OfIncomplete(read.Buffer, _host.Options.MaxReceiveMessageSize);
-                body.AdvanceTo(read.Buffer.Start, read.Buffer.End);
-                if (read.IsCompleted)
-                    return true;
-            }
-        }
-        catch (Exception error) when (error is IOException or InvalidOperationException or OperationCanceledException)
-        {
-            _rejection = EndedFromOutside(error) ?? new Status(StatusCode.Cancelled, GrpcErrorMessages.Canceled);
-        }
-        StatusFields.Reject(Http.Response, _rejection.Value);
-        return false;
-    }
-
-    /// <summary>
     /// Prepares the call just before its handler runs: sets up the output and the response's content type, and throws
     /// if the deadline has already passed.
     /// </summary>
@@ -247,8 +216,12 @@ public sealed class GrpcCall : IServiceProvidersFeature, IServiceProvider
     {
         // Determine the status before the abort below, which would make every error look like a client cancellation.
         Status status = EndedFromOutside(error) ?? _host.StatusOf(Method, error);
-        // Reset the stream so that the client does not mistake a partial message for a complete one.
-        if (IsTorn)
+        // Reset the stream so that the client does not mistake a partial message for a complete one. Clients report
+        // the code CANCEL after their deadline as a deadline, and the code of an abort as an internal error.
+        if (IsTorn && status.StatusCode == StatusCode.DeadlineExceeded
+            && Http.Features.Get<IHttpResetFeature>() is { } stream)
+            stream.Reset(Http2Cancel);
+        else if (IsTorn)
             _lifetime.Abort();
         return status;
     }
@@ -260,6 +233,7 @@ public sealed class GrpcCall : IServiceProvidersFeature, IServiceProvider
         _host.Observer?.CallHandled(this, (GrpcStatusCode)status.StatusCode, status.Detail ?? "", Stopwatch.GetElapsedTime(_startedAt));
         _ended?.Dispose();
         _http = null;
+        ReleaseMemory();
     }
 
     /// <summary>
@@ -284,7 +258,7 @@ public sealed class GrpcCall : IServiceProvidersFeature, IServiceProvider
     }
 
     /// <summary>
-    /// Returns the status for an exception that a deadline, disconnect or shutdown has caused, or null.
+    /// Returns the status for an exception that a deadline, disconnect, shutdown or lack of memory has caused, or null.
     /// </summary>
     private Status? EndedFromOutside(Exception error)
     {
@@ -296,6 +270,8 @@ public sealed class GrpcCall : IServiceProvidersFeature, IServiceProvider
         // even a write that was applied.
         if (_host.IsStopping && (Method.IsLongLived || error is OperationCanceledException))
             return new Status(StatusCode.Unavailable, _host.Options.ShutdownMessage, error);
+        if (error is MemoryBudgetException)
+            return OverBudget();
         return error is OperationCanceledException
             ? new Status(StatusCode.Cancelled, GrpcErrorMessages.Canceled, error) : null;
     }

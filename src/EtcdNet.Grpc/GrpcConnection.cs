@@ -1,5 +1,6 @@
 using System.Net;
 using System.Security.Cryptography.X509Certificates;
+using EtcdNet.Memory;
 using Microsoft.AspNetCore.Http.Features;
 
 namespace EtcdNet.Grpc;
@@ -19,6 +20,9 @@ public abstract class GrpcConnection(EndPoint? remote)
 
     /// <summary>The client's TLS certificate, or null (no TLS, or none sent).</summary>
     public X509Certificate2? ClientCertificate => Tls?.ClientCertificate;
+
+    /// <summary>The connection's account in the memory budget.</summary>
+    public MemoryAccount Account { get; init; } = MemoryBudget.Unlimited.Internal;
 
     internal ITlsConnectionFeature? Tls { get; init; }
 

@@ -4,6 +4,7 @@ using System.Net.Sockets;
 using System.Text;
 using EtcdNet.Grpc.Hosting;
 using EtcdNet.Grpc.Transport;
+using EtcdNet.Memory;
 using Grpc.AspNetCore.Server;
 using Grpc.AspNetCore.Server.Model;
 using Microsoft.AspNetCore.Builder;
@@ -72,7 +73,8 @@ public sealed class GrpcHost : IAsyncDisposable
         _server = _host.Services.GetRequiredService<IServer>();
         var calls = new Calls(_state, new MethodTable(_methods, _host.Services));
         _application = new GrpcApplication(
-            calls, new GrpcLoopback(calls, options.MaxReceiveMessageSize), fallback, _host.Services.GetRequiredService<IServiceScopeFactory>());
+            calls, new GrpcLoopback(calls, options.MaxReceiveMessageSize), fallback, _state.Buffers,
+            _host.Services.GetRequiredService<IServiceScopeFactory>());
     }
 
     /// <summary>The addresses listened on, in the order given, with real ports. Valid after <see cref="StartAsync"/>.</summary>
@@ -151,7 +153,9 @@ public sealed class GrpcHost : IAsyncDisposable
             Func<IServiceProvider, IConnectionListenerFactory> sockets = _transport.AddSockets(services, Bind);
             services.RemoveAll<IConnectionListenerFactory>();
             services.AddSingleton<IConnectionListenerFactory>(
-                provider => new SniffingListenerFactory(sockets(provider)));
+                provider => new SniffingListenerFactory(_options.Memory is null
+                    ? sockets(provider)
+                    : new BudgetedListener.Factory(sockets(provider), _state, ConnectionBytes)));
             if (_methods.Length > 0)
                 AddGrpc(services);
         });
@@ -170,6 +174,11 @@ public sealed class GrpcHost : IAsyncDisposable
         services.AddSingleton<IServiceMethodProvider<GrpcCall>>(provider);
         services.AddSingleton<IGrpcServiceActivator<GrpcCall>>(provider);
     }
+
+    private int ConnectionBytes(EndPoint address) => _transport.ConnectionBytes
+        + (_listeners.Find(listener => ReferenceEquals(listener.Endpoint.Address, address))!.Endpoint.IsCleartext
+            ? 0
+            : BufferSizes.TlsBytes);
 
     private Socket Bind(EndPoint address) =>
         _listeners.Find(listener => ReferenceEquals(listener.Endpoint.Address, address))?.Endpoint.Socket?.Take() ?? ListenSocket.Open(address, _options.ReusePort);
@@ -222,6 +231,8 @@ public sealed class GrpcHost : IAsyncDisposable
         kestrel.Listen(listener.Share(share), listen =>
         {
             listen.Protocols = protocols;
+            if (_options.Memory is not null)
+                listen.Use(MeteredMemory.KeepOpen);
             if (_options.ReadTimeout is { } timeout)
                 listen.Use(new SilentConnections(timeout, _options.TimeProvider).Wrap);
             if (endpoint.Tls is { } tls)
@@ -238,9 +249,12 @@ public sealed class GrpcHost : IAsyncDisposable
     private async Task ServeAsync(
         ConnectionContext connection, GrpcEndpoint endpoint, HttpProtocols protocols, ConnectionDelegate kestrel)
     {
+        MeteredMemory? memory = MeteredMemory.Of(connection);
         var state = new ConnectionState(endpoint, connection.RemoteEndPoint)
         {
             Tls = connection.Features.Get<ITlsConnectionFeature>(),
+            Account = memory?.Account ?? MemoryBudget.Unlimited.Internal,
+            Pool = memory,
             OpenedAt = _options.TimeProvider.GetUtcNow(),
         };
         connection.Features.Set(state);
@@ -248,6 +262,8 @@ public sealed class GrpcHost : IAsyncDisposable
             connection.Features.Get<ITlsApplicationProtocolFeature>()?.ApplicationProtocol ?? default;
         bool isHttp2 = protocols == HttpProtocols.Http2
             || chosen.Span.SequenceEqual(SslApplicationProtocol.Http2.Protocol.Span);
+        if (memory is not null && endpoint.IsCleartext && !isHttp2)
+            connection.Transport = new MeteredPipes(connection.Transport, memory.Account);
         try
         {
             await (isHttp2 ? _transport.ServeHttp2Async(connection, state, _application, kestrel) : kestrel(connection))

@@ -16,19 +16,18 @@ public sealed class GrpcLoopbackCall : IAsyncDisposable
     // The pipes' backpressure threshold: a flush waits while this many written bytes are still unread.
     private const int BufferBytes = 64 << 10;
 
-    private static readonly PipeOptions s_streamOptions = Options(PipeScheduler.ThreadPool);
-
-    // The reader of a unary response continues on the thread that wrote it, which saves a thread switch per call.
-    private static readonly PipeOptions s_unaryOptions = Options(PipeScheduler.Inline);
+    private static readonly PipeOptions s_requestOptions = Options(PipeScheduler.ThreadPool, pool: null);
 
     private readonly LoopbackFeatures _features;
-    private readonly Pipe _requests = new(s_streamOptions);
+    private readonly Pipe _requests = new(s_requestOptions);
     private readonly Pipe _responses;
     private long _unreadBytes;
 
     internal GrpcLoopbackCall(Calls calls, GrpcMethod method, IHeaderDictionary metadata, ConnectionState? connection, IMessage? request, CancellationToken aborted)
     {
-        _responses = new Pipe(method.Kind == MethodType.Unary ? s_unaryOptions : s_streamOptions);
+        // The reader of a unary response continues on the thread that wrote it, which saves a thread switch per call.
+        PipeScheduler reader = method.Kind == MethodType.Unary ? PipeScheduler.Inline : PipeScheduler.ThreadPool;
+        _responses = new Pipe(Options(reader, connection?.Pool));
         _features = new LoopbackFeatures(_requests.Reader, _responses.Writer, aborted);
         HttpContext http = _features.NewRequest(method.Path, metadata);
         if (request is not null)
@@ -130,7 +129,7 @@ public sealed class GrpcLoopbackCall : IAsyncDisposable
         return StatusFields.Read(http.Response.Headers);
     }
 
-    private static PipeOptions Options(PipeScheduler readerScheduler) => new(
-        readerScheduler: readerScheduler, pauseWriterThreshold: BufferBytes, resumeWriterThreshold: BufferBytes / 2,
+    private static PipeOptions Options(PipeScheduler readerScheduler, MemoryPool<byte>? pool) => new(
+        pool, readerScheduler, pauseWriterThreshold: BufferBytes, resumeWriterThreshold: BufferBytes / 2,
         useSynchronizationContext: false);
 }

@@ -31,7 +31,7 @@ public abstract class GrpcMethod
         Service = path[1..slash];
         Name = path[(slash + 1)..];
         Kind = kind;
-        IsLongLived = kind != MethodType.Unary;
+        MayWait = IsLongLived = kind != MethodType.Unary;
     }
 
     /// <summary>The path, <c>/etcdserverpb.KV/Put</c>.</summary>
@@ -52,6 +52,10 @@ public abstract class GrpcMethod
     /// of the cancelled call.
     /// </summary>
     public bool IsLongLived { get; private set; }
+
+    internal bool MayWait { get; private set; }
+
+    internal bool IsEssential { get; private set; }
 
     /// <summary>The type of the request messages.</summary>
     public abstract MessageDescriptor Request { get; }
@@ -109,7 +113,21 @@ public abstract class GrpcMethod
     /// </summary>
     public GrpcMethod Finite()
     {
-        IsLongLived = false;
+        MayWait = IsLongLived = false;
+        return this;
+    }
+
+    /// <summary>Declares that a call of this unary method can wait indefinitely. Returns this.</summary>
+    public GrpcMethod Blocking()
+    {
+        MayWait = true;
+        return this;
+    }
+
+    /// <summary>Declares that the memory budget must always have room for a few calls. Returns this.</summary>
+    public GrpcMethod Essential()
+    {
+        IsEssential = true;
         return this;
     }
 

@@ -95,9 +95,11 @@ public sealed class GrpcOutput : IBufferWriter<byte>
     /// Sends what was written, and waits while HTTP/2 flow control allows no more data to the client.
     /// </summary>
     /// <exception cref="OperationCanceledException">The token was cancelled.</exception>
-    public ValueTask FlushAsync(CancellationToken cancellation)
+    public ValueTask FlushAsync(CancellationToken cancellation) =>
+        FlushAsync(_call.Http.Response.BodyWriter, cancellation);
+
+    internal static ValueTask FlushAsync(PipeWriter body, CancellationToken cancellation)
     {
-        PipeWriter body = _call.Http.Response.BodyWriter;
         // Do not pass the token: Kestrel resets the stream when a flush's token is cancelled, and the client would get
         // no status.
         ValueTask<FlushResult> flushing = body.FlushAsync(CancellationToken.None);
@@ -111,9 +113,9 @@ public sealed class GrpcOutput : IBufferWriter<byte>
     }
 
     /// <summary>Writes a message without flushing it.</summary>
-    internal ValueTask AddAsync(IMessage message) => AddAsync(message, message.CalculateSize());
+    private ValueTask AddAsync(IMessage message) => AddAsync(message, message.CalculateSize());
 
-    private async ValueTask AddAsync(IMessage? message, int size)
+    internal async ValueTask AddAsync(IMessage? message, int size)
     {
         _call.ThrowIfEnded();
         if (Missing > 0)

@@ -1,3 +1,4 @@
+using EtcdNet.Memory;
 using Grpc.Core;
 using Microsoft.Extensions.Logging;
 
@@ -66,6 +67,13 @@ public sealed record GrpcServerOptions
 
     /// <summary>Maps a service's own exceptions to a status. A null result selects the default mapping.</summary>
     public Func<Exception, Status?>? TranslateError { get; init; }
+
+    /// <summary>The budget for connections, calls and their messages; null for no limit.</summary>
+    public MemoryBudget? Memory { get; init; }
+
+    /// <summary>Returns the status of a call that <see cref="Memory"/> has no room for.</summary>
+    public Func<GrpcCall, Status> OverBudgetStatus { get; init; } =
+        static _ => new Status(StatusCode.Unavailable, MemoryBudgetException.Text);
 
     /// <summary>The clock for ping intervals and connection timeouts.</summary>
     public TimeProvider TimeProvider { get; init; } = TimeProvider.System;

@@ -1,3 +1,4 @@
+using EtcdNet.Grpc.Transport;
 using Grpc.Core;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
@@ -14,6 +15,7 @@ internal sealed partial class HostState : IDisposable
     public HostState(GrpcServerOptions options)
     {
         Options = options;
+        Buffers = new BufferSizes(options.Memory);
         Observer = options.Observer;
         Stopping = _stopping.Token;
         Closing = _closing.Token;
@@ -21,6 +23,8 @@ internal sealed partial class HostState : IDisposable
     }
 
     public GrpcServerOptions Options { get; }
+
+    public BufferSizes Buffers { get; }
 
     public IGrpcObserver? Observer { get; }
 

@@ -65,7 +65,7 @@ internal sealed class Listeners : IAsyncDisposable
             Limits = _policy is null ? null : new LimitGate(_policy.Clients, options.ClientTls.ClientCertAuth),
         };
         var clients = new ClientRegistry(gate.CertificatesAreUsers, TimeProvider.System);
-        IReadOnlyList<GrpcMethod> methods = new RpcTable(gate).Build(member.Services);
+        IReadOnlyList<GrpcMethod> methods = new RpcTable(gate, member.Memory).Build(member.Services);
         var http = new HttpEndpoints(
             new AccessControl(options.Cors, options.HostWhitelist), registry, metrics, new HealthProbe(member),
             () => ClusterVersions.Of(member.Machine.Members.ClusterVersion), log);
@@ -95,11 +95,14 @@ internal sealed class Listeners : IAsyncDisposable
             methods, registry, metrics, options.ExtensiveMetrics, slow, clients, tracing, log);
         GrpcServerOptions client = ClientOptions(options, connections - (connections / 4), observer, frameworkLog);
 
-        _clients.Add(new GrpcHost(client, addresses.Clients, methods, http.HandleClientAsync));
+        _clients.Add(new GrpcHost(
+            client with { Memory = member.Memory }, addresses.Clients, methods, http.HandleClientAsync));
         _peerListener = peerListener;
         if (addresses.Metrics.Count > 0)
-            _others.Add(
-                new GrpcHost(HttpOptions(options, connections, log), addresses.Metrics, [], http.HandleMetricsAsync));
+        {
+            GrpcServerOptions monitoring = HttpOptions(options, connections, log) with { Memory = member.Memory };
+            _others.Add(new GrpcHost(monitoring, addresses.Metrics, [], http.HandleMetricsAsync));
+        }
     }
 
     /// <summary>
@@ -169,6 +172,7 @@ internal sealed class Listeners : IAsyncDisposable
         ShutdownMessage = StateMachine.Errors.EtcdError.Stopped.Message,
         Observer = observer,
         LoggerFactory = frameworkLog,
+        OverBudgetStatus = RejectedCalls.OverBudget,
         TranslateError = ErrorTranslation.Translate,
     };
 

@@ -12,16 +12,17 @@ public static class Http2Server
     /// <param name="application">Handles the requests.</param>
     /// <param name="options">The limits and timers.</param>
     /// <param name="pings">Limits how often the client may ping. Null: there is no limit.</param>
+    /// <param name="buffered">Receives each change of the bytes that are held outside the memory pool.</param>
     public static Task ServeAsync<TContext>(
         ConnectionContext connection, IHttpApplication<TContext> application, Http2ServerOptions options,
-        IPingPolicy? pings = null)
+        IPingPolicy? pings = null, Action<long>? buffered = null)
         where TContext : notnull
     {
         ArgumentNullException.ThrowIfNull(connection);
         ArgumentNullException.ThrowIfNull(application);
         ArgumentNullException.ThrowIfNull(options);
         return new Http2Connection(
-            connection, options, pings,
+            connection, options, pings, new ConnectionArrays(buffered),
             (stream, owner) => new ApplicationFeatures<TContext>(application, stream, owner)).RunAsync();
     }
 }

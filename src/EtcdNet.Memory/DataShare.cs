@@ -116,9 +116,9 @@ internal sealed class DataShare(MemoryBudget budget)
             var waiter = new Waiter(reservation, bytes, canFail ? budget.Time.GetTimestamp() : null);
             _queue.Add(waiter);
             Grant();
-            // The bodies of waiting requests must not fill the budget that they wait for.
-            while (_queue.UnreadBytes > budget.DataBytes / 4
-                && _queue.Reversed.FirstOrDefault(static w => w is { UnreadBytes: > 0, Since: not null }) is { } last)
+            // Waiting work must not fill the budget that it waits for.
+            while (_queue.HeldBytes > budget.DataBytes / 4
+                && _queue.Reversed.FirstOrDefault(static w => w is { HeldBytes: > 0, Since: not null }) is { } last)
                 _queue.Complete(last, isGranted: false);
             if (!waiter.Task.IsCompleted)
             {

@@ -15,6 +15,9 @@ internal sealed class Waiter(MemoryReservation reservation, long bytes, long? si
 
     public long UnreadBytes { get; } = reservation.UnreadBytes;
 
+    /// <summary>The memory that stays in use during the wait.</summary>
+    public long HeldBytes { get; } = reservation.UnreadBytes + reservation.Counted;
+
     public long PacedBytes { get; } = reservation.IsPaced ? reservation.Counted : 0;
 
     public (long Turn, long Sequence) Position { get; set; }
@@ -39,8 +42,8 @@ internal sealed class FairQueue
     /// <summary>The number of waiters. It can be read without the lock.</summary>
     public int Count => _count;
 
-    /// <summary>The sum of <see cref="MemoryReservation.UnreadBytes"/> over all waiters.</summary>
-    public long UnreadBytes { get; private set; }
+    /// <summary>The sum of <see cref="Waiter.HeldBytes"/> over all waiters.</summary>
+    public long HeldBytes { get; private set; }
 
     public Waiter? FirstTrusted => _trusted.Min;
 
@@ -80,7 +83,7 @@ internal sealed class FairQueue
     private void AddTotals(Waiter waiter, int sign)
     {
         _count += sign;
-        UnreadBytes += sign * waiter.UnreadBytes;
+        HeldBytes += sign * waiter.HeldBytes;
         waiter.Reservation.Account.WaitingBytes += sign * (waiter.UnreadBytes + waiter.PacedBytes);
     }
 }

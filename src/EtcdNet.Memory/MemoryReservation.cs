@@ -59,7 +59,9 @@ public sealed class MemoryReservation(MemoryAccount account) : IDisposable
     public ValueTask WaitAsync(long bytes, CancellationToken cancellation) =>
         TryReserve(bytes) ? default : Data.WaitAsync(this, bytes, canFail: false, cancellation);
 
-    /// <summary>Adds bytes that are already allocated, even if that overdraws the budget.</summary>
+    /// <summary>
+    /// Adds bytes that are already allocated, even if that overdraws the budget. A negative number releases bytes.
+    /// </summary>
     public void Charge(long bytes) => Data.Change(this, bytes);
 
     /// <summary>Returns bytes to the budget, at most as many as are held.</summary>

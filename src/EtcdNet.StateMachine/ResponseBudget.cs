@@ -17,6 +17,9 @@ internal sealed class ResponseBudget(long bytesMax)
     /// <summary>True if the limit was exceeded. The response is then incomplete and must be discarded.</summary>
     public bool IsExceeded => _taken > bytesMax;
 
+    /// <summary>The bytes reserved so far.</summary>
+    public long Taken => _taken;
+
     /// <summary>Reserves memory for one key-value pair.</summary>
     /// <returns>False if the limit is exceeded; all later calls then fail too.</returns>
     public bool TryTake(long bytes)

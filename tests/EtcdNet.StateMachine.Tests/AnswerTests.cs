@@ -74,8 +74,8 @@ public sealed class AnswerTests
     [Fact]
     public void What_is_too_large_is_refused_before_the_write()
     {
-        Refused("it would take more than", () => _machine.State.Txns.CheckResponseSize(Op.Txn(then: [Op.Put("p"), Op.Get("k", "l"), Op.Get("k", "l")])));
-        Refused("it would take more than", () => _machine.State.Txns.CheckResponseSize(Op.Txn(then: [.. Enumerable.Repeat(Op.Delete("k", "l", prev: true), 1), Op.Put("k0", new string('v', ValueBytes)), Op.Get("k0"), Op.Get("k0"), Op.Get("k0")])));
+        Refused("it would take more than", () => CheckSize(_machine.State.Txns, Op.Txn(then: [Op.Put("p"), Op.Get("k", "l"), Op.Get("k", "l")])));
+        Refused("it would take more than", () => CheckSize(_machine.State.Txns, Op.Txn(then: [.. Enumerable.Repeat(Op.Delete("k", "l", prev: true), 1), Op.Put("k0", new string('v', ValueBytes)), Op.Get("k0"), Op.Get("k0"), Op.Get("k0")])));
         Refused("it would take more than", () => _machine.State.Txns.Read(Op.Txn(then: [Op.Get("k", "l"), Op.Get("k", "l")])));
         _machine.Store.ResponseBytesMax = 7 * ValueBytes;
         Refused("sort by another field", () => _machine.Range("k", "l", with: range => range.SortTarget = RangeRequest.Types.SortTarget.Value));
@@ -86,7 +86,7 @@ public sealed class AnswerTests
     public void What_was_deleted_or_is_only_counted_takes_no_room()
     {
         TxnRequest request = Op.Txn(then: [Op.Delete("k", "l"), .. Enumerable.Repeat(Op.Get("k", "l"), 100)]);
-        _machine.State.Txns.CheckResponseSize(request);
+        CheckSize(_machine.State.Txns, request);
         Assert.Equal(8, _machine.Txn(request).Responses[0].ResponseDeleteRange.Deleted);
     }
 
@@ -94,7 +94,7 @@ public sealed class AnswerTests
     public void A_write_whose_answer_grew_meanwhile_is_made_and_says_so()
     {
         TxnRequest request = Op.Txn(then: [Op.Put("p", "1"), Op.Get("k", "l")]);
-        _machine.State.Txns.CheckResponseSize(request);
+        CheckSize(_machine.State.Txns, request);
         for (int i = 0; i < 8; i++)
             _machine.Put($"kk{i}", new string('v', ValueBytes));
         EtcdException error = _machine.Refused(new InternalRaftRequest { Txn = request });
@@ -121,7 +121,7 @@ public sealed class AnswerTests
             TxnRequest request = RandomTxn(random, depth: 0, machine.Store.CurrentRevision);
             int limit = random.Next(300, 10_000);
             machine.Store.ResponseBytesMax = limit;
-            bool fits = Record.Exception(() => machine.State.Txns.CheckResponseSize(request)) is null;
+            bool fits = Record.Exception(() => CheckSize(machine.State.Txns, request)) is null;
             EtcdException? error = machine.Apply(new InternalRaftRequest { Txn = request }).Error;
             if (error is not null && error.Code != GrpcStatus.ResourceExhausted)
                 continue;
@@ -132,6 +132,9 @@ public sealed class AnswerTests
         // A range with a limit may be counted twice: for the existing keys and for the transaction's puts.
         Assert.True(refused > 50 && answered > 500 && needlessly < refused / 3, $"{refused} refused, {needlessly} of them needlessly, {answered} answered");
     }
+
+    private static void CheckSize(TxnApplier txns, TxnRequest request) =>
+        txns.CheckResponseSize(txns.EstimateResponseSize(request));
 
     private static void Refused(string why, Action request)
     {

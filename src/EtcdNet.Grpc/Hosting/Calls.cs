@@ -29,8 +29,12 @@ internal sealed class Calls(HostState host, MethodTable methods)
         http.Features.Set<IServiceProvidersFeature>(call);
         try
         {
+            if (!call.TryAdmit())
+                return;
             if (call.Method.Kind == MethodType.DuplexStreaming || await call.AwaitRequestAsync().ConfigureAwait(false))
                 await endpoint(http).ConfigureAwait(false);
+            if (call.IsAnswerPending)
+                await call.SendPendingAnswerAsync().ConfigureAwait(false);
         }
         catch (Exception error) when (error is InvalidOperationException or IOException or OperationCanceledException)
         {

@@ -1,5 +1,6 @@
 using System.Globalization;
 using EtcdNet.Grpc.Transport;
+using EtcdNet.Memory;
 using Grpc.Core;
 using Microsoft.AspNetCore.Hosting.Server;
 using Microsoft.AspNetCore.Hosting.Server.Abstractions;
@@ -13,7 +14,8 @@ namespace EtcdNet.Grpc.Hosting;
 /// Receives every request from the transport, and passes gRPC calls to Grpc.AspNetCore and other requests to the
 /// fallback. It uses no middleware pipeline, which would cost more than the rest of a small call.
 /// </summary>
-internal sealed class GrpcApplication(Calls calls, GrpcLoopback loopback, RequestDelegate? fallback, IServiceScopeFactory scopes)
+internal sealed class GrpcApplication(
+    Calls calls, GrpcLoopback loopback, RequestDelegate? fallback, BufferSizes buffers, IServiceScopeFactory scopes)
     : IHttpApplication<GrpcApplication.Request>
 {
     private const string ContentType = GrpcHost.ContentType;
@@ -45,9 +47,13 @@ internal sealed class GrpcApplication(Calls calls, GrpcLoopback loopback, Reques
         IHttpRequestFeature request = http.Features.GetRequiredFeature<IHttpRequestFeature>();
         if (connection is { UserAgent: null })
             connection.SetUserAgent(ClientText.Shorten(request.Headers.UserAgent.ToString()));
-        if (!HttpProtocol.IsHttp2(request.Protocol))
+        bool isHttp2 = HttpProtocol.IsHttp2(request.Protocol);
+        context.HeaderCharge =
+            isHttp2 ? connection?.HeaderBudget?.Charge(request.Headers) ?? 0 : HeaderBudget.ExcessOf(request.Headers);
+        if (context.HeaderCharge > 0)
+            connection?.Account.AddBuffered(sizeof(char) * context.HeaderCharge);
+        if (!isHttp2)
             return FallBackAsync(context);
-        context.HeaderCharge = connection?.HeaderBudget?.Charge(request.Headers) ?? 0;
         if (context.HeaderCharge > 0 && connection!.HeaderBudget!.IsExceeded)
         {
             http.Features.GetRequiredFeature<IHttpResetFeature>().Reset(EnhanceYourCalm);
@@ -73,7 +79,12 @@ internal sealed class GrpcApplication(Calls calls, GrpcLoopback loopback, Reques
     public void DisposeContext(Request context, Exception? exception)
     {
         if (context.HeaderCharge > 0)
-            context.Connection!.HeaderBudget!.Release(context.Http.Request.Headers, context.HeaderCharge);
+        {
+            context.Connection?.HeaderBudget?.Release(context.HeaderCharge);
+            context.Connection?.Account.AddBuffered(-sizeof(char) * context.HeaderCharge);
+            // Kestrel would keep the headers until the response is read, or for the connection's next request.
+            context.Http.Request.Headers.Clear();
+        }
         context.HeaderCharge = 0;
         context.Connection?.StreamEnded();
         context.Http.Uninitialize();
@@ -99,8 +110,31 @@ internal sealed class GrpcApplication(Calls calls, GrpcLoopback loopback, Reques
             return Task.CompletedTask;
         }
 
-        context.Http.Features.Set(loopback);
-        return fallback(context.Http);
+        MemoryAccount account = context.Connection?.Account ?? MemoryBudget.Unlimited.Internal;
+        // Any request may be a health check or a lease renewal.
+        if (account.TryAddEssentialSession(BufferSizes.CallBytes))
+            return ServeAdmittedAsync(context.Http, account, fallback);
+        HttpResponse response = context.Http.Response;
+        (response.StatusCode, response.ContentType) = (StatusCodes.Status503ServiceUnavailable, "text/plain");
+        response.Headers.RetryAfter = "1";
+        return response.WriteAsync(MemoryBudgetException.Text + "\n");
+    }
+
+    private async Task ServeAdmittedAsync(HttpContext http, MemoryAccount account, RequestDelegate handler)
+    {
+        try
+        {
+            using var memory = new MemoryReservation(account);
+            if (http.Features.Get<IHttpRequestBodyDetectionFeature>() is { CanHaveBody: true })
+                memory.UnreadBytes = Math.Min(http.Request.ContentLength ?? long.MaxValue, buffers.StreamWindow);
+            http.Features.Set(memory);
+            http.Features.Set(loopback);
+            await handler(http).ConfigureAwait(false);
+        }
+        finally
+        {
+            account.RemoveEssentialSession(BufferSizes.CallBytes);
+        }
     }
 
     /// <summary>The context of a request. It is reused when the transport reuses the stream object.</summary>

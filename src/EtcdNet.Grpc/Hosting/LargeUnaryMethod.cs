@@ -25,10 +25,11 @@ internal sealed class LargeUnaryMethod<TRequest, TResponse>(
         try
         {
             call.Enter(context, responses);
+            call.FitToRequest((TRequest)request);
             TResponse? response = await handler((TRequest)request, call).ConfigureAwait(false);
             call.Answer = response;
             if (response is not null)
-                await call.Output.AddAsync(response).ConfigureAwait(false);
+                await SendAsync(call, response, response.CalculateSize()).ConfigureAwait(false);
             else if (call.Rejection is { } rejection)
                 context.Status = rejection;
             else if (!call.Output.HasMessage || call.IsTorn)
@@ -38,5 +39,14 @@ internal sealed class LargeUnaryMethod<TRequest, TResponse>(
         {
             context.Status = call.Failed(error);
         }
+    }
+
+    private static ValueTask SendAsync(GrpcCall call, IMessage response, int size) =>
+        size < LargeResponse.BytesMin ? call.Output.AddAsync(response, size) : SendLargeAsync(call, response, size);
+
+    private static async ValueTask SendLargeAsync(GrpcCall call, IMessage response, int size)
+    {
+        await call.Output.BeginAsync(size).ConfigureAwait(false);
+        await LargeResponse.SendAsync(call, response, size, call.Output).ConfigureAwait(false);
     }
 }

@@ -24,6 +24,7 @@ internal sealed class ServerStreamingMethod<TRequest, TResponse>(
         try
         {
             call.Enter(context, responses);
+            call.FitToRequest((TRequest)request);
             await handler((TRequest)request, call).ConfigureAwait(false);
             context.Status = call.Finished();
         }

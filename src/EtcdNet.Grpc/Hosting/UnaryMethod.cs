@@ -1,3 +1,4 @@
+using System.Buffers;
 using Google.Protobuf;
 using Grpc.AspNetCore.Server.Model;
 using Grpc.Core;
@@ -15,7 +16,7 @@ internal sealed class UnaryMethod<TRequest, TResponse>(
     internal override void AddTo(ServiceMethodProviderContext<GrpcCall> methods, HostState host)
     {
         var marshaller = new Marshaller<object>(
-            (message, context) => Write((TResponse)message, context, host),
+            (call, context) => Write((GrpcCall)call, context, host),
             static _ => throw new NotSupportedException());
         methods.AddUnaryMethod(Describe(Kind, marshaller, host), [], RunAsync);
     }
@@ -25,9 +26,11 @@ internal sealed class UnaryMethod<TRequest, TResponse>(
         try
         {
             call.Enter(context, responses: null);
+            call.FitToRequest((TRequest)request);
             TResponse? response = await handler((TRequest)request, call).ConfigureAwait(false);
-            call.Answer = response;
-            return response ?? throw new InvalidOperationException($"the handler of {Path} returned no response");
+            call.Answer =
+                response ?? throw new InvalidOperationException($"the handler of {Path} returned no response");
+            return call;
         }
         catch (Exception error)
         {
@@ -35,11 +38,16 @@ internal sealed class UnaryMethod<TRequest, TResponse>(
         }
     }
 
-    private void Write(TResponse message, SerializationContext context, HostState host)
+    private void Write(GrpcCall call, SerializationContext context, HostState host)
     {
-        int size = message.CalculateSize();
+        var message = (TResponse)call.Answer!;
+        int size = call.AnswerSize = message.CalculateSize();
         context.SetPayloadLength(size);
-        message.WriteTo(context.GetBufferWriter());
+        IBufferWriter<byte> body = context.GetBufferWriter();
+        // A marshaller cannot wait for the client, so the bytes of a large message follow later.
+        call.IsAnswerPending = size >= LargeResponse.BytesMin;
+        if (!call.IsAnswerPending)
+            message.WriteTo(body);
         context.Complete();
         host.Observer?.MessageSent(this, size);
     }

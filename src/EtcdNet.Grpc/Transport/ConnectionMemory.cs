@@ -23,6 +23,10 @@ internal sealed class ConnectionMemory(IMemoryPoolFactory<byte> small) : IMemory
     /// <summary>The maximum number of large blocks per host, whether rented or pooled: about 8 MiB.</summary>
     public const int LargeBlocksMax = 128;
 
+    // A small heap gives at most 1/64 of its size.
+    private readonly long _blocksMax =
+        Math.Min(LargeBlocksMax, GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 64 / LargeBlockBytes);
+
     private readonly Lock _gate = new();
     private readonly Block[] _free = new Block[LargeBlocksMax];
     private int _freeCount;
@@ -48,7 +52,7 @@ internal sealed class ConnectionMemory(IMemoryPoolFactory<byte> small) : IMemory
             // Reuse the most recently returned block, which is probably still in the CPU cache.
             if (_freeCount > 0)
                 block = _free[--_freeCount];
-            else if (_made < LargeBlocksMax)
+            else if (_made < _blocksMax)
                 block = MakeUnderLock();
             return block;
         }

@@ -22,6 +22,9 @@ internal sealed class ConnectionState(GrpcEndpoint endpoint, EndPoint? remote) :
     /// </summary>
     public HeaderBudget? HeaderBudget { get; set; }
 
+    /// <summary>The pool whose memory counts in the connection's account; null without a budget.</summary>
+    public MeteredMemory? Pool { get; init; }
+
     public int OpenStreams => Volatile.Read(ref _openStreams);
 
     public void SetUserAgent(string userAgent) => UserAgent = userAgent;

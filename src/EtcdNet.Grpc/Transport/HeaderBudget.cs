@@ -33,25 +33,24 @@ internal sealed class HeaderBudget
     /// </summary>
     public int Charge(IHeaderDictionary headers)
     {
+        int charged = ExcessOf(headers);
+        if (charged > 0)
+            Interlocked.Add(ref _used, charged);
+        return charged;
+    }
+
+    /// <summary>Returns the header bytes that exceed the per-request allowance.</summary>
+    public static int ExcessOf(IHeaderDictionary headers)
+    {
         int size = 0;
         foreach ((string name, StringValues values) in headers)
         {
             foreach (string? value in values)
                 size += BytesPerField + name.Length + (value?.Length ?? 0);
         }
-        int charged = Math.Max(0, size - BytesPerRequest);
-        if (charged > 0)
-            Interlocked.Add(ref _used, charged);
-        return charged;
+        return Math.Max(0, size - BytesPerRequest);
     }
 
-    /// <summary>
-    /// Returns an ended request's charge to the budget. It also clears the headers, which Kestrel would keep until the
-    /// response is read.
-    /// </summary>
-    public void Release(IHeaderDictionary headers, int charged)
-    {
-        headers.Clear();
-        Interlocked.Add(ref _used, -charged);
-    }
+    /// <summary>Returns an ended request's charge to the budget.</summary>
+    public void Release(int charged) => Interlocked.Add(ref _used, -charged);
 }

@@ -10,6 +10,9 @@ namespace EtcdNet.Grpc.Transport;
 /// <summary>What a host needs from its transport.</summary>
 internal interface ITransportServer
 {
+    /// <summary>The memory of a connection with little traffic, without TLS.</summary>
+    int ConnectionBytes { get; }
+
     /// <summary>Registers the sockets of the transport.</summary>
     /// <param name="services">The services of the host, including Kestrel's.</param>
     /// <param name="bind">Returns the bound socket for an address.</param>

@@ -94,7 +94,7 @@ internal sealed class CallObserver : IGrpcObserver
             CallTracing.End(call, code, message);
         }
         // Calls that a limit delays on purpose must not flood the log as slow requests.
-        if (call.IsRejected || call.State is GrpcCallContext { IsDelayed: true })
+        if (call.IsRejected || call.IsOverBudget || call.State is GrpcCallContext { IsDelayed: true })
         {
             ConnectedClient.Of(call.Connection)?.Count(1);
             return;

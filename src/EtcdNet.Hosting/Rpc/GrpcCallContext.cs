@@ -1,5 +1,6 @@
 using EtcdNet.Grpc;
 using EtcdNet.Hosting.Tls;
+using EtcdNet.Memory;
 using EtcdNet.Server.Auth;
 using EtcdNet.Server.Calls;
 using Google.Protobuf;
@@ -52,7 +53,13 @@ internal sealed class GrpcCallContext(GrpcCall call, bool certificatesAreUsers) 
 
     public override string Remote => call.Peer;
 
-    public override void Authenticated(string user) => ConnectedClient.Of(call.Connection)?.SetUser(user);
+    public override MemoryReservation Memory => call.Memory;
+
+    public override void Authenticated(string user)
+    {
+        call.Account.IsVerified = true;
+        ConnectedClient.Of(call.Connection)?.SetUser(user);
+    }
 
     public override void WatchStreamOpened(IWatchList watches) => ConnectedClient.Of(call.Connection)?.Add(watches);
 

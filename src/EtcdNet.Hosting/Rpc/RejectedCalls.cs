@@ -1,3 +1,5 @@
+using EtcdNet.Grpc;
+using EtcdNet.Memory;
 using EtcdNet.Protocol;
 using EtcdNet.Protocol.Etcdnetpb;
 using EtcdNet.Protocol.Etcdserverpb;
@@ -5,6 +7,7 @@ using EtcdNet.Protocol.Health;
 using EtcdNet.Server.Consensus.Stalls;
 using EtcdNet.StateMachine.Errors;
 using Google.Protobuf;
+using Grpc.Core;
 
 namespace EtcdNet.Hosting.Rpc;
 
@@ -15,6 +18,8 @@ internal static class RejectedCalls
     public static readonly EtcdError NotAdmitted = new(
         GrpcStatus.Unavailable,
         "etcdnet: this member does not have the data of its peers; use another endpoint and see its log");
+
+    private static readonly EtcdError s_overBudget = new(GrpcStatus.Unavailable, MemoryBudgetException.Text);
 
     /// <summary>Returns whether an operator needs a call to inspect a member that cannot serve clients.</summary>
     public static bool IsInspection(IMessage request) =>
@@ -37,6 +42,14 @@ internal static class RejectedCalls
         bool isRepeatable = request is RangeRequest or LeaseGrantRequest or LeaseRevokeRequest or LeaseTimeToLiveRequest
             or LeaseLeasesRequest or MemberListRequest or AlarmRequest;
         return (isGoClient && !isRepeatable ? MemberProgress.NotExecuted : error).ToException();
+    }
+
+    /// <summary>Returns the status of a call that the memory budget has rejected, perhaps before parsing it.</summary>
+    public static Status OverBudget(GrpcCall call)
+    {
+        bool isGoCall = call.Method.Kind == MethodType.Unary && call.Metadata("client-api-version") is not null;
+        IMessage request = call.Method.Request.Parser.ParseFrom(ByteString.Empty);
+        return new Status(StatusCode.Unavailable, Retriable(request, isGoCall, s_overBudget).Message);
     }
 
     /// <summary>Returns whether a path belongs to gRPC reflection.</summary>

@@ -1,4 +1,6 @@
+using System.Buffers;
 using EtcdNet.Grpc;
+using EtcdNet.Memory;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.Health;
 using EtcdNet.Protocol.V3electionpb;
@@ -7,6 +9,7 @@ using EtcdNet.Protocol.Wire;
 using EtcdNet.Server;
 using EtcdNet.Server.Calls;
 using EtcdNet.Server.Services;
+using EtcdNet.StateMachine.Errors;
 using EtcdNet.StateMachine.Txn;
 using Google.Protobuf;
 
@@ -16,7 +19,7 @@ namespace EtcdNet.Hosting.Rpc;
 /// The list of etcd's RPCs, from which the gRPC endpoints and the <c>grpc_server_*</c> metrics are built. Inspection
 /// and reflection have their own lists. Other methods return Unimplemented.
 /// </summary>
-internal sealed class RpcTable(CallGate gate)
+internal sealed class RpcTable(CallGate gate, MemoryBudget memory)
 {
     /// <summary>
     /// The maximum message nesting depth: two levels for each nested transaction, plus one for the innermost request.
@@ -35,14 +38,14 @@ internal sealed class RpcTable(CallGate gate)
             services.Kv.RangeStreamAsync(request, responses, call)).Finite(),
         Unary("/etcdserverpb.KV/Put", PutRequest.Parser, services.Kv.PutAsync, LargePutParser.TryRead),
         Unary("/etcdserverpb.KV/DeleteRange", DeleteRangeRequest.Parser, services.Kv.DeleteRangeAsync),
-        Unary("/etcdserverpb.KV/Txn", TxnRequest.Parser, services.Kv.TxnAsync),
+        Unary("/etcdserverpb.KV/Txn", TxnRequest.Parser, services.Kv.TxnAsync, RejectHugeTxn),
         Unary("/etcdserverpb.KV/Compact", CompactionRequest.Parser, services.Kv.CompactAsync),
         Duplex("/etcdserverpb.Watch/Watch", WatchRequest.Parser, (IRequestStream<WatchRequest> requests, IResponseStream<WatchResponse> responses, CallContext call) =>
             services.Watch.WatchAsync(requests, responses, call)),
         Unary("/etcdserverpb.Lease/LeaseGrant", LeaseGrantRequest.Parser, services.Lease.LeaseGrantAsync),
         Unary("/etcdserverpb.Lease/LeaseRevoke", LeaseRevokeRequest.Parser, services.Lease.LeaseRevokeAsync),
         Duplex("/etcdserverpb.Lease/LeaseKeepAlive", LeaseKeepAliveRequest.Parser, (IRequestStream<LeaseKeepAliveRequest> requests, IResponseStream<LeaseKeepAliveResponse> responses, CallContext call) =>
-            services.Lease.LeaseKeepAliveAsync(requests, responses, call)),
+            services.Lease.LeaseKeepAliveAsync(requests, responses, call)).Essential(),
         Unary("/etcdserverpb.Lease/LeaseTimeToLive", LeaseTimeToLiveRequest.Parser, services.Lease.LeaseTimeToLiveAsync),
         Unary("/etcdserverpb.Lease/LeaseLeases", LeaseLeasesRequest.Parser, services.Lease.LeaseLeasesAsync),
         Unary("/etcdserverpb.Cluster/MemberAdd", MemberAddRequest.Parser, services.Cluster.MemberAddAsync),
@@ -50,8 +53,8 @@ internal sealed class RpcTable(CallGate gate)
         Unary("/etcdserverpb.Cluster/MemberUpdate", MemberUpdateRequest.Parser, services.Cluster.MemberUpdateAsync),
         Unary("/etcdserverpb.Cluster/MemberPromote", MemberPromoteRequest.Parser, services.Cluster.MemberPromoteAsync),
         Unary("/etcdserverpb.Cluster/MemberList", MemberListRequest.Parser, services.Cluster.MemberListAsync),
-        Unary("/etcdserverpb.Maintenance/Alarm", AlarmRequest.Parser, services.Maintenance.AlarmAsync),
-        Unary("/etcdserverpb.Maintenance/Status", StatusRequest.Parser, services.Maintenance.StatusAsync),
+        Unary("/etcdserverpb.Maintenance/Alarm", AlarmRequest.Parser, services.Maintenance.AlarmAsync).Essential(),
+        Unary("/etcdserverpb.Maintenance/Status", StatusRequest.Parser, services.Maintenance.StatusAsync).Essential(),
         Unary("/etcdserverpb.Maintenance/Defragment", DefragmentRequest.Parser, services.Maintenance.DefragmentAsync),
         Unary("/etcdserverpb.Maintenance/Hash", HashRequest.Parser, services.Maintenance.HashAsync),
         Unary("/etcdserverpb.Maintenance/HashKV", HashKVRequest.Parser, services.Maintenance.HashKvAsync),
@@ -76,19 +79,34 @@ internal sealed class RpcTable(CallGate gate)
         Unary("/etcdserverpb.Auth/RoleDelete", AuthRoleDeleteRequest.Parser, services.Auth.RoleDeleteAsync),
         Unary("/etcdserverpb.Auth/RoleGrantPermission", AuthRoleGrantPermissionRequest.Parser, services.Auth.RoleGrantPermissionAsync),
         Unary("/etcdserverpb.Auth/RoleRevokePermission", AuthRoleRevokePermissionRequest.Parser, services.Auth.RoleRevokePermissionAsync),
-        Unary("/v3lockpb.Lock/Lock", LockRequest.Parser, services.Lock.LockAsync),
+        Unary("/v3lockpb.Lock/Lock", LockRequest.Parser, services.Lock.LockAsync).Blocking(),
         Unary("/v3lockpb.Lock/Unlock", UnlockRequest.Parser, services.Lock.UnlockAsync),
-        Unary("/v3electionpb.Election/Campaign", CampaignRequest.Parser, services.Election.CampaignAsync),
+        Unary("/v3electionpb.Election/Campaign", CampaignRequest.Parser, services.Election.CampaignAsync).Blocking(),
         Unary("/v3electionpb.Election/Proclaim", ProclaimRequest.Parser, services.Election.ProclaimAsync),
         Unary("/v3electionpb.Election/Leader", LeaderRequest.Parser, services.Election.LeaderAsync),
         ServerStreaming("/v3electionpb.Election/Observe", LeaderRequest.Parser, (LeaderRequest request, IResponseStream<LeaderResponse> responses, CallContext call) =>
             services.Election.ObserveAsync(request, responses, call)),
         Unary("/v3electionpb.Election/Resign", ResignRequest.Parser, services.Election.ResignAsync),
-        Unary("/grpc.health.v1.Health/Check", HealthCheckRequest.Parser, services.Health.CheckAsync),
-        Unary("/grpc.health.v1.Health/List", HealthListRequest.Parser, services.Health.ListAsync),
+        Unary("/grpc.health.v1.Health/Check", HealthCheckRequest.Parser, services.Health.CheckAsync).Essential(),
+        Unary("/grpc.health.v1.Health/List", HealthListRequest.Parser, services.Health.ListAsync).Essential(),
         ServerStreaming("/grpc.health.v1.Health/Watch", HealthCheckRequest.Parser, (HealthCheckRequest request, IResponseStream<HealthCheckResponse> responses, CallContext call) =>
-            services.Health.WatchAsync(request, responses, call)),
+            services.Health.WatchAsync(request, responses, call)).Essential(),
     ];
+
+    /// <summary>Rejects a transaction whose parsed form would take a large part of the budget. Returns null.</summary>
+    private TxnRequest? RejectHugeTxn(in ReadOnlySequence<byte> message)
+    {
+        const int BytesPerMessage = 128;
+        long messagesMax = memory.DataBytes / 4 / BytesPerMessage;
+        if (message.Length / 2 <= messagesMax)
+            return null;
+        byte[] copy = ArrayPool<byte>.Shared.Rent((int)message.Length);
+        message.CopyTo(copy);
+        int messages = MessageCounter.Count(
+            copy.AsSpan(0, (int)message.Length), MessageSchema.Of(TxnRequest.Descriptor), LevelsMax);
+        ArrayPool<byte>.Shared.Return(copy);
+        return messages <= messagesMax ? null : throw EtcdError.TooManyOps.ToException();
+    }
 
     private Func<RangeRequest, GrpcCall, ValueTask<RangeResponse?>> RangeHandler(KvService kv)
     {

@@ -1,5 +1,3 @@
-using System.Buffers;
-
 namespace EtcdNet.Http2.Protocol;
 
 /// <summary>
@@ -7,7 +5,7 @@ namespace EtcdNet.Http2.Protocol;
 /// with one writer and one concurrent reader. <see cref="FrameWriter"/> tracks, under its lock, how many bytes the
 /// reader may take.
 /// </summary>
-internal sealed class BodyBuffer
+internal sealed class BodyBuffer(ConnectionArrays arrays = default)
 {
     /// <summary>
     /// The size of the first block, which is allocated with the buffer. It fits the response to a write such as Put.
@@ -86,7 +84,7 @@ internal sealed class BodyBuffer
         _full += _written;
         long waiting = _full - Volatile.Read(ref _taken);
         int size = (int)Math.Clamp(waiting, BlockBytesMin, BlockBytesMax);
-        Block block = _tail is null && sizeHint <= OwnBytes ? _own : new Block(ArrayPool<byte>.Shared.Rent(Math.Max(size, sizeHint)));
+        Block block = _tail is null && sizeHint <= OwnBytes ? _own : new Block(arrays.Rent(Math.Max(size, sizeHint)));
         if (_tail is { } tail)
         {
             tail.End = _written;
@@ -103,7 +101,7 @@ internal sealed class BodyBuffer
     private void GiveBack(Block block)
     {
         if (block != _own)
-            ArrayPool<byte>.Shared.Return(block.Bytes);
+            arrays.Return(block.Bytes);
     }
 
     private sealed class Block(byte[] bytes)

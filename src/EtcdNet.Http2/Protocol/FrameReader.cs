@@ -36,7 +36,7 @@ internal sealed class FrameReader(Http2Connection connection, RequestReader requ
     {
         Span<byte> settings = stackalloc byte[18];
         WriteSetting(settings, 3, connection.MaxStreams);
-        WriteSetting(settings[6..], 4, Http2Connection.StreamWindowBytes);
+        WriteSetting(settings[6..], 4, connection.StreamWindow);
         WriteSetting(settings[12..], 6, Http2Request.HeaderBytesMax);
         connection.Output.Write(FrameType.Settings, 0, 0, settings);
         connection.Output.WriteWindowUpdate(0, Http2Connection.WindowBytes - 65_535);

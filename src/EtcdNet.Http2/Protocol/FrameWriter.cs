@@ -61,12 +61,14 @@ internal sealed class FrameWriter
     /// <param name="pings">Notified when headers or data are written.</param>
     /// <param name="send">Sends bytes, and completes when it can accept more. Fails if the connection is lost.</param>
     /// <param name="broken">Called once when the connection is lost.</param>
+    /// <param name="arrays">Provides the send buffer.</param>
     public FrameWriter(
-        Http2ServerOptions options, IPingPolicy? pings, Func<ReadOnlyMemory<byte>, ValueTask> send, Action broken)
+        Http2ServerOptions options, IPingPolicy? pings, Func<ReadOnlyMemory<byte>, ValueTask> send, Action broken,
+        ConnectionArrays arrays)
     {
         (_pings, _probe) = (pings, options.BandwidthProbe);
         _headers = new HeaderEncoder(options.FrequentHeader, options.FrequentTrailer);
-        _buffer = new SendBuffer(_gate, send, Sent, broken);
+        _buffer = new SendBuffer(_gate, send, Sent, broken, arrays);
     }
 
     /// <summary>See <see cref="Http2ServerOptions.BandwidthProbe"/>.</summary>

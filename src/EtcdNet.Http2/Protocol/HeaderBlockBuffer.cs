@@ -3,7 +3,7 @@ using System.Buffers;
 namespace EtcdNet.Http2.Protocol;
 
 /// <summary>Collects a header block that arrives in several frames, and limits its size and its duration.</summary>
-internal sealed class HeaderBlockBuffer(TimeProvider clock)
+internal sealed class HeaderBlockBuffer(TimeProvider clock, ConnectionArrays arrays)
 {
     /// <summary>The time within which a client must finish a header block that it has started.</summary>
     public static readonly TimeSpan Timeout = TimeSpan.FromSeconds(30);
@@ -49,13 +49,16 @@ internal sealed class HeaderBlockBuffer(TimeProvider clock)
         _frameBytes += FrameHeader.Size + header.Length;
         if (_frameBytes > BytesMax)
             throw new Http2ConnectionException(Http2Error.EnhanceYourCalm, "a header block is too large");
+        int before = _fragments.Capacity;
         _fragments.Write(fragment);
+        arrays.Count(_fragments.Capacity - before);
     }
 
     /// <summary>Closes the block and returns its bytes.</summary>
     public ReadOnlySpan<byte> Take()
     {
         ReadOnlySpan<byte> block = _fragments!.WrittenSpan;
+        arrays.Count(-_fragments.Capacity);
         _fragments = null;
         return block;
     }

@@ -16,9 +16,7 @@ namespace EtcdNet.Http2.Protocol;
 /// </summary>
 internal sealed class Http2Connection : IThreadPoolWorkItem
 {
-    /// <summary>
-    /// The number of body bytes that a client may send on one stream before the stream's handler reads any.
-    /// </summary>
+    /// <summary>The default of <see cref="Http2ServerOptions.StreamWindowBytes"/>.</summary>
     public const int StreamWindowBytes = 768 << 10;
 
     /// <summary>
@@ -46,15 +44,15 @@ internal sealed class Http2Connection : IThreadPoolWorkItem
     private volatile bool _isClosed;
 
     public Http2Connection(
-        ConnectionContext connection, Http2ServerOptions options, IPingPolicy? pings,
+        ConnectionContext connection, Http2ServerOptions options, IPingPolicy? pings, ConnectionArrays arrays,
         Func<Http2Stream, Http2Connection, StreamFeatures> createFeatures)
     {
-        (_connection, _options, _createFeatures) = (connection, options, createFeatures);
+        (_connection, _options, _createFeatures, Arrays) = (connection, options, createFeatures, arrays);
         Memory = connection.Features.Get<IMemoryPoolFeature>()?.MemoryPool ?? MemoryPool<byte>.Shared;
-        Output = new FrameWriter(options, pings, ConnectionSender.For(connection), connection.Abort);
+        Output = new FrameWriter(options, pings, ConnectionSender.For(connection), connection.Abort, arrays);
         Requests = new RequestQueue(Output.Flush, Fail);
         Resets = new DeferredResets(Output);
-        _streams = new StreamTable(options.MaxConcurrentStreams);
+        _streams = new StreamTable(options.MaxConcurrentStreams, options.SpareStreams, arrays);
         _keepalive = new Keepalive(options, connection, Output, _streams);
         _requestReader = new RequestReader(this, _streams, _window, options.TimeProvider);
         _reader = new FrameReader(this, _requestReader, pings);
@@ -79,6 +77,10 @@ internal sealed class Http2Connection : IThreadPoolWorkItem
     };
 
     public MemoryPool<byte> Memory { get; }
+
+    public ConnectionArrays Arrays { get; }
+
+    public int StreamWindow => _options.StreamWindowBytes;
 
     public int MaxStreams => _options.MaxConcurrentStreams;
 

@@ -7,7 +7,7 @@ using Microsoft.AspNetCore.Http.Features;
 namespace EtcdNet.Http2.Protocol;
 
 /// <summary>The response that a handler writes. <see cref="FrameWriter"/> encodes it as frames.</summary>
-internal sealed class Http2Response(Http2Stream stream, FrameWriter output)
+internal sealed class Http2Response(Http2Stream stream, FrameWriter output, ConnectionArrays arrays)
     : PipeWriter, IHttpResponseFeature, IHttpResponseBodyFeature, IHttpResponseTrailersFeature, IValueTaskSource<FlushResult>
 {
     private readonly HeaderFields _headers = new();
@@ -22,7 +22,7 @@ internal sealed class Http2Response(Http2Stream stream, FrameWriter output)
     public Http2Stream Owner => stream;
 
     /// <summary>The send state, which <see cref="FrameWriter"/> owns and guards with its lock.</summary>
-    public SendState Send { get; } = new();
+    public SendState Send { get; } = new(arrays);
 
     public int StatusCode { get; set; } = StatusCodes.Status200OK;
 

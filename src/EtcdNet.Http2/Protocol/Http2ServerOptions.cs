@@ -6,6 +6,12 @@ public sealed class Http2ServerOptions
     /// <summary>The number of streams that a client may have open at a time.</summary>
     public int MaxConcurrentStreams { get; init; } = 100;
 
+    /// <summary>The body bytes that a client may send on a stream before the handler reads. At least 65,535.</summary>
+    public int StreamWindowBytes { get; init; } = Http2Connection.StreamWindowBytes;
+
+    /// <summary>The number of ended streams that a connection keeps for reuse.</summary>
+    public int SpareStreams { get; init; } = 64;
+
     /// <summary>
     /// How long a client may be silent before the server pings it, at least one second. Zero disables pings.
     /// </summary>

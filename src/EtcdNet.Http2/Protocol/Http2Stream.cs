@@ -25,8 +25,9 @@ internal sealed class Http2Stream : IHttpRequestLifetimeFeature, IHttpResetFeatu
     public Http2Stream(Http2Connection connection, FrameWriter output)
     {
         _connection = connection;
-        Request = new Http2Request(new RequestBody(connection.Memory, connection.Requests, Taken));
-        Response = new Http2Response(this, output);
+        Request = new Http2Request(new RequestBody(connection.Memory, connection.Requests, Taken, connection.Arrays));
+        Response = new Http2Response(this, output, connection.Arrays);
+        Window = new ReceiveWindow(connection.StreamWindow);
         _features = connection.CreateFeatures(this);
         _processed = Processed;
     }
@@ -39,7 +40,7 @@ internal sealed class Http2Stream : IHttpRequestLifetimeFeature, IHttpResetFeatu
 
     public Http2Response Response { get; }
 
-    public ReceiveWindow Window { get; } = new(Http2Connection.StreamWindowBytes);
+    public ReceiveWindow Window { get; }
 
     /// <summary>
     /// Whether the request has not been queued to run yet. Until then, only the thread that reads the connection's

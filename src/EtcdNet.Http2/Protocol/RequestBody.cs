@@ -11,7 +11,9 @@ namespace EtcdNet.Http2.Protocol;
 /// <param name="memory">The memory pool of the pipe.</param>
 /// <param name="handlers">Resumes a handler that is waiting for data.</param>
 /// <param name="taken">Receives the number of bytes to return as flow-control credit.</param>
-internal sealed class RequestBody(MemoryPool<byte> memory, PipeScheduler handlers, Action<int> taken) : PipeReader
+/// <param name="arrays">Provides the array of a complete body.</param>
+internal sealed class RequestBody(
+    MemoryPool<byte> memory, PipeScheduler handlers, Action<int> taken, ConnectionArrays arrays = default) : PipeReader
 {
     private readonly Lock _gate = new();
     private Pipe? _pipe;
@@ -49,7 +51,7 @@ internal sealed class RequestBody(MemoryPool<byte> memory, PipeScheduler handler
     public void ReceiveComplete(ReadOnlySpan<byte> payload)
     {
         _wholeLength = payload.Length;
-        _whole = ArrayPool<byte>.Shared.Rent(_wholeLength);
+        _whole = arrays.Rent(_wholeLength);
         payload.CopyTo(_whole);
         _received = _wholeLength;
         _isComplete = true;
@@ -206,7 +208,7 @@ internal sealed class RequestBody(MemoryPool<byte> memory, PipeScheduler handler
         if (_whole is not { Length: > 0 } whole)
             return;
         _whole = [];
-        ArrayPool<byte>.Shared.Return(whole);
+        arrays.Return(whole);
     }
 
     /// <summary>Frees the memory of unread bytes.</summary>

@@ -27,7 +27,7 @@ internal sealed class RequestReader(
     private int _windowChanges;
     private bool _hasReplied;
 
-    public HeaderBlockBuffer Block { get; } = new(clock);
+    public HeaderBlockBuffer Block { get; } = new(clock, connection.Arrays);
 
     /// <summary>The highest stream identifier that the client has used.</summary>
     public int LastStream { get; private set; }

@@ -1,5 +1,3 @@
-using System.Buffers;
-
 namespace EtcdNet.Http2.Protocol;
 
 /// <summary>
@@ -13,7 +11,10 @@ namespace EtcdNet.Http2.Protocol;
 /// <param name="send">Sends bytes, and completes when it can accept more. Fails if the connection is lost.</param>
 /// <param name="sent">Called after each batch, when space is available again.</param>
 /// <param name="broken">Called once when the connection is lost.</param>
-internal sealed class SendBuffer(Lock gate, Func<ReadOnlyMemory<byte>, ValueTask> send, Action sent, Action broken)
+/// <param name="arrays">Provides the memory.</param>
+internal sealed class SendBuffer(
+    Lock gate, Func<ReadOnlyMemory<byte>, ValueTask> send, Action sent, Action broken,
+    ConnectionArrays arrays = default)
 {
     private const int BytesMin = 4 << 10;
 
@@ -42,10 +43,10 @@ internal sealed class SendBuffer(Lock gate, Func<ReadOnlyMemory<byte>, ValueTask
         {
             // Size a new buffer for the previous batch, because a large batch is usually followed by another.
             int least = _gathered.Length == 0 ? Math.Max(BytesMin, _lastCount) : _gathered.Length * 4;
-            byte[] larger = ArrayPool<byte>.Shared.Rent(Math.Max(least, _gatheredCount + count));
+            byte[] larger = arrays.Rent(Math.Max(least, _gatheredCount + count));
             _gathered.AsSpan(0, _gatheredCount).CopyTo(larger);
             if (_gathered.Length > 0)
-                ArrayPool<byte>.Shared.Return(_gathered);
+                arrays.Return(_gathered);
             _gathered = larger;
         }
         Span<byte> place = _gathered.AsSpan(_gatheredCount, count);
@@ -136,7 +137,7 @@ internal sealed class SendBuffer(Lock gate, Func<ReadOnlyMemory<byte>, ValueTask
 
     private void Sent(byte[] batch)
     {
-        ArrayPool<byte>.Shared.Return(batch);
+        arrays.Return(batch);
         TaskCompletionSource? waiter = null;
         lock (gate)
         {
@@ -151,7 +152,7 @@ internal sealed class SendBuffer(Lock gate, Func<ReadOnlyMemory<byte>, ValueTask
 
     private void Break(byte[] batch)
     {
-        ArrayPool<byte>.Shared.Return(batch);
+        arrays.Return(batch);
         TaskCompletionSource? allSent;
         lock (gate)
         {

@@ -4,9 +4,9 @@ namespace EtcdNet.Http2.Protocol;
 /// The send progress of a response. Everything except the writing end of <see cref="Body"/> is accessed only under the
 /// lock of <see cref="FrameWriter"/>.
 /// </summary>
-internal sealed class SendState
+internal sealed class SendState(ConnectionArrays arrays)
 {
-    public BodyBuffer Body { get; } = new();
+    public BodyBuffer Body { get; } = new(arrays);
 
     /// <summary>The stream's send window in bytes. It can be negative after the client has reduced it.</summary>
     public long Window { get; set; }

@@ -7,7 +7,9 @@ namespace EtcdNet.Http2.Protocol;
 /// their number and the size of their headers. Thread-safe.
 /// </summary>
 /// <param name="maxStreams">The number of streams that the client may have open.</param>
-internal sealed class StreamTable(int maxStreams)
+/// <param name="sparesMax">The number of ended streams that are kept for reuse.</param>
+/// <param name="arrays">Counts the memory of large headers.</param>
+internal sealed class StreamTable(int maxStreams, int sparesMax, ConnectionArrays arrays)
 {
     /// <summary>
     /// The header size in bytes, as HPACK counts it, that each request may have without using the connection's shared
@@ -29,8 +31,6 @@ internal sealed class StreamTable(int maxStreams)
 
     /// <summary>The number of streams whose state is kept after the server has ended them.</summary>
     public const int RememberedMax = 128;
-
-    private const int SparesMax = 64;
 
     private readonly Lock _gate = new();
     private readonly Dictionary<int, Http2Stream> _streams = [];
@@ -89,6 +89,7 @@ internal sealed class StreamTable(int maxStreams)
             if (charge > SharedHeaderBytes - _sharedHeaderBytes)
                 return false;
             _sharedHeaderBytes += charge;
+            arrays.Count(sizeof(char) * charge);
             _streams.Add(stream.Id, stream);
             _count = _streams.Count;
             return true;
@@ -124,6 +125,7 @@ internal sealed class StreamTable(int maxStreams)
         {
             _streams.Remove(stream.Id);
             _sharedHeaderBytes -= charge;
+            arrays.Count(-sizeof(char) * charge);
             if (!stream.Receiving.IsClosedByClient)
             {
                 stream.Receiving.SendWindow = stream.Response.Send.Window;
@@ -131,7 +133,7 @@ internal sealed class StreamTable(int maxStreams)
             }
             // A stream that is kept for reuse retains its headers, which the shared header budget no longer counts.
             // Keep the stream only if they are small.
-            else if (isFree && charge == 0 && _spares.Count < SparesMax)
+            else if (isFree && charge == 0 && _spares.Count < sparesMax)
             {
                 _spares.Push(stream);
             }

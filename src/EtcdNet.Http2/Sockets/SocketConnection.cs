@@ -18,11 +18,6 @@ namespace EtcdNet.Http2.Sockets;
 internal sealed partial class SocketConnection : ConnectionContext, IConnectionSocketFeature, IMemoryPoolFeature, IDuplexPipe
 {
     /// <summary>
-    /// The number of unconsumed bytes at which reading pauses, which applies backpressure to the client.
-    /// </summary>
-    private const int UnreadMax = 1 << 20;
-
-    /// <summary>
     /// The maximum number of consecutive reads from one socket, so that a client that keeps its socket full cannot
     /// starve other connections.
     /// </summary>
@@ -53,11 +48,14 @@ internal sealed partial class SocketConnection : ConnectionContext, IConnectionS
     private int _isNotified;
 
     /// <summary>Takes ownership of a connected socket, which the given loop will read.</summary>
-    public SocketConnection(Socket socket, MemoryPool<byte> memory, SocketLoop loop)
+    public SocketConnection(Socket socket, MemoryPool<byte> memory, SocketLoop loop, SocketBuffers? buffers = null)
     {
         (Socket, MemoryPool, _loop) = (socket, memory, loop);
-        _input = new Pipe(new PipeOptions(memory, PipeScheduler.Inline, PipeScheduler.ThreadPool, UnreadMax, UnreadMax / 2, useSynchronizationContext: false));
-        _output = new Lazy<SocketOutput>(() => new SocketOutput(socket, memory));
+        (int unreadMax, int unsentMax) = buffers ?? new SocketBuffers();
+        _input = new Pipe(new PipeOptions(
+            memory, PipeScheduler.Inline, PipeScheduler.ThreadPool, unreadMax, unreadMax / 2,
+            useSynchronizationContext: false));
+        _output = new Lazy<SocketOutput>(() => new SocketOutput(socket, memory, unsentMax));
         Number = Interlocked.Increment(ref s_lastNumber);
         ConnectionId = Number.ToString("X", CultureInfo.InvariantCulture);
         LocalEndPoint = socket.LocalEndPoint;

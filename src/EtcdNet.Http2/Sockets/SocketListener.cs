@@ -7,7 +7,8 @@ using Microsoft.AspNetCore.Connections;
 namespace EtcdNet.Http2.Sockets;
 
 /// <summary>Accepts connections and distributes them among the socket loops.</summary>
-internal sealed class SocketListener(Socket socket, MemoryPool<byte> memory, Func<SocketLoop> nextLoop) : IConnectionListener
+internal sealed class SocketListener(
+    Socket socket, MemoryPool<byte> memory, SocketBuffers buffers, Func<SocketLoop> nextLoop) : IConnectionListener
 {
     /// <summary>The delay before a retry when the system is out of file descriptors or memory.</summary>
     private static readonly TimeSpan s_shortage = TimeSpan.FromMilliseconds(100);
@@ -56,7 +57,7 @@ internal sealed class SocketListener(Socket socket, MemoryPool<byte> memory, Fun
             if (accepted.AddressFamily != AddressFamily.Unix)
                 accepted.NoDelay = true;
             SocketLoop loop = nextLoop();
-            var connection = new SocketConnection(accepted, memory, loop);
+            var connection = new SocketConnection(accepted, memory, loop, buffers);
             loop.Add(connection);
             return connection;
         }

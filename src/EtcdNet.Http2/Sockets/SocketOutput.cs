@@ -7,16 +7,16 @@ namespace EtcdNet.Http2.Sockets;
 /// <summary>A pipe whose contents are sent to a socket.</summary>
 internal sealed class SocketOutput
 {
-    private const int UnsentMax = 64 << 10;
-
     private readonly Socket _socket;
     private readonly Pipe _pipe;
     private readonly Task _sending;
 
-    public SocketOutput(Socket socket, MemoryPool<byte> memory)
+    public SocketOutput(Socket socket, MemoryPool<byte> memory, int unsentMax)
     {
         _socket = socket;
-        _pipe = new Pipe(new PipeOptions(memory, PipeScheduler.Inline, PipeScheduler.ThreadPool, UnsentMax, UnsentMax / 2, useSynchronizationContext: false));
+        _pipe = new Pipe(new PipeOptions(
+            memory, PipeScheduler.Inline, PipeScheduler.ThreadPool, unsentMax, unsentMax / 2,
+            useSynchronizationContext: false));
         _sending = SendAsync();
     }
 

@@ -19,6 +19,9 @@ public sealed class SocketTransport(
     private readonly Lock _gate = new();
     private int _dealt;
 
+    /// <summary>The buffer sizes of the accepted connections.</summary>
+    public SocketBuffers Buffers { get; init; } = new();
+
     /// <summary>Binds an address and starts listening.</summary>
     /// <exception cref="AddressInUseException">The address is already in use.</exception>
     public ValueTask<IConnectionListener> BindAsync(EndPoint endpoint, CancellationToken cancellationToken = default)
@@ -47,7 +50,7 @@ public sealed class SocketTransport(
         {
             // Use the largest backlog that the system allows: a client that finds it full retries only a second later.
             socket.Listen();
-            return new SocketListener(socket, _memory, NextLoop);
+            return new SocketListener(socket, _memory, Buffers, NextLoop);
         }
         catch
         {

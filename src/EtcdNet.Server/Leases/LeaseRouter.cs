@@ -115,6 +115,10 @@ public sealed class LeaseRouter(
     {
         if (!expirer.TryGetRemaining(request.ID, out TimeSpan remaining, out long granted))
             return null;
+        // A new leader adds an election timeout, and its lease clock may still be stopped. Round down as a running
+        // clock would, so that the default timeout of one second does not appear as more than the granted TTL.
+        if (remaining.TotalSeconds >= granted + 1)
+            remaining -= TimeSpan.FromMilliseconds(1);
         var answer = new LeaseTimeToLiveResponse
         {
             ID = request.ID,

@@ -1,4 +1,5 @@
 using System.Buffers;
+using EtcdNet.Memory;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Server.Calls;
 using EtcdNet.StateMachine.Mvcc;
@@ -21,6 +22,7 @@ internal sealed class EncodedRangeResponse : IEncodedResponse
     private const int PieceBytes = 32 << 10;
     private const int BufferedChunkBytes = 64 << 10;
     private const int PairsPerMeasure = 1024;
+    private const int SendingBytes = 96 << 10;
     private const long KeptBytesMax = 2 << 20;
 
     private readonly PinnedRange _range;
@@ -50,6 +52,9 @@ internal sealed class EncodedRangeResponse : IEncodedResponse
     /// <inheritdoc/>
     public long Size => _head.Length + _pairBytes + _tail.Length;
 
+    /// <summary>Returns the memory to reserve for the first pass.</summary>
+    public static long BytesToMeasure(long recordBytesMax) => SendingBytes + Math.Max(KeptBytesMax, recordBytesMax);
+
     /// <summary>
     /// Adds the size of the next few key-value pairs to the response size (the first pass). Returns false when all
     /// pairs have been measured.
@@ -70,13 +75,21 @@ internal sealed class EncodedRangeResponse : IEncodedResponse
     /// <summary>
     /// Ends the first pass, which computes the size, and starts the second, which sends the response.
     /// </summary>
-    public void Measured()
+    /// <param name="memory">The call's reservation, which is reduced to what the second pass needs.</param>
+    /// <param name="reserved">The result of <see cref="BytesToMeasure"/>.</param>
+    public void Measured(MemoryReservation memory, long reserved)
     {
+        long needed = SendingBytes + ResponseMemory.OfRecord(_range.LargestPair);
+        memory.Charge(needed - reserved);
+        memory.IsPacedByClient = true;
+        // Keeping the first pass saves time, but a slow client would hold that memory for long.
+        _isKept = _isKept && (_kept.Capacity <= needed || memory.TryReserveSpare(_kept.Capacity - needed));
         if (_isKept)
         {
             _range.Unpin();
             return;
         }
+        _kept.Dispose();
         _range.Rewind();
     }
 
@@ -114,8 +127,20 @@ internal sealed class EncodedRangeResponse : IEncodedResponse
 
     private bool WritePairs(IBufferWriter<byte> destination)
     {
-        long bytes = _isKept ? _kept.CopyNext(destination, BufferedChunkBytes) : _range.ReadNext(destination, int.MaxValue, PieceBytes);
+        long bytes = _kept.CopyNext(destination, BufferedChunkBytes);
+        if (bytes == 0 && !_isKept)
+            bytes = ReadPairs(destination);
         _written += bytes;
         return bytes > 0;
+    }
+
+    private long ReadPairs(IBufferWriter<byte> destination)
+    {
+        if (_range.LargestPair < BufferedChunkBytes)
+            return _range.ReadNext(destination, int.MaxValue, PieceBytes);
+        // The transport receives a large record in chunks, so that it does not hold a second copy.
+        _kept.Clear();
+        _range.ReadNext(_kept, int.MaxValue, PieceBytes);
+        return _kept.CopyNext(destination, BufferedChunkBytes);
     }
 }

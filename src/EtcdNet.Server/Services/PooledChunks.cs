@@ -19,6 +19,14 @@ internal sealed class PooledChunks : IPooledBufferWriter, IDisposable
     /// <summary>Bytes written.</summary>
     public long Length { get; private set; }
 
+    /// <summary>The size of the rented arrays.</summary>
+    public long Capacity => _full.Sum(static chunk => (long)chunk.Bytes.Length) + (_current?.Length ?? 0);
+
+    /// <summary>The written bytes, which are valid until the buffer is changed.</summary>
+    public IEnumerable<ReadOnlyMemory<byte>> Chunks => _full
+        .Select(static chunk => new ReadOnlyMemory<byte>(chunk.Bytes, 0, chunk.Length))
+        .Append(_current.AsMemory(0, _written));
+
     /// <inheritdoc/>
     public void Advance(int count)
     {

@@ -19,6 +19,9 @@ namespace EtcdNet.Server.Services;
 /// </summary>
 internal sealed class RangeStreamer
 {
+    /// <summary>The memory for a message, without its last record.</summary>
+    public const int BufferBytes = 2 * BytesPerMessage;
+
     private const int PairsFirst = 10;
     private const int PairsMax = 1 << 20;
     private const int BytesPerMessage = 256 << 10;
@@ -26,7 +29,6 @@ internal sealed class RangeStreamer
     private readonly PinnedRange _range;
     private readonly ResponseHeader _header;
     private readonly IResponseStream<RangeStreamResponse> _responses;
-    private readonly ArrayBufferWriter<byte> _pairs = new();
     private readonly ArrayBufferWriter<byte> _head = new(64);
 
     private RangeStreamer(PinnedRange range, ResponseHeader header, IResponseStream<RangeStreamResponse> responses)
@@ -74,42 +76,51 @@ internal sealed class RangeStreamer
     }
 
     /// <summary>Sends a range that is not <c>count_only</c>.</summary>
-    public static async Task RunAsync(PinnedRange range, HeaderSource headers, TimeProvider time, IResponseStream<RangeStreamResponse> responses, CallContext call)
+    /// <remarks>The caller has reserved <paramref name="reserved"/> bytes, which suffice for any message.</remarks>
+    public static async Task RunAsync(
+        PinnedRange range, long reserved, HeaderSource headers, TimeProvider time,
+        IResponseStream<RangeStreamResponse> responses, CallContext call)
     {
         using ITimer pinTimer = time.CreateTimer(
             static state =>
                 ((PinnedRange)state!).Unpin(), range, EncodedRangeResponse.PinLimit, Timeout.InfiniteTimeSpan);
-        await new RangeStreamer(range, headers.Header(range.CurrentRevision), responses).SendAllAsync(call.Cancellation).ConfigureAwait(false);
+        await new RangeStreamer(range, headers.Header(range.CurrentRevision), responses)
+            .SendAllAsync(reserved, call).ConfigureAwait(false);
     }
 
-    private async Task SendAllAsync(CancellationToken cancellation)
+    private async Task SendAllAsync(long reserved, CallContext call)
     {
-        int pairsMax = PairsFirst;
-        bool isLast;
-        do
+        call.Memory.IsPacedByClient = true;
+        for (int pairsMax = PairsFirst; ; pairsMax = Math.Min(pairsMax * 2, PairsMax))
         {
-            _pairs.ResetWrittenCount();
-            _range.ReadNext(_pairs, pairsMax, BytesPerMessage);
-            isLast = _range.IsAtEnd;
-            if (isLast)
-                _pairs.Write(new RangeResponse { More = _range.More, Count = _range.Count }.ToByteArray());
-            await SendAsync(isLast, cancellation).ConfigureAwait(false);
-            pairsMax = Math.Min(pairsMax * 2, PairsMax);
+            using (var pairs = new PooledChunks())
+            {
+                _range.ReadNext(pairs, pairsMax, BytesPerMessage);
+                if (_range.IsAtEnd)
+                    pairs.Write(new RangeResponse { More = _range.More, Count = _range.Count }.ToByteArray());
+                call.Memory.Charge(pairs.Capacity - reserved);
+                await SendAsync(pairs, call.Cancellation).ConfigureAwait(false);
+                call.Memory.Release(pairs.Capacity);
+            }
+            if (_range.IsAtEnd)
+                return;
+            await ResponseMemory.ReserveAsync(call, reserved).ConfigureAwait(false);
         }
-        while (!isLast);
     }
 
-    private async ValueTask SendAsync(bool isLast, CancellationToken cancellation)
+    private async ValueTask SendAsync(PooledChunks pairs, CancellationToken cancellation)
     {
-        byte[] first = isLast ? new RangeResponse { Header = _header }.ToByteArray() : [];
-        WriteHead(first, first.Length + _pairs.WrittenCount);
+        byte[] first = _range.IsAtEnd ? new RangeResponse { Header = _header }.ToByteArray() : [];
+        WriteHead(first, checked(first.Length + (int)pairs.Length));
         if (_responses is IRawResponseStream raw)
         {
-            await raw.WriteRawAsync(_head.WrittenMemory, _pairs.WrittenMemory, cancellation).ConfigureAwait(false);
+            await raw.BeginRawAsync(_head.WrittenMemory, pairs.Length, cancellation).ConfigureAwait(false);
+            foreach (ReadOnlyMemory<byte> chunk in pairs.Chunks)
+                await raw.WritePartAsync(chunk, cancellation).ConfigureAwait(false);
             await raw.FlushAsync(cancellation).ConfigureAwait(false);
             return;
         }
-        byte[] whole = [.. _head.WrittenSpan, .. _pairs.WrittenSpan];
+        byte[] whole = [.. _head.WrittenSpan, .. pairs.Chunks.SelectMany(static chunk => chunk.ToArray())];
         await _responses.WriteAsync(RangeStreamResponse.Parser.ParseFrom(whole), cancellation).ConfigureAwait(false);
     }
 

@@ -153,16 +153,6 @@ public sealed partial class MvccStore : IHistory
     }
 
     /// <summary>
-    /// Returns true if a key exists and its record is too large for the index to store its size. It uses only the
-    /// index.
-    /// </summary>
-    public bool IsLargeNow(ReadOnlySpan<byte> key)
-    {
-        ReadView view = View;
-        return RangeReader.TryFind(view, key, view.CurrentRevision, out RangeReader.Found found) && found.Version.Size == 0;
-    }
-
-    /// <summary>
     /// Returns true if the store's compact revision is now above the view's current revision, so that data which the
     /// view needs may have been removed.
     /// </summary>

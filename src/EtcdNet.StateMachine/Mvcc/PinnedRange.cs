@@ -79,6 +79,9 @@ public sealed class PinnedRange : IDisposable
     /// <summary>The number of pairs read so far.</summary>
     public long PairsRead => _read;
 
+    /// <summary>The size of the largest pair that was read or measured individually, which all large ones are.</summary>
+    public int LargestPair { get; private set; }
+
     /// <summary>True if all pairs have been read.</summary>
     public bool IsAtEnd => _read == Pairs;
 
@@ -97,6 +100,7 @@ public sealed class PinnedRange : IDisposable
     /// <summary>Restarts at the first pair.</summary>
     public void Rewind()
     {
+        _record.Dispose();
         _read = 0;
         _place = 0;
         _scanned.Clear();
@@ -117,7 +121,8 @@ public sealed class PinnedRange : IDisposable
             int read = ReadMany(destination, (int)Math.Min(pairsMax - pairs, Pairs - _read), bytesEnough - bytes, ref bytes);
             if (read == 0)
             {
-                bytes += Write(Next(), destination);
+                int size = Write(Next(), destination);
+                (bytes, LargestPair) = (bytes + size, Math.Max(LargestPair, size));
                 read = 1;
             }
             pairs += read;
@@ -143,6 +148,7 @@ public sealed class PinnedRange : IDisposable
             RangeReader.Found found = Next();
             int size = _request.KeysOnly ? PairOf(found).CalculateSize() : SizeOf(found);
             bytes += NestedField.PrefixSize(size) + size;
+            LargestPair = Math.Max(LargestPair, size);
         }
         if (_pin.IsReleased)
             _store.ThrowIfCompacted(_revision);

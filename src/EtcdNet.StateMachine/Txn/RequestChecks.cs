@@ -86,11 +86,6 @@ public static class RequestChecks
     /// <summary>Returns true if any branch contains a put, which needs storage space.</summary>
     public static bool HasPut(TxnRequest request) => AnyOp(request, HasPut);
 
-    /// <summary>
-    /// Returns an upper bound on the key-value pairs that a transaction returns, or null if that depends on the state.
-    /// </summary>
-    public static long? ReturnedPairs(TxnRequest request) => ReturnedPairs(request.Success) + ReturnedPairs(request.Failure);
-
     private static bool AnyOp(TxnRequest request, Func<RequestOp, bool> holds) => AnyOp(request.Success, holds) || AnyOp(request.Failure, holds);
 
     private static bool AnyOp(RepeatedField<RequestOp> branch, Func<RequestOp, bool> holds)
@@ -101,23 +96,6 @@ public static class RequestChecks
                 return true;
         }
         return false;
-    }
-
-    private static long? ReturnedPairs(RepeatedField<RequestOp> branch)
-    {
-        long? pairs = 0;
-        for (int i = 0; i < branch.Count && pairs is not null; i++)
-        {
-            pairs += branch[i] switch
-            {
-                { RequestRange: { } range } => range.CountOnly ? 0 : range.RangeEnd.IsEmpty ? 1 : null,
-                { RequestPut: { } put } => put.PrevKv ? 1 : 0,
-                { RequestDeleteRange: { } delete } => !delete.PrevKv ? 0 : delete.RangeEnd.IsEmpty ? 1 : null,
-                { RequestTxn: { } nested } => ReturnedPairs(nested),
-                _ => 0,
-            };
-        }
-        return pairs;
     }
 
     private static bool IsReadOnly(RequestOp op) => op.RequestCase switch

@@ -75,18 +75,10 @@ public sealed class TxnApplier
     }
 
     /// <summary>
-    /// Returns false if a transaction returns so few key-value pairs that its response can never exceed
-    /// <see cref="MvccStore.ResponseBytesMax"/>, given the largest possible pair size.
+    /// Returns the memory of a response on the current state. It stops counting just above
+    /// <see cref="MvccStore.ResponseBytesMax"/>. Thread-safe.
     /// </summary>
-    public bool NeedsResponseSizeCheck(TxnRequest request, int pairBytesMax) =>
-        RequestChecks.ReturnedPairs(request) is not { } pairs || pairs * pairBytesMax > _store.ResponseBytesMax;
-
-    /// <summary>
-    /// Rejects a write whose response would exceed <see cref="MvccStore.ResponseBytesMax"/> on the current state. Call
-    /// it before proposing, because an error at apply time cannot undo the write. Thread-safe.
-    /// </summary>
-    /// <exception cref="EtcdException">ResourceExhausted.</exception>
-    public void CheckResponseSize(TxnRequest request)
+    public long EstimateResponseSize(TxnRequest request)
     {
         ResponseBudget budget = _store.NewBudget();
         ReadView view = _store.View;
@@ -94,13 +86,24 @@ public sealed class TxnApplier
         {
             new ResponseSizeEstimator(_store.Ranges, view, budget).Add(request, _checks.ChooseBranches(request, view));
         }
-        catch (RecordMissingException missing) when (_store.Explain(missing, view.CurrentRevision) is EtcdException)
+        catch (RecordMissingException missing) when (
+            RequestChecks.IsReadOnly(request) || _store.Explain(missing, view.CurrentRevision) is EtcdException)
         {
-            // A concurrent compaction removed a record, so the estimate is incomplete. That is acceptable, because the
-            // size limit is enforced again at apply time.
+            // A compaction removed a record, so the estimate is incomplete. That is acceptable, because executing the
+            // request checks its revisions and the size limit again.
         }
-        if (budget.IsExceeded)
-            throw budget.Rejection(Advice);
+        return budget.Taken;
+    }
+
+    /// <summary>
+    /// Rejects a write whose estimated response exceeds <see cref="MvccStore.ResponseBytesMax"/>. Call it before
+    /// proposing, because an error at apply time cannot undo the write. Thread-safe.
+    /// </summary>
+    /// <exception cref="EtcdException">ResourceExhausted.</exception>
+    public void CheckResponseSize(long estimate)
+    {
+        if (estimate > _store.ResponseBytesMax)
+            throw _store.NewBudget().Rejection(Advice);
     }
 
     /// <summary>

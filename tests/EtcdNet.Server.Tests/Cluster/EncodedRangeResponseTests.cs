@@ -24,6 +24,8 @@ public sealed class EncodedRangeResponseTests : IAsyncLifetime, IAsyncDisposable
 
     [Theory]
     [InlineData(20, 100, false)]
+    [InlineData(20, 10_000, true)]
+    [InlineData(2, 500_000, true)]
     [InlineData(200, 0, true)]
     [InlineData(400, 1000, true)]
     [InlineData(900, 3000, true)]
@@ -41,12 +43,11 @@ public sealed class EncodedRangeResponseTests : IAsyncLifetime, IAsyncDisposable
     [InlineData(100, false)]
     [InlineData(100_000, true)]
     [InlineData(1_500_000, true)]
-    public async Task A_large_value_is_sent_piece_by_piece_from_the_second_time_on(int valueBytes, bool isEncoded)
+    public async Task A_large_value_is_sent_piece_by_piece(int valueBytes, bool isEncoded)
     {
         await FillAsync(1, valueBytes, 1);
         var one = new RangeRequest { Key = (await Kv.RangeAsync(All(), new CallContext())).Kvs[0].Key };
         RangeResponse expected = await Kv.RangeAsync(one, new CallContext());
-        Assert.Equal(expected, (await Kv.RespondToRangeAsync(one, new CallContext())).Message);
         (RangeResponse? message, IEncodedResponse? encoded) = await Kv.RespondToRangeAsync(one, new CallContext());
         Assert.Equal(isEncoded, encoded is not null);
         Assert.Equal(expected, message ?? Read(encoded!));

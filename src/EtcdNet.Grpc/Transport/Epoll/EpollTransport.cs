@@ -27,14 +27,18 @@ internal sealed class EpollTransport() : GrpcTransport("epoll")
     {
         private readonly CancellationTokenSource _draining = new();
         private readonly GrpcServerOptions _grpc;
+        private readonly SocketBuffers _sockets;
         private readonly Http2ServerOptions _options;
 
         public Server(HostState host)
         {
             _grpc = host.Options;
+            _sockets = new SocketBuffers(host.Buffers.SocketInput, host.Buffers.SocketOutput);
             _options = new Http2ServerOptions
             {
-                MaxConcurrentStreams = _grpc.MaxConcurrentStreams,
+                MaxConcurrentStreams = Math.Min(_grpc.MaxConcurrentStreams, host.Buffers.Streams),
+                StreamWindowBytes = host.Buffers.StreamWindow,
+                SpareStreams = host.Buffers.SpareStreams,
                 KeepaliveInterval = _grpc.KeepaliveInterval,
                 KeepaliveTimeout = _grpc.KeepaliveTimeout,
                 TimeProvider = _grpc.TimeProvider,
@@ -49,11 +53,14 @@ internal sealed class EpollTransport() : GrpcTransport("epoll")
             };
         }
 
+        public int ConnectionBytes => 20 << 10;
+
         public Func<IServiceProvider, IConnectionListenerFactory> AddSockets(
             IServiceCollection services, Func<EndPoint, Socket> bind)
         {
             services.AddSingleton(provider =>
-                new SocketTransport(bind, provider.GetRequiredService<IMemoryPoolFactory<byte>>(), _options.OnError));
+                new SocketTransport(bind, provider.GetRequiredService<IMemoryPoolFactory<byte>>(), _options.OnError)
+                { Buffers = _sockets });
             return static provider => provider.GetRequiredService<SocketTransport>();
         }
 
@@ -61,7 +68,9 @@ internal sealed class EpollTransport() : GrpcTransport("epoll")
             ConnectionContext connection, ConnectionState state, IHttpApplication<TContext> application,
             ConnectionDelegate kestrel)
             where TContext : notnull =>
-            Http2Server.ServeAsync(connection, application, _options, new Pings(new PingPolicy(_grpc, state), state));
+            Http2Server.ServeAsync(
+                connection, application, _options, new Pings(new PingPolicy(_grpc, state), state),
+                state.Pool is null ? null : state.Account.AddBuffered);
 
         public Task SendGoAwayAsync() => _draining.CancelAsync();
     }

@@ -43,12 +43,16 @@ internal sealed class KestrelTransport() : GrpcTransport("kestrel")
 
         private readonly ConcurrentDictionary<KestrelConnection, bool> _connections = new();
 
+        public int ConnectionBytes => 40 << 10;
+
         public Func<IServiceProvider, IConnectionListenerFactory> AddSockets(
             IServiceCollection services, Func<EndPoint, Socket> bind)
         {
             services.Configure<SocketTransportOptions>(sockets =>
             {
                 sockets.CreateBoundListenSocket = bind;
+                sockets.MaxReadBufferSize = host.Buffers.SocketInput;
+                sockets.MaxWriteBufferSize = host.Buffers.SocketOutput;
                 // Use the longest backlog that the system allows. A client that finds it full waits a second to retry.
                 sockets.Backlog = int.MaxValue;
             });
@@ -60,8 +64,8 @@ internal sealed class KestrelTransport() : GrpcTransport("kestrel")
         {
             GrpcServerOptions options = host.Options;
             limits.MaxRequestHeadersTotalSize = limits.Http2.MaxRequestHeaderFieldSize = HeaderBytesMax;
-            limits.Http2.MaxStreamsPerConnection = options.MaxConcurrentStreams;
-            limits.Http2.InitialStreamWindowSize = StreamWindowBytes;
+            limits.Http2.MaxStreamsPerConnection = Math.Min(options.MaxConcurrentStreams, host.Buffers.Streams);
+            limits.Http2.InitialStreamWindowSize = Math.Min(StreamWindowBytes, host.Buffers.StreamWindow);
             limits.Http2.InitialConnectionWindowSize = ConnectionWindowBytes;
             limits.Http2.KeepAlivePingDelay = options.KeepaliveInterval == TimeSpan.Zero
                 ? TimeSpan.MaxValue

@@ -1,0 +1,43 @@
+using EtcdNet.Memory;
+
+namespace EtcdNet.Grpc.Transport;
+
+/// <summary>
+/// Fits the transports' buffers to the memory budget at startup. A client fills them without asking, so their size
+/// determines how many requests can wait. A large budget leaves them at sizes that do not limit throughput.
+/// </summary>
+internal sealed class BufferSizes(MemoryBudget? budget)
+{
+    /// <summary>The memory of an open call or HTTP request, without its messages.</summary>
+    public const int CallBytes = 7 << 10;
+
+    /// <summary>The memory that TLS adds to a connection, mostly in OpenSSL.</summary>
+    public const int TlsBytes = 56 << 10;
+
+    private readonly long _budget = budget?.Bytes ?? long.MaxValue;
+
+    /// <summary>The most that a client can send on a stream before the handler reads. At least HTTP/2's 64 KiB.</summary>
+    public int StreamWindow => Scale(1024, 64 << 10, 768 << 10);
+
+    /// <summary>The received bytes at which a connection stops reading from its socket.</summary>
+    public int SocketInput => Scale(4096, 16 << 10, budget is null ? 1 << 20 : 256 << 10);
+
+    /// <summary>The unsent bytes at which a write to a connection waits.</summary>
+    public int SocketOutput => Scale(4096, 16 << 10, 64 << 10);
+
+    /// <summary>
+    /// The unsent bytes that the kernel may hold, which count against a container's limit. Null for its default.
+    /// </summary>
+    public int? KernelOutput => _budget < 1L << 30 ? Scale(1024, 32 << 10, 1 << 20) : null;
+
+    /// <summary>The streams that a connection keeps for reuse.</summary>
+    public int SpareStreams => Scale(8 << 20, 4, 64);
+
+    /// <summary>
+    /// The open streams of a connection. The budget rejects calls before this limit, which bounds the rejections that a
+    /// client leaves unread.
+    /// </summary>
+    public int Streams => Scale(2 * CallBytes, 100, int.MaxValue);
+
+    private int Scale(int divisor, int min, int max) => (int)Math.Clamp(_budget / divisor, min, max);
+}

@@ -1,0 +1,82 @@
+using System.Buffers;
+using EtcdNet.Memory;
+using Microsoft.AspNetCore.Connections;
+using Microsoft.AspNetCore.Connections.Features;
+
+namespace EtcdNet.Grpc.Transport;
+
+/// <summary>
+/// The memory pool of one connection, from which TLS and HTTP/2 take their buffers. It counts them in the connection's
+/// account, and closes the account when the socket has closed and the connection's requests have ended.
+/// </summary>
+internal sealed class MeteredMemory(MemoryPool<byte> inner, MemoryAccount account)
+    : MemoryPool<byte>, IMemoryPoolFeature
+{
+    // The size of Kestrel's blocks. The larger ones of ConnectionMemory count the same, because their number is fixed.
+    private const int BlockBytes = 4 << 10;
+
+    private int _users = 1;
+
+    public MemoryAccount Account => account;
+
+    public MemoryPool<byte> MemoryPool => this;
+
+    public override int MaxBufferSize => inner.MaxBufferSize;
+
+    /// <summary>Replaces the pool of a new connection.</summary>
+    public static void Attach(ConnectionContext connection, MemoryAccount account)
+    {
+        var memory = new MeteredMemory(connection.Features.Get<IMemoryPoolFeature>()!.MemoryPool, account);
+        connection.Features.Set<IMemoryPoolFeature>(memory);
+        connection.ConnectionClosed.UnsafeRegister(static memory => ((MeteredMemory)memory!).Leave(), memory);
+    }
+
+    /// <summary>Returns the pool of a connection, or null if its host has no budget.</summary>
+    public static MeteredMemory? Of(ConnectionContext connection) =>
+        connection.Features.Get<IMemoryPoolFeature>() as MeteredMemory;
+
+    /// <summary>Returns middleware that keeps the account open while the connection is served.</summary>
+    public static ConnectionDelegate KeepOpen(ConnectionDelegate next) => async connection =>
+    {
+        MeteredMemory memory = Of(connection)!;
+        Interlocked.Increment(ref memory._users);
+        try
+        {
+            await next(connection).ConfigureAwait(false);
+        }
+        finally
+        {
+            memory.Leave();
+        }
+    };
+
+    public override IMemoryOwner<byte> Rent(int minBufferSize = -1)
+    {
+        var rental = new Rental(inner.Rent(minBufferSize), account);
+        account.AddBuffered(BlockBytes);
+        account.AddTransferred(rental.Memory.Length - BlockBytes);
+        return rental;
+    }
+
+    protected override void Dispose(bool disposing)
+    {
+        // The inner pool belongs to the transport.
+    }
+
+    private void Leave()
+    {
+        if (Interlocked.Decrement(ref _users) == 0)
+            account.Dispose();
+    }
+
+    private sealed class Rental(IMemoryOwner<byte> block, MemoryAccount account) : IMemoryOwner<byte>
+    {
+        public Memory<byte> Memory => block.Memory;
+
+        public void Dispose()
+        {
+            block.Dispose();
+            account.AddBuffered(-BlockBytes);
+        }
+    }
+}

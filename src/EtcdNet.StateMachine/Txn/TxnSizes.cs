@@ -1,0 +1,63 @@
+using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Protocol.Wire;
+using EtcdNet.StateMachine.Mvcc;
+using Google.Protobuf.Collections;
+
+namespace EtcdNet.StateMachine.Txn;
+
+/// <summary>Predicts the memory of a transaction from the index alone, over all of its branches.</summary>
+public struct TxnSizes
+{
+    private long _putBytes;
+
+    /// <summary>The number of comparisons and operations.</summary>
+    public int Operations { get; private set; }
+
+    /// <summary>The bytes of the pairs that it can return, or null if they are not few and small.</summary>
+    public long? SmallBytes { get; private set; }
+
+    /// <summary>Examines a transaction. Thread-safe.</summary>
+    public static TxnSizes Of(TxnRequest request, ReadView view)
+    {
+        var sizes = new TxnSizes { SmallBytes = 0 };
+        sizes.Add(request, view);
+        return sizes;
+    }
+
+    /// <summary>Returns the most memory that one of a transaction's reads needs for sorting or filtering.</summary>
+    public static long OfOrdering(TxnRequest request, ReadView view) => request.Success.Concat(request.Failure)
+        .Select(op => op.RequestRange is { } range ? RangeSizes.OfOrdering(range, view)
+            : op.RequestTxn is { } nested ? OfOrdering(nested, view) : 0)
+        .DefaultIfEmpty().Max();
+
+    private void Add(TxnRequest request, ReadView view)
+    {
+        Operations += request.Compare.Count + request.Success.Count + request.Failure.Count;
+        // The failure branch comes first, because it usually has the reads, and they do not see the other's puts.
+        Add(request.Failure, view);
+        Add(request.Success, view);
+    }
+
+    private void Add(RepeatedField<RequestOp> branch, ReadView view)
+    {
+        foreach (RequestOp op in branch.AsSpan())
+        {
+            if (op.RequestTxn is { } nested)
+                Add(nested, view);
+            if (SmallBytes is null)
+                continue;
+            // A read can return everything that the transaction has put before it.
+            SmallBytes += op switch
+            {
+                { RequestRange: { } range } => RangeSizes.OfSmall(range, view) + _putBytes,
+                { RequestPut: { PrevKv: true } put } => RangeSizes.OfSmall(put.Key.Memory, default, view),
+                { RequestDeleteRange: { PrevKv: true } delete } =>
+                    RangeSizes.OfSmall(delete.Key.Memory, delete.RangeEnd.Memory, view) + _putBytes,
+                _ => 0,
+            };
+            _putBytes += op.RequestPut is { } added ? added.Key.Length + added.Value.Length : 0;
+            if (SmallBytes > RangeSizes.SmallBytesMax)
+                SmallBytes = null;
+        }
+    }
+}
