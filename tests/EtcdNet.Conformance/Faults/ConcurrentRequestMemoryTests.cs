@@ -1,0 +1,72 @@
+using EtcdNet.Protocol;
+using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Testing.Clients;
+using EtcdNet.Testing.Processes;
+using Google.Protobuf;
+
+namespace EtcdNet.Conformance.Faults;
+
+/// <summary>With the heap of a 128 MiB container, a member serves requests that together need far more.</summary>
+public sealed class ConcurrentRequestMemoryTests
+{
+    private const int Keys = 3;
+    private static readonly ByteString s_value = ByteString.CopyFrom(new byte[1_000_000]);
+
+    [Fact]
+    public async Task Every_kind_of_large_response_waits_or_is_rejected_with_a_retriable_error()
+    {
+        await using ServerProcess server = await StartAsync();
+        using var client = new EtcdClient(server.ClientUrl);
+        for (int i = 0; i < Keys; i++)
+            _ = (await client.PutAsync(new PutRequest { Key = Text($"k{i}"), Value = s_value })).Answer;
+        var all = new RangeRequest { Key = Text("k"), RangeEnd = Text("l") };
+        var sorted = new RangeRequest(all) { SortTarget = RangeRequest.Types.SortTarget.Value };
+        var read = new TxnRequest { Success = { new RequestOp { RequestRange = all } } };
+        var write = new TxnRequest(read) { Success = { new RequestOp { RequestPut = new() { Key = Text("x") } } } };
+        var swap = new PutRequest { Key = Text("k0"), Value = s_value, PrevKv = true };
+
+        await BurstAsync(() => client.RangeAsync(all), Keys);
+        await BurstAsync(() => client.RangeAsync(sorted), Keys);
+        await BurstAsync(() => client.TxnAsync(read), Keys);
+        await BurstAsync(() => client.TxnAsync(write), Keys);
+        await BurstAsync(() => client.PutAsync(swap), values: 1);
+    }
+
+    [Fact]
+    public async Task A_transaction_that_would_fill_the_heap_is_not_parsed()
+    {
+        await using ServerProcess server = await StartAsync();
+        using var client = new EtcdClient(server.ClientUrl);
+        var huge = new TxnRequest { Success = { Enumerable.Repeat(new RequestOp { RequestTxn = new() }, 500_000) } };
+        Assert.Equal("etcdserver: too many operations in txn request", (await client.TxnAsync(huge)).Message);
+        Assert.Equal(GrpcStatus.OK, (await client.PutAsync("k", "v")).Status);
+    }
+
+    private static ByteString Text(string text) => ByteString.CopyFromUtf8(text);
+
+    private static async Task BurstAsync<T>(Func<Task<GrpcReply<T>>> call, int values)
+        where T : class, IMessage<T>, new()
+    {
+        GrpcStatus[] results = await Task.WhenAll(Enumerable.Range(0, 60).Select(async _ =>
+        {
+            GrpcReply<T> reply = await call();
+            if (reply.Status != GrpcStatus.Unavailable)
+                Assert.Equal(values, reply.Answer.CalculateSize() / s_value.Length);
+            else
+                Assert.Contains("this member's memory", reply.Message, StringComparison.Ordinal);
+            return reply.Status;
+        }));
+        Assert.Contains(GrpcStatus.OK, results);
+    }
+
+    private static async Task<ServerProcess> StartAsync()
+    {
+        var place = ServerPlace.OnLoopback("default") with
+        {
+            Environment = new Dictionary<string, string> { ["DOTNET_GCHeapHardLimit"] = "6000000" },
+        };
+        var server = ServerProcess.Create(ServerTarget.EtcdNet, place, null, "--unsafe-no-fsync");
+        await server.StartAsync();
+        return server;
+    }
+}

@@ -1,0 +1,105 @@
+using System.Text;
+using EtcdNet.Memory;
+using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Protocol.Mvccpb;
+using EtcdNet.Testing;
+using Google.Protobuf;
+
+namespace EtcdNet.Grpc.Tests.Budget;
+
+/// <summary>Tests that a host counts its connections, calls and buffers. The budget runs on a manual clock.</summary>
+public sealed class BudgetedHostTests
+{
+    private readonly ManualTimeProvider _time = new();
+    private readonly MemoryBudget _budget;
+
+    public BudgetedHostTests() => _budget = new MemoryBudget(16 << 20, _time);
+
+    [Fact]
+    public async Task Large_calls_take_turns_and_arrive_intact()
+    {
+        await using EchoHost host = await StartAsync();
+        var random = new Random(TestSeed.Next());
+        // The last message is serialized in two sections.
+        int[] sizes = [.. Enumerable.Range(0, 20).Select(_ => random.Next(60_000, 900_000)), 3_000_000];
+        using (var client = new GrpcClient(host.Url))
+        {
+            await Task.WhenAll(sizes.Select(async size =>
+            {
+                byte[] value = new byte[size];
+                random.NextBytes(value);
+                var sent = new KeyValue { Value = ByteString.CopyFrom(value) };
+                Assert.Equal(sent, (await client.UnaryAsync(EchoHost.Repeat, sent, KeyValue.Parser)).Message);
+            }));
+        }
+        await IdleAsync();
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Without_room_a_large_request_is_rejected_and_a_small_one_is_served(bool isCompressed)
+    {
+        await using EchoHost host = await StartAsync();
+        using var client = new GrpcClient(host.Url);
+        _budget.Internal.AddBuffered(_budget.DataBytes);
+        byte[] large = new PutRequest { Value = ByteString.CopyFrom(new byte[500_000]) }.ToByteArray();
+        Task<GrpcResult<PutResponse>> waiting = client.RawUnaryAsync(
+            EchoHost.Put, isCompressed ? GrpcClient.Frame(GrpcClient.Gzip(large), 1) : GrpcClient.Frame(large),
+            PutResponse.Parser, default, ("grpc-encoding", "gzip"));
+        await Eventually.TrueAsync(() => _time.ActiveTimers == 1, "the request waits");
+        Assert.NotNull((await client.UnaryAsync(EchoHost.Put, new PutRequest(), PutResponse.Parser)).Message);
+        _time.Advance(MemoryBudget.WaitLimit);
+        Assert.Equal(
+            ((int)GrpcStatusCode.Unavailable, MemoryBudgetException.Text),
+            ((await waiting).Code, (await waiting).Text));
+    }
+
+    [Fact]
+    public async Task Unfinished_stream_messages_end_their_connection()
+    {
+        await using EchoHost host = await StartAsync();
+        using RawHttp2 client = await RawHttp2.ConnectAsync(host.Port);
+        byte[] part = GrpcClient.Frame(new byte[1 << 20])[..16_000];
+        // The server may close the connection before everything is sent.
+        await client.SendAsync([.. Enumerable.Range(0, 400).Select(static i => (2 * i) + 1).SelectMany(id =>
+            Enumerable.Repeat(new Frame(Frame.Data, 0, id, part), 4).Prepend(Open(id, EchoHost.Watch)))])
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
+        await Eventually.TrueAsync(() => _budget.CountOf(Shortage.ClosedConnection) == 1, "the connection is closed");
+        await IdleAsync();
+    }
+
+    [Fact]
+    public async Task Unfinished_HTTP_headers_count()
+    {
+        await using EchoHost host = await StartAsync();
+        using (RawHttp2 client = await RawHttp2.ConnectAsync(host.Port, preface: false))
+        {
+            await client.SendAsync(Encoding.ASCII.GetBytes("GET / HTTP/1.1\r\nLong: " + new string('x', 30_000)));
+            await Eventually.TrueAsync(() => _budget.Buffered > 0, "the header counts");
+        }
+        await IdleAsync();
+    }
+
+    [Fact]
+    public async Task A_deadline_in_the_middle_of_a_response_resets_the_stream_with_CANCEL()
+    {
+        await using EchoHost host = await StartAsync();
+        using var writer = new GrpcClient(host.Url);
+        var put = new PutRequest { Key = ByteString.CopyFromUtf8("k"), Value = ByteString.CopyFrom(new byte[900_000]) };
+        await writer.UnaryAsync(EchoHost.Put, put, PutResponse.Parser);
+        using RawHttp2 client = await RawHttp2.ConnectAsync(host.Port);
+        await client.SendAsync(
+            Open(1, EchoHost.Range, [0, .. RawHttp2.PlainString("grpc-timeout"), .. RawHttp2.PlainString("2S")]),
+            new Frame(Frame.Data, Frame.EndStream, 1, RawHttp2.RangeBody("k")));
+        Assert.Equal([0, 0, 0, 8], (await client.ReadAsync(Frame.Reset))!.Payload);
+    }
+
+    private static Frame Open(int id, string path, params byte[] fields) => new(
+        Frame.Headers, Frame.EndHeaders, id, [.. RawHttp2.HeaderBlock(path, "localhost", huffman: false), .. fields]);
+
+    private Task<EchoHost> StartAsync() => EchoHost.StartAsync(new GrpcServerOptions { Memory = _budget });
+
+    private Task IdleAsync() => Eventually.TrueAsync(
+        () => (_budget.UsedBySessions, _budget.Reserved, _budget.Buffered) == (0, 0, 0), "the budget is empty");
+}

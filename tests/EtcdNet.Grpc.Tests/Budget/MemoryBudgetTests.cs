@@ -1,0 +1,213 @@
+using EtcdNet.Memory;
+using EtcdNet.Testing;
+
+namespace EtcdNet.Grpc.Tests.Budget;
+
+/// <summary>Tests the rules of the memory budget on a manual clock. Each of its halves has 16 MiB.</summary>
+public sealed class MemoryBudgetTests
+{
+    private const int MiB = 1 << 20;
+
+    private readonly ManualTimeProvider _time = new();
+    private readonly MemoryBudget _budget;
+    private readonly Dictionary<MemoryAccount, Task> _aborted = [];
+
+    public MemoryBudgetTests() => _budget = new MemoryBudget(32 * MiB, _time);
+
+    private long Closed => _budget.CountOf(Shortage.ClosedConnection);
+
+    [Fact]
+    public async Task Work_waits_for_room_and_then_fails()
+    {
+        MemoryReservation[] full = Fill();
+        (Task first, Task second) = (Reserve(Open(), 8 * MiB).Done, Reserve(Open(), 8 * MiB).Done);
+        Pass(4);
+        full[0].Dispose();
+        await first;
+        Pass(1);
+        await Assert.ThrowsAsync<MemoryBudgetException>(() => second);
+        // The holders wait for the member and not for their clients, so they keep their connections.
+        Assert.Equal((2, 1, 0), (_budget.CountOf(Shortage.Waited), _budget.CountOf(Shortage.Rejected), Closed));
+    }
+
+    [Fact]
+    public void A_client_does_not_wait_behind_the_backlog_of_another()
+    {
+        MemoryReservation[] full = Fill();
+        MemoryAccount busy = Open();
+        for (int i = 0; i < 100; i++)
+            Reserve(busy, MiB);
+        MemoryReservation other = Reserve(Open(), MiB).Memory;
+        full[0].Release(2 * MiB);
+        Assert.Equal(MiB, other.Bytes);
+    }
+
+    [Fact]
+    public void A_small_request_passes_many_large_ones_but_does_not_starve_them()
+    {
+        MemoryReservation[] full = Fill();
+        MemoryReservation[] large = [.. Enumerable.Range(0, 50).Select(_ => Reserve(Open(), 4 * MiB).Memory)];
+        full[0].Release(5 * MiB);
+        MemoryAccount small = Open();
+        int served = 0;
+        while (served < 1000 && Reserve(small, 64 << 10).Memory is { Bytes: > 0 } memory)
+        {
+            memory.Dispose();
+            served++;
+        }
+        Assert.InRange(served, 50, 64);
+        large[0].Dispose();
+        Assert.Equal(4 * MiB, large[1].Bytes);
+    }
+
+    [Fact]
+    public void Oversized_work_runs_one_at_a_time_beside_small_work()
+    {
+        MemoryReservation first = Reserve(Open(), 99 * MiB).Memory, second = Reserve(Open(), 99 * MiB).Memory;
+        Assert.Equal((99 * MiB, 0, MiB), (first.Bytes, second.Bytes, Reserve(Open(), MiB).Memory.Bytes));
+        first.Dispose();
+        Assert.Equal(99 * MiB, second.Bytes);
+    }
+
+    [Fact]
+    public void Unauthenticated_clients_leave_room_for_users()
+    {
+        _budget.RequiresVerification = static () => true;
+        for (int i = 0; i < 100; i++)
+            Reserve(Open(isVerified: false), MiB);
+        Assert.Equal(9 * MiB, _budget.Reserved);
+        MemoryReservation user = Reserve(Open(), 6 * MiB).Memory;
+        user.IsPacedByClient = true;
+        Pass(4);
+        Assert.Equal((6 * MiB, 0), (user.Bytes, Closed));
+    }
+
+    [Fact]
+    public async Task A_slow_client_loses_its_connection_only_while_others_wait()
+    {
+        MemoryReservation[] full = Fill();
+        Array.ForEach(full, static memory => memory.IsPacedByClient = true);
+        Pass(60);
+        Assert.Equal(0, Closed);
+        Reserve(Open(), MiB);
+        for (int i = 0; i < 5; i++)
+        {
+            full[0].Account.AddTransferred(1000);
+            full[1].Account.AddTransferred(MiB);
+            Pass(0.5);
+        }
+        Assert.Equal(1, Closed);
+        await _aborted[full[0].Account];
+    }
+
+    [Fact]
+    public async Task Overfilled_buffers_close_the_largest_holder_at_once()
+    {
+        (MemoryAccount small, MemoryAccount large) = (Open(), Open());
+        small.AddBuffered(2 * MiB);
+        for (int i = 0; i < 30; i++)
+            large.AddBuffered(MiB);
+        Assert.Equal(1, Closed);
+        await _aborted[large];
+        large.Dispose();
+        large.AddBuffered(-MiB);
+        Assert.Equal(2 * MiB, _budget.Buffered);
+    }
+
+    [Fact]
+    public async Task Work_that_holds_memory_and_needs_more_does_not_deadlock()
+    {
+        MemoryReservation[] all = [.. Enumerable.Range(0, 16).Select(_ => Reserve(Open(), MiB).Memory)];
+        Task[] growing = [.. all.Select(static async memory =>
+        {
+            using (memory)
+                await memory.ReserveAsync(7 * MiB, default);
+        })];
+        await Assert.ThrowsAsync<MemoryBudgetException>(
+            () => Task.WhenAll(growing).WaitAsync(TimeSpan.FromSeconds(30)));
+        Assert.All(growing[..4], static task => Assert.True(task.IsCompletedSuccessfully));
+    }
+
+    [Fact]
+    public void A_client_with_many_calls_leaves_room_for_others_and_for_its_own_renewals()
+    {
+        MemoryAccount greedy = Open();
+        int calls = Enumerable.Range(0, 10_000).Count(_ => greedy.TryAddSession(8 << 10));
+        Assert.InRange(calls, 1500, 1700);
+        Assert.True(Open().TryAddSession(MiB));
+        Assert.Equal(4, Enumerable.Range(0, 100).Count(_ => greedy.TryAddEssentialSession(8 << 10)));
+    }
+
+    [Fact]
+    public async Task A_new_connection_replaces_idle_ones_and_never_the_established_users()
+    {
+        MemoryAccount[] open = [.. Enumerable.Range(0, 7).Select(_ => Open(bytes: 2 * MiB))];
+        foreach (MemoryAccount account in open.Where(account => account != open[2]))
+            Assert.True(account.TryAddSession(1000));
+        Task<MemoryAccount> next = _budget.OpenAccountAsync(2 * MiB, static () => { }, default).AsTask();
+        Pass(1);
+        Assert.Equal(0, Closed);
+        Pass(10);
+        Assert.Equal(2, Closed);
+        await Task.WhenAll(_aborted[open[2]], _aborted[open[6]]);
+        open[2].Dispose();
+        await next.InTimeAsync();
+    }
+
+    [Fact]
+    public void Random_work_stays_within_the_budget_and_leaves_nothing_behind()
+    {
+        var random = new Random(TestSeed.Next());
+        _budget.RequiresVerification = static () => true;
+        MemoryAccount[] accounts = [.. Enumerable.Range(0, 8).Select(i => Open(isVerified: i % 2 == 0))];
+        MemoryReservation[] work = [.. Enumerable.Range(0, 40).Select(i => new MemoryReservation(accounts[i % 8]))];
+        for (int step = 0; step < 5000; step++)
+        {
+            int i = random.Next(work.Length), bytes = random.Next(1 << random.Next(26));
+            Action[] steps =
+            [
+                () => _ = work[i].ReserveAsync(bytes, default).AsTask(),
+                () => work[i].TryReserveSpare(bytes),
+                () => work[i].Release(bytes),
+                () => work[i].IsPacedByClient = bytes % 2 == 0,
+                () => Pass(0.1),
+                () =>
+                {
+                    work[i].Dispose();
+                    work[i] = new MemoryReservation(work[i].Account);
+                },
+            ];
+            steps[random.Next(steps.Length)]();
+            Assert.Equal(work.Sum(static memory => Math.Min(memory.Bytes, 9 * MiB)), _budget.Reserved);
+            Assert.InRange(_budget.Reserved, 0, _budget.DataBytes);
+        }
+        Array.ForEach(work, static memory => memory.Dispose());
+        Array.ForEach(accounts, static account => account.Dispose());
+        Pass(1);
+        Assert.Equal((0, 0, 0), (_budget.Reserved, _budget.UsedBySessions, _time.ActiveTimers));
+    }
+
+    private static (MemoryReservation Memory, Task Done) Reserve(MemoryAccount account, long bytes)
+    {
+        var memory = new MemoryReservation(account);
+        return (memory, memory.ReserveAsync(bytes, default).AsTask());
+    }
+
+    private MemoryReservation[] Fill() => [Reserve(Open(), 8 * MiB).Memory, Reserve(Open(), 8 * MiB).Memory];
+
+    private MemoryAccount Open(bool isVerified = true, long bytes = 1000)
+    {
+        var aborted = new TaskCompletionSource<bool>();
+        Task<MemoryAccount> opening = _budget.OpenAccountAsync(bytes, () => aborted.SetResult(true), default).AsTask();
+        Assert.True(opening.IsCompleted);
+        opening.Result.IsVerified = isVerified;
+        _aborted[opening.Result] = aborted.Task.InTimeAsync();
+        return opening.Result;
+    }
+
+    private void Pass(double seconds)
+    {
+        for (int tick = 0; tick < TimeSpan.FromSeconds(seconds) / MemoryBudget.TickInterval; tick++)
+            _time.Advance(MemoryBudget.TickInterval);
+    }
+}
