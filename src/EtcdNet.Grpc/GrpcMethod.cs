@@ -53,7 +53,8 @@ public abstract class GrpcMethod
     /// </summary>
     public bool IsLongLived { get; private set; }
 
-    internal bool MayWait { get; private set; }
+    /// <summary>Whether a call can last indefinitely, and therefore counts its request as session memory.</summary>
+    public bool MayWait { get; private set; }
 
     internal bool IsEssential { get; private set; }
 

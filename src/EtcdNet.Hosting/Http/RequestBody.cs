@@ -22,8 +22,9 @@ internal sealed class RequestBody(PipeReader reader, long? length, int bytesMax,
     // Messages up to this size need no reservation. It is also the most that is read beyond the end of a message.
     private const int SmallBytes = 4 << 10;
     private const int HeadBytes = 16 << 10;
-    private const int ReadAheadBytes = 64 << 10;
 
+    // What the transport can buffer during a wait. The host does not set it for a WebSocket.
+    private readonly long _readAheadBytes = Math.Max(memory.UnreadBytes, 64 << 10);
     private byte[] _bytes = [];
     private int _start;
     private int _end;
@@ -94,6 +95,7 @@ internal sealed class RequestBody(PipeReader reader, long? length, int bytesMax,
     public ValueTask EndMessageAsync(int bytes, long parsedBytes, CancellationToken cancellation)
     {
         long total = Math.Max(bytes <= SmallBytes ? 0 : (long)Copies * bytes, parsedBytes);
+        memory.UnreadBytes = 0;
         memory.SetPaced(false);
         memory.Resize(Math.Min(total, memory.Bytes));
         return memory.GrowToAsync(total, cancellation);
@@ -108,14 +110,6 @@ internal sealed class RequestBody(PipeReader reader, long? length, int bytesMax,
         SetSession(0);
     }
 
-    /// <summary>Turns the reservation into session memory, for a call that can last as long as it wants.</summary>
-    /// <exception cref="MemoryBudgetException">The budget has no room.</exception>
-    public void KeepAsSession()
-    {
-        SetSession(memory.Bytes);
-        memory.Resize(0);
-    }
-
     public void Dispose() => Consume(Buffered.Length);
 
     private async ValueTask GrowAsync(long expected, CancellationToken cancellation)
@@ -126,9 +120,8 @@ internal sealed class RequestBody(PipeReader reader, long? length, int bytesMax,
             MoveTo(HeadBytes);
             return;
         }
-        memory.UnreadBytes = Math.Min(expected - _end, ReadAheadBytes);
+        memory.UnreadBytes = Math.Min(expected - _end, _readAheadBytes);
         await memory.GrowToAsync(Copies * expected, cancellation).ConfigureAwait(false);
-        memory.UnreadBytes = 0;
         memory.SetPaced(true);
         MoveTo((int)Math.Min(expected, 4L * _end));
     }

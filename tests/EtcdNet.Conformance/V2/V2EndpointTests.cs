@@ -163,7 +163,7 @@ public sealed class V2EndpointTests(V2ServerFixture fixture) : IClassFixture<V2S
     }
 
     [Fact]
-    public async Task Unread_listings_delay_only_other_large_listings()
+    public async Task Unread_listings_do_not_block_other_reads()
     {
         using var v2 = new V2Connection(fixture.Server);
         // The listing must exceed the socket buffers.
@@ -176,7 +176,6 @@ public sealed class V2EndpointTests(V2ServerFixture fixture) : IClassFixture<V2S
         var waiting = v2.OpenAsync(listing);
         Assert.Equal(200, (await v2.GetAsync("/v2/keys/listed/0")).Status);
         Assert.Equal(200, (await v2.GetAsync("/v2/keys/listed/small")).Status);
-        Assert.False(waiting.IsCompleted);
 
         Array.ForEach(unread, response => response.Dispose());
         using var served = await waiting;

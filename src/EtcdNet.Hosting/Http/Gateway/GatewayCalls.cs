@@ -18,9 +18,10 @@ internal static class GatewayCalls
             await new JsonBodyReader(body).ReadMessageAsync(method.Request, exchange.Aborted).ConfigureAwait(false)
             ?? JsonMessageParser.Parse([], method.Request);
         bool isUnary = method.Kind == MethodType.Unary;
-        if (!isUnary || method.Path is "/v3lockpb.Lock/Lock" or "/v3electionpb.Election/Campaign")
-            body.KeepAsSession();
         await using GrpcLoopbackCall call = start(request, exchange.Aborted);
+        // A call that can last indefinitely counts its request as session memory.
+        if (!isUnary || method.MayWait)
+            body.Memory.Resize(0);
         JsonMessageSchema shape = JsonMessageSchema.Of(method.Response);
         await (isUnary ? response.SendUnaryAsync(call, shape, body.Memory) : response.SendLinesAsync(call, shape))
             .ConfigureAwait(false);

@@ -129,7 +129,9 @@ internal sealed class JsonGateway(FrozenDictionary<string, GrpcMethod> routes, I
         // Allow twice the gRPC message limit, because base64 adds a third and JSON may contain whitespace.
         int bytesMax = checked(2 * loopback.MaxReceiveMessageSize);
         // The response uses the HTTP request's own reservation, and a stream needs both at once.
-        var memory = new MemoryReservation(context.Memory().Account);
+        MemoryReservation outer = context.Memory();
+        var memory = new MemoryReservation(outer.Account) { UnreadBytes = outer.UnreadBytes };
+        outer.UnreadBytes = 0;
         using var body = new RequestBody(exchange.Body, exchange.BodyLength, bytesMax, memory);
         try
         {
