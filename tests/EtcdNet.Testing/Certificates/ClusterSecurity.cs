@@ -18,6 +18,7 @@ public sealed class ClusterSecurity : IDisposable
     private readonly CertificateWishes _wishes = new() { To = DateTimeOffset.UtcNow.AddDays(90) };
     private readonly TestCertificates _authority;
     private readonly X509Certificate2 _root;
+    private readonly X509Certificate2 _nameless;
 
     public ClusterSecurity()
     {
@@ -35,7 +36,17 @@ public sealed class ClusterSecurity : IDisposable
                 RevocationMode = X509RevocationMode.NoCheck,
             },
         };
+        (certificate, key) = _authority.Issue("nameless", _wishes with { Subject = new("O=nameless") });
+        _nameless = X509Certificate2.CreateFromPemFile(certificate, key);
+        Nameless = new SslClientAuthenticationOptions
+        {
+            ClientCertificateContext = SslStreamCertificateContext.Create(_nameless, null, offline: true),
+            CertificateChainPolicy = Root.CertificateChainPolicy,
+        };
     }
+
+    /// <summary>The settings of a client whose certificate names no user, so that it needs a token.</summary>
+    public SslClientAuthenticationOptions Nameless { get; }
 
     /// <summary>The settings of a client that is root by its certificate.</summary>
     public SslClientAuthenticationOptions Root { get; }
@@ -84,6 +95,7 @@ public sealed class ClusterSecurity : IDisposable
     public void Dispose()
     {
         _root.Dispose();
+        _nameless.Dispose();
         _authority.Dispose();
     }
 }

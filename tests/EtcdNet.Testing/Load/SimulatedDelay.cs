@@ -4,7 +4,7 @@ namespace EtcdNet.Testing.Load;
 /// A delay that is part of a scenario, such as a client's backoff or the length of a fault. Never use it to wait for
 /// something to happen.
 /// </summary>
-internal static class SimulatedDelay
+public static class SimulatedDelay
 {
     /// <summary>Completes after the given time.</summary>
     public static Task PassAsync(TimeSpan time, CancellationToken cancellation = default) =>

@@ -7,7 +7,7 @@ using EtcdNet.Testing.Processes;
 namespace EtcdNet.Testing.Matrix;
 
 /// <summary>A lease that is kept alive throughout a row.</summary>
-internal sealed class MatrixLease(string name, long id, CallLog log)
+public sealed class MatrixLease(string name, long id, CallLog log)
 {
     /// <summary>The TTL.</summary>
     public const int Seconds = 10;

@@ -16,7 +16,7 @@ namespace EtcdNet.Testing.Matrix;
 /// the Go client does. If that client would give up, the watch counts as lost and is created again, as an application
 /// would do.
 /// </summary>
-internal sealed class MatrixWatch(string name, long firstRevision, CallLog log)
+public sealed class MatrixWatch(string name, long firstRevision, CallLog log)
 {
     private static readonly TimeSpan s_resumeDelay = TimeSpan.FromMilliseconds(25);
     private static readonly TimeSpan s_recreateDelay = TimeSpan.FromMilliseconds(500);

@@ -1,0 +1,51 @@
+using System.Net.Security;
+using System.Text.RegularExpressions;
+using EtcdNet.Testing.Processes;
+
+namespace EtcdNet.Cluster.Tests.Overload;
+
+/// <summary>A member in a memory cgroup.</summary>
+internal sealed partial class LimitedMember
+{
+    private readonly MemoryCgroup _cgroup;
+    private volatile string? _outOfMemory;
+
+    public LimitedMember(ServerProcess server, MemoryCgroup cgroup)
+    {
+        (Server, _cgroup) = (server, cgroup);
+        server.LineWritten = line => _outOfMemory ??= OutOfMemory().IsMatch(line) ? line : null;
+    }
+
+    public ServerProcess Server { get; }
+
+    /// <summary>The most anonymous memory that <see cref="CheckAsync"/> has seen.</summary>
+    public long PeakBytes { get; private set; }
+
+    /// <summary>Samples the memory usage, and fails if the member has exited or run out of memory.</summary>
+    public async Task CheckAsync()
+    {
+        PeakBytes = Math.Max(PeakBytes, _cgroup.AnonymousBytes);
+        if (!Server.IsRunning)
+            Fail($"exited with code {await Server.WaitForExitAsync()}, OOM kills: {_cgroup.OomKills}");
+        if (_outOfMemory is { } line)
+            Fail($"logged {Shorten(line, 1500)}");
+    }
+
+    /// <summary>Returns the metrics of the memory budget, without their common prefix.</summary>
+    public async Task<Dictionary<string, double>> BudgetAsync(SslClientAuthenticationOptions tls)
+    {
+        const string Prefix = "etcdnet_memory_budget_";
+        using var http = new HttpClient(new SocketsHttpHandler { SslOptions = tls, UseProxy = false });
+        string metrics = await http.GetStringAsync(new Uri(Server.ClientUrl, "/metrics"));
+        return metrics.Split('\n').Where(static line => line.StartsWith(Prefix)).Select(static line => line.Split(' '))
+            .ToDictionary(static fields => fields[0][Prefix.Length..], static fields => double.Parse(fields[1]));
+    }
+
+    private static string Shorten(string line, int length) => line[..Math.Min(line.Length, length)];
+
+    [GeneratedRegex("out ?of ?memory|insufficient ?memory", RegexOptions.IgnoreCase)]
+    private static partial Regex OutOfMemory();
+
+    private void Fail(string problem) => Assert.Fail($"{Server.Name} {problem}\nits log ends with:\n"
+        + string.Join('\n', Server.Log.Split('\n').TakeLast(12).Select(static line => Shorten(line, 250))));
+}

@@ -1,0 +1,176 @@
+using System.Diagnostics;
+using System.Net;
+using EtcdNet.Testing;
+using EtcdNet.Testing.Load;
+using EtcdNet.Testing.Processes;
+using Xunit.Abstractions;
+
+namespace EtcdNet.Cluster.Tests.Overload;
+
+/// <summary>Overloads members that have real memory limits. docs/internals/testing.md lists the settings.</summary>
+[Collection(nameof(RunsAlone))]
+public sealed class OverloadTests(ITestOutputHelper output)
+{
+    private const int UsualClients = 2000;
+    private const int UsualSeconds = 20;
+    private readonly int _clients = TestSeed.Setting("ETCDNET_OVERLOAD_CLIENTS", UsualClients);
+    private readonly int _seconds = TestSeed.Setting("ETCDNET_OVERLOAD_SECONDS", UsualSeconds);
+    private readonly string[] _kinds = (Environment.GetEnvironmentVariable("ETCDNET_OVERLOAD_KINDS") ?? "")
+        .Split(',', StringSplitOptions.RemoveEmptyEntries);
+
+    private readonly CallLog _log = new();
+    private string _phase = "setup";
+
+    [Fact]
+    public void The_load_has_every_RPC() => Assert.Equal(
+        RpcSamples.Methods.Keys.Select(RpcSamples.PathOf).Order(),
+        LoadCatalog.All(new LoadData()).Where(static request => request.Wire == Wire.Grpc)
+            .Select(static request => request.Path).Distinct().Order());
+
+    [Theory]
+    [InlineData(128, "epoll")]
+    [InlineData(128, "kestrel")]
+    [InlineData(256, "epoll")]
+    [InlineData(256, "kestrel")]
+    public async Task Members_survive_and_serve_steady_clients(int mebibytes, string transport)
+    {
+        ServerTarget.RequireNative();
+        int seed = TestSeed.Next($"{mebibytes} {transport}");
+        output.WriteLine($"seed {seed}");
+        await using var cluster = new LimitedCluster(mebibytes, transport);
+        await cluster.StartAsync();
+        try
+        {
+            // xUnit's synchronization context has only two threads.
+            await Task.Run(() => RunAsync(cluster, seed));
+        }
+        catch (Exception error)
+        {
+            throw new InvalidOperationException($"seed {seed}, {_phase}; logs: {cluster.Logs}", error);
+        }
+        finally
+        {
+            output.WriteLine($"peak anonymous memory: {Peaks(cluster)}");
+            await File.WriteAllLinesAsync(Path.Combine(cluster.Logs, "clients.log"), _log.Notes);
+        }
+    }
+
+    private static string Peaks(LimitedCluster cluster) =>
+        string.Join(", ", cluster.Members.Select(static member => member.PeakBytes >> 20)) + " MiB";
+
+    /// <summary>Runs work while checking the members and clients, and cancels it as soon as a check fails.</summary>
+    private static async Task SuperviseAsync(
+        LimitedCluster cluster, SteadyClients? steady, Func<CancellationToken, Task> work)
+    {
+        using var stop = new CancellationTokenSource();
+        using var timer = new PeriodicTimer(TimeSpan.FromMilliseconds(50));
+        Task working = work(stop.Token);
+        try
+        {
+            for (bool isDone = false; !isDone; await timer.WaitForNextTickAsync())
+            {
+                isDone = working.IsCompleted;
+                await Task.WhenAll(cluster.Members.Select(static member => member.CheckAsync()));
+                await (steady?.CheckAsync() ?? Task.CompletedTask);
+            }
+
+            await working;
+        }
+        finally
+        {
+            await stop.CancelAsync();
+            await working.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+    }
+
+    private async Task RunAsync(LimitedCluster cluster, int seed)
+    {
+        var data = new LoadData();
+        await data.CreateAsync(cluster.Endpoints);
+        var crowd = new Crowd(cluster, Wanted(LoadCatalog.All(data)), data.Token);
+        var idle = await BudgetsAsync(cluster);
+        await using (var steady = new SteadyClients(cluster.Endpoints, _log))
+        {
+            await steady.StartAsync(data);
+            try
+            {
+                await SuperviseAsync(cluster, steady, stop => LoadAsync(cluster, crowd, steady, seed, stop));
+            }
+            finally
+            {
+                output.WriteLine(string.Join('\n', crowd.Summary().Append(steady.Summary)));
+            }
+        }
+
+        Enter(cluster, "return to idle");
+        await SuperviseAsync(cluster, null, _ => ReturnToIdleAsync(cluster, idle));
+    }
+
+    private async Task LoadAsync(
+        LimitedCluster cluster, Crowd crowd, SteadyClients steady, int seed, CancellationToken stop)
+    {
+        double shortages = await ShortagesAsync(cluster);
+        long start = Stopwatch.GetTimestamp();
+        foreach (LoadPhase phase in LoadPhase.Plan(seed, _seconds, _clients, crowd.Kinds))
+        {
+            stop.ThrowIfCancellationRequested();
+            Enter(cluster, phase.ToString());
+            await crowd.RunAsync(phase, stop);
+        }
+
+        bool isFull = _kinds.Length == 0 && _clients >= UsualClients && _seconds >= UsualSeconds;
+        Assert.True(crowd.Successes > (isFull ? 100 : 0), $"only {crowd.Successes} requests succeeded");
+        Assert.True(!isFull || steady.WereServedAfter(start), "a steady client was not served during the load");
+        Enter(cluster, "requests after the load");
+        await Task.WhenAll(cluster.Endpoints.All
+            .Select((url, i) => crowd.ProbeAsync(url, i == 0 ? HttpVersion.Version11 : HttpVersion.Version20, stop))
+            .Append(steady.VerifyAsync(stop)));
+        Assert.True(!isFull || await ShortagesAsync(cluster) > shortages, "the load did not reach the budget");
+    }
+
+    private static Task<Dictionary<string, double>[]> BudgetsAsync(LimitedCluster cluster) =>
+        Task.WhenAll(cluster.Members.Select(member => member.BudgetAsync(cluster.Security.Root)));
+
+    private static async Task<double> ShortagesAsync(LimitedCluster cluster) =>
+        (await BudgetsAsync(cluster)).SelectMany(static budget => budget)
+            .Where(static metric => metric.Key is "waits_total" or "rejections_total" or "closed_connections_total")
+            .Sum(static metric => metric.Value);
+
+    private async Task ReturnToIdleAsync(LimitedCluster cluster, Dictionary<string, double>[] idle)
+    {
+        Assert.True(idle[0].ContainsKey("bytes"), "the server has no memory budget");
+        var now = idle;
+        try
+        {
+            await Deadline.UntilAsync(
+                async () => (now = await BudgetsAsync(cluster)).Zip(idle).All(IsNearIdle),
+                LimitedCluster.Patience,
+                "the budget's usage to return to near idle");
+        }
+        finally
+        {
+            foreach (var budget in now)
+                output.WriteLine("budget: " + string.Join(", ", budget.Select(static m => $"{m.Key} {m.Value}")));
+        }
+
+        static bool IsNearIdle((Dictionary<string, double> Now, Dictionary<string, double> Idle) budget) =>
+            new[] { "sessions", "reserved", "buffers" }.Select(static use => $"used_bytes{{use=\"{use}\"}}")
+                .All(gauge => budget.Now[gauge] <= budget.Idle[gauge] + (budget.Idle["bytes"] / 32));
+    }
+
+    private LoadRequest[] Wanted(LoadRequest[] all)
+    {
+        string[] known = [.. all.Select(static request => request.Kind).Distinct()];
+        Assert.True(_kinds.All(kind => known.Contains(kind.TrimStart('-'))), $"kinds: {string.Join(',', known)}");
+        bool onlyExcludes = _kinds.All(static kind => kind[0] == '-');
+        return Array.FindAll(
+            all, request => onlyExcludes ? !_kinds.Contains("-" + request.Kind) : _kinds.Contains(request.Kind));
+    }
+
+    private void Enter(LimitedCluster cluster, string phase)
+    {
+        _phase = phase;
+        _log.Note(phase);
+        Console.Error.WriteLine($"{DateTime.UtcNow:HH:mm:ss} {phase} (peaks so far: {Peaks(cluster)})");
+    }
+}
