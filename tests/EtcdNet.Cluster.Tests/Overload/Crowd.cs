@@ -77,7 +77,7 @@ internal sealed class Crowd(LimitedCluster cluster, LoadRequest[] requests, stri
         }
 
         foreach (var (error, count) in _errors.ToArray().OrderByDescending(static entry => entry.Value).Take(8))
-            yield return $"{count,7} x {error}";
+            yield return $"{count,7} x {error.ReplaceLineEndings(" ")}";
     }
 
     private async Task RunClientAsync(
@@ -94,6 +94,11 @@ internal sealed class Crowd(LimitedCluster cluster, LoadRequest[] requests, stri
         LoadConnection? own = null;
         while (await ThinkAsync(random, end))
         {
+            // If this process starts more handshakes than it can compute, none finishes and the steady clients starve.
+            while (hasOwn && own is null && ThreadPool.PendingWorkItemCount > 16 && !end.IsCancellationRequested)
+                await ThinkAsync(Random.Shared, end);
+            if (end.IsCancellationRequested)
+                break;
             if (hasOwn)
                 own ??= new LoadConnection(common.Member, cluster.Security.Nameless, window) { Version = version };
             LoadRequest[] kind = choices[random.Next(choices.Length)];

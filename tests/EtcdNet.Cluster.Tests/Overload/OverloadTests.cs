@@ -39,6 +39,9 @@ public sealed class OverloadTests(ITestOutputHelper output)
         output.WriteLine($"seed {seed}");
         await using var cluster = new LimitedCluster(mebibytes, transport);
         await cluster.StartAsync();
+        // Canceling thousands of calls occupies threads for seconds, which must not delay the steady clients.
+        ThreadPool.GetMinThreads(out int workers, out int ports);
+        ThreadPool.SetMinThreads(Math.Max(workers, 8), ports);
         try
         {
             // xUnit's synchronization context has only two threads.
@@ -50,6 +53,7 @@ public sealed class OverloadTests(ITestOutputHelper output)
         }
         finally
         {
+            ThreadPool.SetMinThreads(workers, ports);
             output.WriteLine($"peak anonymous memory: {Peaks(cluster)}");
             await File.WriteAllLinesAsync(Path.Combine(cluster.Logs, "clients.log"), _log.Notes);
         }
