@@ -63,6 +63,7 @@ public sealed class GrpcHost : IAsyncDisposable
         if (_listeners.Count == 0)
             throw new ArgumentException("no address to listen on", nameof(endpoints));
         _state = new HostState(options);
+        _listeners.ForEach(listener => listener.AcceptFailed = _state.AcceptFailed);
         _transport = options.Transport.CreateServer(_state);
         _methods = [.. methods];
         if (_methods.GroupBy(static method => method.Path, StringComparer.Ordinal).FirstOrDefault(static rows => rows.Count() > 1) is { } twice)

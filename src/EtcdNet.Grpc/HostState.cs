@@ -64,6 +64,9 @@ internal sealed partial class HostState : IDisposable
     [LoggerMessage(Level = LogLevel.Error, Message = "a request failed")]
     public partial void RequestFailed(Exception error);
 
+    [LoggerMessage(Level = LogLevel.Error, Message = "failed to accept a connection; retrying")]
+    public partial void AcceptFailed(Exception error);
+
     public void Dispose()
     {
         _stopping.Dispose();

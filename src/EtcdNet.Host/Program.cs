@@ -41,8 +41,10 @@ if (!await StartupFence.AdmitsAsync(options, environment, log.Logger))
 using var signals = new ShutdownSignals(environment.ContainsKey(ShutdownSignals.ParentVariable) ? Console.OpenStandardInput() : null);
 using PosixSignalRegistration? hangup = log.ReopenOnHangup();
 using Timer? collections = BackgroundGcKeepAlive.Keep(GCSettings.LatencyMode);
+using var heap = HeapLimitMonitor.Start(environment, log.Logger);
 var daemon = new Daemon(options, log)
 {
+    HeapLimit = () => heap.Bytes,
     ImportObserver = new ImportProgress(options, environment),
     Ready = () => ReadySummary.Print(options, log),
 };

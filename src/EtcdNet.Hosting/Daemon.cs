@@ -8,6 +8,7 @@ using EtcdNet.Hosting.Observability;
 using EtcdNet.Hosting.Platform;
 using EtcdNet.Hosting.Policies;
 using EtcdNet.Hosting.Tls;
+using EtcdNet.Memory;
 using EtcdNet.Peer.Bootstrap;
 using EtcdNet.Server;
 using EtcdNet.Server.Membership;
@@ -43,6 +44,9 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
     /// <summary>The clock of the waits for readiness.</summary>
     public TimeProvider Time { get; init; } = TimeProvider.System;
 
+    /// <summary>Returns the current heap limit; null if it does not change.</summary>
+    public Func<long>? HeapLimit { get; init; }
+
     /// <summary>The cause of a nonzero exit code.</summary>
     public Exception? Failure { get; private set; }
 
@@ -55,9 +59,12 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
     /// <summary>Runs until the owner stops the member or the member fails. Returns the exit code.</summary>
     public async Task<int> RunAsync(IMemberHost owner)
     {
+        using FailureScope failures = owner.OutlivesMember
+            ? new FailureScope(ownsProcess: false, error => _fatal.TrySetResult(error))
+            : new FailureScope(ownsProcess: true, ExitExhausted);
         try
         {
-            using var recovery = new RecoveryLog(_progress, TimeProvider.System, serverLog.Logger);
+            using var recovery = new RecoveryLog(_progress, FailureScope.Clock, serverLog.Logger);
             int code = await ServeAsync(owner).ConfigureAwait(false);
             // The shutdown itself can fail, for example in the final checkpoint.
             if (code != 0 || _fatal.Task.IsCompleted)
@@ -89,6 +96,22 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
         }
     }
 
+    /// <summary>Exits without a shutdown, which would need memory and threads and could hang.</summary>
+    private void ExitExhausted(Exception error)
+    {
+        const string Reason = "out of memory or threads; raise the memory limit or the task limit";
+        try
+        {
+            _log.With(("error", Reason)).Fatal(error, "the member cannot continue; shutting down");
+            serverLog.FlushAsync().Wait(TimeSpan.FromSeconds(1));
+            Environment.Exit(1);
+        }
+        catch (Exception)
+        {
+            Environment.FailFast(Reason);
+        }
+    }
+
     private int Failed(Exception reason, int exitCode = 1)
     {
         Failure = reason;
@@ -117,7 +140,7 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
             new(options.ElectionTimeout, TimeProvider.System), owner.Token);
         MemberOptions settings = await BootstrapAsync(tls, owner.Token).ConfigureAwait(false) with { States = states };
         (CollectorRegistry registry, ServerMetrics metrics) = NewMetrics();
-        using var expiry = new ExpiryMonitor(tls.Files, registry, TimeProvider.System, serverLog.Logger);
+        using var expiry = new ExpiryMonitor(tls.Files, registry, FailureScope.Clock, serverLog.Logger);
         await using OtlpExport? export = options.Telemetry.Any ? new OtlpExport(options.Telemetry, serverLog.Forwarded, registry, serverLog.Logger) : null;
         RunningMember member = OpenWithStartupKeepAlive(settings, addresses, metrics, owner);
         bool hasFailed = false;
@@ -252,7 +275,10 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
     private RunningMember OpenWithStartupKeepAlive(MemberOptions settings, ListenAddresses addresses, ServerMetrics metrics, IMemberHost owner)
     {
         using var patience = new Timer(_ => owner.Notify(SystemdNotifier.StillStarting), null, TimeSpan.FromSeconds(10), TimeSpan.FromSeconds(10));
-        settings = settings with { Progress = _progress, ImportObserver = ImportObserver };
+        settings = settings with
+        {
+            Progress = _progress, ImportObserver = ImportObserver, HeapLimit = HeapLimit ?? settings.HeapLimit,
+        };
         EtcdImporter.RunIfDue(settings, FileDisk.Create, TimeProvider.System, serverLog.Logger, owner.Token);
         return Open(settings, addresses, metrics);
     }
@@ -264,7 +290,8 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
         foreach (string directory in new[] { options.DataDir, Path.Combine(options.DataDir, "member"), options.WalDir ?? options.DataDir }.Distinct())
             DirectoryMode.WarnIfPermissive(directory, _log);
         RunningMember member = RunningMember.Open(
-            settings, error => _fatal.TrySetResult(error), TimeProvider.System, serverLog.Logger, MemberMetrics.WalObserver(metrics.Disk));
+            settings, error => _fatal.TrySetResult(error), FailureScope.Clock, serverLog.Logger,
+            MemberMetrics.WalObserver(metrics.Disk));
         UpdateDirectoryLayout();
         return member;
     }

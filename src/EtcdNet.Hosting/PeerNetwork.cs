@@ -2,6 +2,7 @@ using System.Net.Security;
 using EtcdNet.Grpc;
 using EtcdNet.Hosting.Configuration;
 using EtcdNet.Hosting.Configuration.Options;
+using EtcdNet.Memory;
 using EtcdNet.Peer.Endpoints;
 using EtcdNet.Peer.Transport;
 using EtcdNet.Peer.Wire;
@@ -37,6 +38,8 @@ internal sealed class PeerNetwork : IAsyncDisposable
             ReadTimeout = options.RaftReadTimeout,
             WriteTimeout = options.RaftWriteTimeout,
             LocalAddress = options.PeerLocalAddress,
+            StreamBufferBytes = Math.Min(PeerTransportOptions.StreamBufferBytesDefault, member.EntryLimits.QueueBytes),
+            Time = FailureScope.Clock,
             Tls = tls,
             Observer = observer,
             OpenStream = _streams is null ? null : _streams.Open,

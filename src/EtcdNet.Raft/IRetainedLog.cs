@@ -2,10 +2,15 @@ namespace EtcdNet.Raft;
 
 /// <summary>
 /// Committed entries that <see cref="IRaftStorage"/> has compacted, but that the leader still retains for a member
-/// which is catching up after a snapshot. Called on the thread that owns the <c>RaftNode</c>, so it must not do IO.
+/// which is catching up. Called on the thread that owns the <c>RaftNode</c>, so it must not do IO.
 /// </summary>
 public interface IRetainedLog
 {
+    /// <summary>Starts to retain the entries after <paramref name="match"/> for a member, if they exist.</summary>
+    void Retain(ulong member, ulong match)
+    {
+    }
+
     /// <summary>Returns true if the entries from <paramref name="next"/> on are retained for the member.</summary>
     bool Covers(ulong member, ulong next);
 

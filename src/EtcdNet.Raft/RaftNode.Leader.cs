@@ -10,6 +10,9 @@ public sealed partial class RaftNode
     private ulong _leadTransferee;
     private ulong _uncommittedBytes;
 
+    /// <summary>The payload that this leader has appended but not yet applied; 0 in any other role.</summary>
+    public ulong UnappliedBytes => _uncommittedBytes;
+
     /// <summary>
     /// Appends a batch with one write and one message per member, or forwards it to the leader. The batch is accepted
     /// or dropped as a unit.

@@ -45,6 +45,10 @@ public sealed partial class RaftNode
     /// <summary>Sends compacted entries if they are retained for the member, and otherwise a snapshot.</summary>
     private bool SendCompacted(Progress member, bool sendIfEmpty)
     {
+        // The limit on in-flight bytes must not cost a working member a snapshot.
+        if (member.Inflights.WasThrottled)
+            _options.RetainedLog?.Retain(member.Id, member.Match);
+        member.Inflights.WasThrottled = false;
         if (_options.RetainedLog is not { } retained || !retained.Covers(member.Id, member.Next))
             return SendSnapshot(member);
 

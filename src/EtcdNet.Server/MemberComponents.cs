@@ -64,9 +64,9 @@ internal sealed class MemberComponents : IDisposable
         // Segments stay if a component that this constructor creates, such as a log archive, places a hold on them.
         core.Writer.ReleaseBefore(storage.Checkpointer.LowestNeededIndex);
         var size = new StoreQuota(machine, options.QuotaBytes);
-        var memory = new MemoryQuota(() => machine.Store.Footprint, options.MemoryQuotaBytes, log);
+        var memory = new MemoryQuota(() => machine.Store.Footprint, () => MemorySizing.QuotaOf(options), log);
         memory.WarnWhenNearlyFull();
-        _budget = new BudgetSizer(() => options.HeapLimitBytes, () => memory.UsedBytes, time);
+        _budget = new BudgetSizer(options.HeapLimit, () => memory.UsedBytes, core.Loop.Incoming, time);
         Headroom = new Headroom(size, memory, storage.Space);
         Quota = new QuotaGuard(size, memory, storage.Space, () => core.Pending.Bytes, alarm.Raise, time)
         {

@@ -240,6 +240,9 @@ public sealed class RunningMember : IAsyncDisposable, ICoreOwner
     public PolicyEnforcer EnablePolicy(Action<string, string> rejected, TimeProvider? time = null) =>
         _parts.EnablePolicy(Machine, _core, rejected, time ?? TimeProvider.System, _log);
 
+    /// <summary>The limits on queued log entries.</summary>
+    public EntryLimits EntryLimits => _options.Entries!;
+
     /// <summary>The budget for connections and work in flight.</summary>
     public MemoryBudget Memory => _parts.Memory;
 

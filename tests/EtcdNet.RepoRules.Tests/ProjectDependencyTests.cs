@@ -19,7 +19,7 @@ public sealed class ProjectDependencyTests
                 "prometheus-net",
             ]
         },
-        { "EtcdNet.Http2", [], [] },
+        { "EtcdNet.Http2", ["EtcdNet.Memory"], [] },
         { "EtcdNet.Grpc", ["EtcdNet.Http2", "EtcdNet.Memory"], ["Google.Protobuf", "Grpc.AspNetCore"] },
         { "EtcdNet.Peer", ["EtcdNet.Server"], [] },
         {

@@ -212,6 +212,10 @@ internal sealed class SimMember : ICoreOwner
             MessageBytesMax = settings.MessageBytesMax,
             InflightMessagesMax = settings.InflightMessagesMax,
             UncommittedBytesMax = settings.UncommittedBytesMax,
+            // In a quarter of the runs, ordinary proposals count as large and wait for room.
+            Entries = settings.InflightMessagesMax % 4 == 0
+                ? new EntryLimits((long)settings.UncommittedBytesMax) { SmallEntryBytes = 32 }
+                : EntryLimits.None,
             ApplyBacklogBytesMax = settings.ApplyBacklogBytesMax,
             SlowApply = TimeSpan.MaxValue,
             CatchUpStallLimit = TimeSpan.FromMicroseconds(50 * SimSettings.TickTime),

@@ -14,6 +14,8 @@ internal sealed class SharedListener(GrpcEndpoint endpoint, int maxConnections, 
     /// </summary>
     private static readonly TimeSpan SilenceMax = TimeSpan.FromSeconds(120);
 
+    private static readonly TimeSpan AcceptRetryDelay = TimeSpan.FromMilliseconds(100);
+
     private readonly ConnectionLimiter _limiter = new(maxConnections);
     private readonly Lock _sync = new();
     private readonly ConcurrentDictionary<ConnectionContext, byte> _sniffing = new();
@@ -27,6 +29,9 @@ internal sealed class SharedListener(GrpcEndpoint endpoint, int maxConnections, 
     private volatile bool _unbound;
 
     public GrpcEndpoint Endpoint { get; } = endpoint;
+
+    /// <summary>Receives the first of consecutive failures to accept a connection.</summary>
+    public Action<Exception>? AcceptFailed { get; set; }
 
     /// <summary>The address listened on, with the real port.</summary>
     public EndPoint BoundTo => _socket?.EndPoint ?? Endpoint.Address;
@@ -80,39 +85,41 @@ internal sealed class SharedListener(GrpcEndpoint endpoint, int maxConnections, 
 
     private async Task AcceptLoopAsync(IConnectionListener socket)
     {
-        try
+        // Take a slot before accepting, so that excess connections stay in the kernel's backlog.
+        while (await _limiter.TakeAsync().ConfigureAwait(false)
+            && await AcceptAsync(socket).ConfigureAwait(false) is { } connection)
         {
-            while (await AcceptAsync(socket).ConfigureAwait(false) is { } connection)
-            {
-                if (_shares.TryGetValue(ListenerShare.All, out var all))
-                    Dispatch(all, connection);
-                else
-                    _ = SniffAsync(connection);
-            }
+            connection.ConnectionClosed.UnsafeRegister(static room => ((ConnectionLimiter)room!).GiveBack(), _limiter);
+            if (_shares.TryGetValue(ListenerShare.All, out var all))
+                Dispatch(all, connection);
+            else
+                _ = SniffAsync(connection);
+        }
 
-            EndShares(null);
-        }
-        catch (Exception error)
-        {
-            // Kestrel's accept loop logs the error. The listener is unusable in any case.
-            EndShares(error);
-        }
+        foreach (var share in _shares.Values)
+            share.Writer.TryComplete();
     }
 
-    // Takes a slot before accepting, so that excess connections stay in the kernel's backlog.
+    // Retries until the listener is closed. A server that has stopped accepting would still look healthy.
     private async ValueTask<ConnectionContext?> AcceptAsync(IConnectionListener socket)
     {
-        if (!await _limiter.TakeAsync().ConfigureAwait(false))
-            return null;
-        var connection = await socket.AcceptAsync().ConfigureAwait(false);
-        connection?.ConnectionClosed.UnsafeRegister(static room => ((ConnectionLimiter)room!).GiveBack(), _limiter);
-        return connection;
-    }
+        for (bool isFirst = true; !_unbound; isFirst = false)
+        {
+            try
+            {
+                return await socket.AcceptAsync().ConfigureAwait(false);
+            }
+            catch (Exception error)
+            {
+                if (isFirst)
+                    AcceptFailed?.Invoke(error);
+            }
 
-    private void EndShares(Exception? error)
-    {
-        foreach (var share in _shares.Values)
-            share.Writer.TryComplete(error);
+            if (!isFirst)
+                await Task.Delay(AcceptRetryDelay, time).ConfigureAwait(false);
+        }
+
+        return null;
     }
 
     private async Task SniffAsync(ConnectionContext connection)

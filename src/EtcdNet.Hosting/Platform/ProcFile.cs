@@ -96,7 +96,13 @@ public static class ProcFile
         return field - 3 < columns.Length ? Number(columns[field - 3]) : 0;
     }
 
-    private static string[] Lines(string path)
+    /// <summary>The machine's memory in bytes, regardless of any container; 0 if it is unknown.</summary>
+    public static long MachineMemoryBytes() =>
+        Lines("/proc/meminfo").FirstOrDefault("").Split(' ', StringSplitOptions.RemoveEmptyEntries)
+            is ["MemTotal:", var kibibytes, ..] ? (long)Number(kibibytes) << 10 : 0;
+
+    /// <summary>Returns the lines of a kernel file, or none if it cannot be read.</summary>
+    internal static string[] Lines(string path)
     {
         try
         {

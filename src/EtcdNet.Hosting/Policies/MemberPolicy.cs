@@ -1,5 +1,6 @@
 using EtcdNet.Hosting.Common;
 using EtcdNet.Hosting.Configuration.Options;
+using EtcdNet.Memory;
 using EtcdNet.Server;
 using EtcdNet.Server.Policies;
 using Prometheus;
@@ -19,7 +20,7 @@ internal sealed class MemberPolicy : IDisposable
         Clients = enforcer.Clients;
         registry.AddBeforeCollectCallback(() => metrics.CollectQuotas(enforcer));
         _reloader = new PolicyReloader(
-            path, policy => _ = enforcer.ApplyAsync(policy), metrics, TimeProvider.System, log);
+            path, policy => _ = enforcer.ApplyAsync(policy), metrics, FailureScope.Clock, log);
     }
 
     public ClientLimiter Clients { get; }

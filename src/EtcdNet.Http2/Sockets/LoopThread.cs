@@ -1,3 +1,5 @@
+using EtcdNet.Memory;
+
 namespace EtcdNet.Http2.Sockets;
 
 /// <summary>The state of one thread of a <see cref="SocketLoop"/>.</summary>
@@ -49,7 +51,7 @@ internal sealed class LoopThread(LoopQueues queues)
     public static void Run(IThreadPoolWorkItem work)
     {
         if (s_current is not { } thread || Interlocked.CompareExchange(ref thread._next, work, null) is not null)
-            ThreadPool.UnsafeQueueUserWorkItem(work, preferLocal: true);
+            FailureScope.Queue(FailureScope.Current, work, preferLocal: true);
     }
 
     /// <summary>
@@ -61,7 +63,7 @@ internal sealed class LoopThread(LoopQueues queues)
         if (CurrentQueues is { } queues)
             queues.Post(work);
         else
-            ThreadPool.UnsafeQueueUserWorkItem(work, preferLocal: false);
+            FailureScope.Queue(FailureScope.Current, work);
     }
 
     /// <summary>
@@ -99,7 +101,7 @@ internal sealed class LoopThread(LoopQueues queues)
     {
         if (IsIrreplaceable)
         {
-            ThreadPool.UnsafeQueueUserWorkItem(work, preferLocal: false);
+            FailureScope.Queue(FailureScope.Current, work);
             return;
         }
         Volatile.Write(ref _running, work);
@@ -124,8 +126,8 @@ internal sealed class LoopThread(LoopQueues queues)
     public void Relieve()
     {
         if (Volatile.Read(ref _running) is { } running)
-            ThreadPool.UnsafeQueueUserWorkItem(running, preferLocal: false);
+            FailureScope.Queue(FailureScope.Current, running);
         if (Interlocked.Exchange(ref _next, null) is { } next)
-            ThreadPool.UnsafeQueueUserWorkItem(next, preferLocal: false);
+            FailureScope.Queue(FailureScope.Current, next);
     }
 }

@@ -5,6 +5,7 @@ using System.IO.Pipelines;
 using System.Net;
 using System.Net.Sockets;
 using System.Runtime.InteropServices;
+using EtcdNet.Memory;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Connections.Features;
 using Microsoft.AspNetCore.Http.Features;
@@ -136,7 +137,7 @@ internal sealed partial class SocketConnection : ConnectionContext, IConnectionS
             // The client has already disconnected.
         }
         _input.Writer.CancelPendingFlush();
-        ThreadPool.UnsafeQueueUserWorkItem(static self => self.HandleShutdown(), this, preferLocal: false);
+        FailureScope.Queue(_loop.Scope, static self => self.HandleShutdown(), this);
     }
 
     private void HandleShutdown()
@@ -187,7 +188,7 @@ internal sealed partial class SocketConnection : ConnectionContext, IConnectionS
         {
             if (reads == ReadsPerTurnMax)
             {
-                ThreadPool.UnsafeQueueUserWorkItem(static self => self.ResumeReading(), this, preferLocal: false);
+                FailureScope.Queue(_loop.Scope, static self => self.ResumeReading(), this);
                 return false;
             }
             nint count = Receive(Socket.SafeHandle, buffer, buffer.Length, DoNotWait);
@@ -254,7 +255,7 @@ internal sealed partial class SocketConnection : ConnectionContext, IConnectionS
         if (error is null && !_isCut)
             _ = NotifyClosedLaterAsync();
         else
-            ThreadPool.UnsafeQueueUserWorkItem(static self => self.NotifyClosed(), this, preferLocal: false);
+            FailureScope.Queue(_loop.Scope, static self => self.NotifyClosed(), this);
     }
 
     private async Task NotifyClosedLaterAsync()

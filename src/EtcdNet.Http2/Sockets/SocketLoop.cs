@@ -2,6 +2,7 @@ using System.Collections.Concurrent;
 using System.ComponentModel;
 using System.Diagnostics;
 using System.Diagnostics.CodeAnalysis;
+using EtcdNet.Memory;
 
 namespace EtcdNet.Http2.Sockets;
 
@@ -77,6 +78,9 @@ internal sealed class SocketLoop : IDisposable
         }
     }
 
+    /// <summary>The scope of the embedded member that created the loop, or null.</summary>
+    public FailureScope? Scope { get; } = FailureScope.Current;
+
     /// <summary>Starts reading a connection.</summary>
     /// <exception cref="Win32Exception">The kernel cannot register the socket.</exception>
     public void Add(SocketConnection connection)
@@ -127,7 +131,7 @@ internal sealed class SocketLoop : IDisposable
                 return;
             }
         }
-        ThreadPool.UnsafeQueueUserWorkItem(work, preferLocal: false);
+        FailureScope.Queue(Scope, work);
     }
 
     /// <summary>Stops the threads. Queued work moves to the thread pool.</summary>
@@ -139,7 +143,7 @@ internal sealed class SocketLoop : IDisposable
                 return;
             _isClosed = true;
             while (_posted.TryDequeue(out (IThreadPoolWorkItem Work, long At) left) || _postedLast.TryDequeue(out left))
-                ThreadPool.UnsafeQueueUserWorkItem(left.Work, preferLocal: false);
+                FailureScope.Queue(Scope, left.Work);
             Monitor.PulseAll(_gate);
             // The last thread to exit disposes of the epoll instance.
             _epoll.Call();
@@ -149,14 +153,30 @@ internal sealed class SocketLoop : IDisposable
     private void StartThread(bool standsBy)
     {
         var thread = new LoopThread(_queues);
-        try
+        var runner = new Thread(() => RunGuarded(thread, standsBy)) { IsBackground = true, Name = _name };
+        if (_threads.Count == 0)
+            runner.UnsafeStart();
+        else if (!FailureScope.TryStartOptional(runner))
+            return; // the next idle thread becomes the standby
+        _threads.Add(thread);
+    }
+
+    private void RunGuarded(LoopThread thread, bool standsBy)
+    {
+        while (true)
         {
-            new Thread(() => Run(thread, standsBy)) { IsBackground = true, Name = _name }.UnsafeStart();
-            _threads.Add(thread);
-        }
-        catch (OutOfMemoryException) when (_threads.Count > 0)
-        {
-            // The system cannot create a thread. The next idle thread becomes the standby.
+            try
+            {
+                Scope?.Enter();
+                Run(thread, standsBy);
+                return;
+            }
+            catch (Exception error) when (Scope is not null)
+            {
+                // The member stops, but it needs the loop to close its connections.
+                Scope.Fail(error);
+                standsBy = false;
+            }
         }
     }
 

@@ -17,7 +17,7 @@ public sealed class SocketTransport(
     private readonly SocketLoop?[] _loops = new SocketLoop?[Math.Max(1, Environment.ProcessorCount / 2)];
     private readonly MemoryPool<byte> _memory = memory.Create();
     private readonly Lock _gate = new();
-    private int _dealt;
+    private int _next;
 
     /// <summary>The buffer sizes of the accepted connections.</summary>
     public SocketBuffers Buffers { get; init; } = new();
@@ -62,6 +62,9 @@ public sealed class SocketTransport(
     private SocketLoop NextLoop()
     {
         lock (_gate)
-            return _loops[_dealt++ % _loops.Length] ??= new SocketLoop("sockets", onError);
+        {
+            _next = (_next + 1) % _loops.Length;
+            return _loops[_next] ??= new SocketLoop("sockets", onError);
+        }
     }
 }

@@ -3,6 +3,7 @@ using System.IO.Pipelines;
 using System.Threading.Channels;
 using EtcdNet.Peer.Wire;
 using EtcdNet.Raft;
+using EtcdNet.Server.Consensus;
 
 namespace EtcdNet.Peer.Transport;
 
@@ -52,10 +53,9 @@ internal sealed class OutgoingConnection : IDisposable
     /// <summary>Queues a message. Returns false if the queue is full or closed.</summary>
     public bool TrySend(Message message)
     {
-        // An empty queue accepts a message of any size. Otherwise one above the byte limit could never be sent.
-        long size = PayloadBytes(message);
-        long waiting = Interlocked.Add(ref _bytes, size);
-        if ((waiting > _link.Options.StreamBufferBytes && waiting != size) || !_messages.Writer.TryWrite(message))
+        long size = EntryLimits.PayloadOf(message);
+        if (!_link.Options.HasRoom(Interlocked.Add(ref _bytes, size) - size, message, size)
+            || !_messages.Writer.TryWrite(message))
         {
             Interlocked.Add(ref _bytes, -size);
             return false;
@@ -173,16 +173,8 @@ internal sealed class OutgoingConnection : IDisposable
         size = 0;
         if (!_messages.Reader.TryRead(out message))
             return false;
-        size = PayloadBytes(message);
+        size = EntryLimits.PayloadOf(message);
         Interlocked.Add(ref _bytes, -size);
         return true;
-    }
-
-    private static long PayloadBytes(Message message)
-    {
-        long bytes = 0;
-        foreach (ref readonly Entry entry in EntrySlice.From(message.Entries).Span)
-            bytes += entry.Data.Length;
-        return bytes;
     }
 }

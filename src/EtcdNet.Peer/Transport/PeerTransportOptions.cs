@@ -1,6 +1,7 @@
 using System.Net;
 using System.Net.Security;
 using System.Net.Sockets;
+using EtcdNet.Raft;
 using EtcdNet.Server.History;
 using EtcdNet.Server.Versioning;
 
@@ -9,6 +10,9 @@ namespace EtcdNet.Peer.Transport;
 /// <summary>Settings of a <see cref="PeerTransport"/>. Defaults are etcd's unless a reason is given.</summary>
 public sealed class PeerTransportOptions
 {
+    /// <summary>The default of <see cref="StreamBufferBytes"/>.</summary>
+    public const long StreamBufferBytesDefault = 256 << 20;
+
     /// <summary>The ID of this member.</summary>
     public required ulong MemberId { get; init; }
 
@@ -71,7 +75,7 @@ public sealed class PeerTransportOptions
     /// The maximum queued payload bytes per stream. Payloads share memory with the Raft log, so this also bounds how
     /// much of it the queue keeps alive.
     /// </summary>
-    public long StreamBufferBytes { get; init; } = 256 << 20;
+    public long StreamBufferBytes { get; init; } = StreamBufferBytesDefault;
 
     /// <summary>
     /// The maximum number of messages queued for a peer that has no connected stream. Each of them is sent as a
@@ -125,4 +129,12 @@ public sealed class PeerTransportOptions
 
     /// <summary>Time to connect to <paramref name="url"/> and deliver a message.</summary>
     public TimeSpan SendTimeout(Uri url) => Connect.Total(url.Scheme == Uri.UriSchemeHttps) + WriteTimeout;
+
+    /// <summary>
+    /// Returns whether a queue may take a message with a payload of the given size. An empty queue accepts any size, or
+    /// a message above the limit could never be sent. Heartbeats, votes and reads do not depend on the limit.
+    /// </summary>
+    internal bool HasRoom(long queuedBytes, Message message, long size) =>
+        queuedBytes == 0 || queuedBytes + size <= StreamBufferBytes
+        || message.Type is not (MessageType.App or MessageType.Prop);
 }

@@ -3,6 +3,7 @@ using System.Net.Http.Headers;
 using System.Threading.Channels;
 using EtcdNet.Peer.Wire;
 using EtcdNet.Raft;
+using EtcdNet.Server.Consensus;
 
 namespace EtcdNet.Peer.Transport;
 
@@ -16,12 +17,18 @@ internal sealed class Pipeline(PeerLink link)
     private static readonly MediaTypeHeaderValue Protobuf = new("application/protobuf");
 
     private readonly Channel<(UrlPicker To, Message Message)> _messages = Channel.CreateBounded<(UrlPicker To, Message Message)>(link.Options.PipelineBuffer);
+    private long _bytes; // the payload that is queued or being sent
 
     /// <summary>Queues a message, or drops it and reports the loss if the queue is full.</summary>
     public void Send(Message message)
     {
-        if (!_messages.Writer.TryWrite((link.Urls, message)))
-            link.Dropped();
+        long size = EntryLimits.PayloadOf(message);
+        // A message counts twice, because it is copied into the body of its request.
+        if (link.Options.HasRoom(2 * (Interlocked.Add(ref _bytes, size) - size), message, size)
+            && _messages.Writer.TryWrite((link.Urls, message)))
+            return;
+        Interlocked.Add(ref _bytes, -size);
+        link.Dropped();
     }
 
     /// <summary>Sends until cancelled.</summary>
@@ -58,7 +65,7 @@ internal sealed class Pipeline(PeerLink link)
             await PeerLink.CheckAsync(answer, HttpStatusCode.NoContent, watch.Token).ConfigureAwait(false);
             link.SentBytes.Inc(body.Length);
         }
-        catch (Exception e) when (e is HttpRequestException or IOException or OperationCanceledException or PeerRefusedException)
+        catch (Exception e)
         {
             if (cancellation.IsCancellationRequested)
                 return;
@@ -67,6 +74,10 @@ internal sealed class Pipeline(PeerLink link)
             link.Dropped();
             if (e is PeerRefusedException { IsRemoved: true })
                 link.Receiver.RemovedFromCluster();
+        }
+        finally
+        {
+            Interlocked.Add(ref _bytes, -EntryLimits.PayloadOf(message));
         }
     }
 }

@@ -98,5 +98,24 @@ internal sealed class RemotePeer : IAsyncDisposable
         _stop.Dispose();
     }
 
-    private Task Run(Func<CancellationToken, Task> work) => Task.Run(() => work(_stopped), CancellationToken.None);
+    private Task Run(Func<CancellationToken, Task> work) => Task.Run(() => RepeatAsync(work), CancellationToken.None);
+
+    /// <summary>Restarts a loop that fails, because nothing else would notice that it has ended.</summary>
+    private async Task RepeatAsync(Func<CancellationToken, Task> work)
+    {
+        while (!_stopped.IsCancellationRequested)
+        {
+            try
+            {
+                await work(_stopped).ConfigureAwait(false);
+                return;
+            }
+            catch (Exception error)
+            {
+                Link.Note(log => log.Error(error, "a task for the peer failed and is restarted"));
+            }
+            await Task.Delay(Link.Options.DialRetryMax, Link.Options.Time, _stopped)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+    }
 }

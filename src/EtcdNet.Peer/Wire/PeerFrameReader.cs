@@ -16,7 +16,9 @@ internal sealed class PeerFrameReader(Stream stream, Action<bool>? waiting = nul
     public const ulong MaxFrame = 512ul << 20;
 
     private const int BufferSize = 64 << 10;
-    private const int FirstBlock = 1 << 20;
+
+    // Large enough for the default request limit, so that such an entry is not copied.
+    private const int FirstBlock = 1600 << 10;
 
     private byte[] _buffer = ArrayPool<byte>.Shared.Rent(BufferSize);
     private int _start;

@@ -15,6 +15,9 @@ internal sealed class Inflights(int maxMessages, ulong maxBytes)
     /// <summary>True if no more messages may be added. The last message may exceed the byte limit.</summary>
     public bool IsFull => Count == maxMessages || (maxBytes != 0 && _bytes >= maxBytes);
 
+    /// <summary>Set when the byte limit is reached, so that it may be the reason why the member lags.</summary>
+    public bool WasThrottled { get; set; }
+
     /// <summary>Records a sent message whose last entry is <paramref name="index"/>.</summary>
     public void Add(ulong index, ulong bytes)
     {
@@ -24,6 +27,7 @@ internal sealed class Inflights(int maxMessages, ulong maxBytes)
         _ring[(_start + Count) % _ring.Length] = (index, bytes);
         Count++;
         _bytes += bytes;
+        WasThrottled |= maxBytes != 0 && _bytes >= maxBytes;
     }
 
     /// <summary>Removes the messages that are acknowledged up to <paramref name="index"/>.</summary>
@@ -37,7 +41,7 @@ internal sealed class Inflights(int maxMessages, ulong maxBytes)
         }
     }
 
-    public void Clear() => (_start, Count, _bytes) = (0, 0, 0);
+    public void Clear() => (_start, Count, _bytes, WasThrottled) = (0, 0, 0, false);
 
     private void Grow()
     {

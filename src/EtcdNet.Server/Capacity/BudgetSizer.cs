@@ -1,4 +1,5 @@
 using EtcdNet.Memory;
+using EtcdNet.Server.Consensus.Snapshots;
 
 namespace EtcdNet.Server.Capacity;
 
@@ -14,11 +15,20 @@ internal sealed class BudgetSizer : IDisposable
 
     /// <param name="heapLimit">Returns the current heap limit.</param>
     /// <param name="stateBytes">Returns the estimated memory of the stored state.</param>
+    /// <param name="snapshots">Tells when a second state is in memory.</param>
     /// <param name="time">The clock.</param>
-    public BudgetSizer(Func<long> heapLimit, Func<long> stateBytes, TimeProvider time)
+    public BudgetSizer(Func<long> heapLimit, Func<long> stateBytes, IncomingSnapshots snapshots, TimeProvider time)
     {
-        Budget = new MemoryBudget(SizeOf(heapLimit(), stateBytes()), time);
-        _timer = time.CreateTimer(_ => Budget.Resize(SizeOf(heapLimit(), stateBytes())), null, s_interval, s_interval);
+        Budget = new MemoryBudget(Size(), time);
+        _timer = time.CreateTimer(_ => Budget.Resize(Size()), null, s_interval, s_interval);
+        snapshots.Beginning = () => Budget.Resize(Size());
+
+        long Size()
+        {
+            (long heap, long state) = (heapLimit(), stateBytes());
+            // The size of an incoming state is unknown, and it can be much larger than that of an outdated member.
+            return SizeOf(heap, snapshots.IsInProgress ? state + Math.Max(state, heap / 4) : state);
+        }
     }
 
     public MemoryBudget Budget { get; }

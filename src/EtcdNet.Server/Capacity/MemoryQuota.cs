@@ -13,9 +13,9 @@ namespace EtcdNet.Server.Capacity;
 /// must still be able to restart and to delete its keys.
 /// </remarks>
 /// <param name="footprint">Returns the current counts.</param>
-/// <param name="bytes">The limit; negative for no limit.</param>
+/// <param name="bytes">Returns the current limit; negative for no limit.</param>
 /// <param name="log">Receives the early warning.</param>
-internal sealed class MemoryQuota(Func<StoreFootprint> footprint, long bytes, ILogger log)
+internal sealed class MemoryQuota(Func<StoreFootprint> footprint, Func<long> bytes, ILogger log)
 {
     /// <summary>Memory for each record in the store, including the temporary memory of a recovery.</summary>
     public const int BytesPerRevision = 140;
@@ -42,13 +42,13 @@ internal sealed class MemoryQuota(Func<StoreFootprint> footprint, long bytes, IL
     private int _hasWarned;
 
     /// <summary>The limit in bytes; negative for no limit.</summary>
-    public long Bytes => bytes;
+    public long Bytes => bytes();
 
     /// <summary>The estimated peak memory for the current state.</summary>
     public long UsedBytes => Estimate(footprint());
 
     /// <summary>The used fraction of the quota, or 0 for an unlimited quota.</summary>
-    public double UsedFraction => bytes < 0 ? 0 : (double)UsedBytes / bytes;
+    public double UsedFraction => Bytes is >= 0 and var limit ? (double)UsedBytes / limit : 0;
 
     /// <summary>The reason for the alarm.</summary>
     public string DescribeExcess() => $"the member is running out of memory: {Describe()}. {Advice}";
@@ -72,6 +72,6 @@ internal sealed class MemoryQuota(Func<StoreFootprint> footprint, long bytes, IL
     {
         StoreFootprint state = footprint();
         return $"{state.Keys} keys, {state.Revisions} revisions and {state.Leases} leases need up to "
-            + $"{Estimate(state)} bytes of a memory quota of {bytes}";
+            + $"{Estimate(state)} bytes of a memory quota of {Bytes}";
     }
 }

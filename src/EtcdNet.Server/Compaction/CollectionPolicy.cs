@@ -16,8 +16,8 @@ internal readonly record struct StoreUsage(long InUseBytes, long DeadBytes, long
 /// </summary>
 /// <param name="deadBytesMin">Less dead space than this is never collected.</param>
 /// <param name="quotaBytes">The store's quota; negative for no limit.</param>
-/// <param name="memoryQuotaBytes">The memory quota; negative for no limit.</param>
-internal sealed class CollectionPolicy(long deadBytesMin, long quotaBytes, long memoryQuotaBytes)
+/// <param name="memoryQuotaBytes">Returns the memory quota; negative for no limit.</param>
+internal sealed class CollectionPolicy(long deadBytesMin, long quotaBytes, Func<long> memoryQuotaBytes)
 {
     // The tolerated dead space is between 1/16 and 1/4 of the bytes in use.
     private const int RelaxedShare = 4;
@@ -83,5 +83,6 @@ internal sealed class CollectionPolicy(long deadBytesMin, long quotaBytes, long 
     }
 
     private bool HasTooManyDeadRecords(in StoreUsage usage) =>
-        memoryQuotaBytes >= 0 && usage.DeadRecords * MemoryQuota.BytesPerRevision > memoryQuotaBytes / DeadMemoryShare;
+        memoryQuotaBytes() is >= 0 and var quota
+        && usage.DeadRecords * MemoryQuota.BytesPerRevision > quota / DeadMemoryShare;
 }

@@ -74,7 +74,7 @@ internal sealed class Housekeeping : IHousekeeping
         _hasher = new CompactionHasher(storage.Machine.Store, () => core.Applier.Run(static () => { }), log);
         long quota = StoreQuota.Effective(options.QuotaBytes);
         long deadBytesMin = Math.Min(options.CollectDeadBytesMin, quota < 0 ? long.MaxValue : quota / QuotaShare);
-        var policy = new CollectionPolicy(deadBytesMin, quota, options.MemoryQuotaBytes);
+        var policy = new CollectionPolicy(deadBytesMin, quota, () => MemorySizing.QuotaOf(options));
         _collector = new StoreCollector(storage, policy, log);
         _checkpoints = new CheckpointScheduler(
             storage, core, _collector, options.CheckpointAfterBytes, checkpointed, _log);

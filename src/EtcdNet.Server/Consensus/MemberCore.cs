@@ -57,7 +57,8 @@ internal sealed class MemberCore : IDisposable
         Stopped = _stopped.Token;
         CatchUps = new FollowerCatchUps(parts.Wal, parts.Entries, State, work => Loop!.Post(work), settings, time, log);
         var node = new RaftNode(settings.ForRaft(identity.MemberId, machine.AppliedIndex, CatchUps), parts.Entries);
-        Loop = new RaftLoop(node, State, Pending, router, inlineThread, settings.TickInterval, time, log)
+        EntryLimits limits = settings.Entries;
+        Loop = new RaftLoop(node, State, Pending, router, inlineThread, settings.TickInterval, limits, time, log)
         {
             Stopped = Stopped,
         };
@@ -71,13 +72,18 @@ internal sealed class MemberCore : IDisposable
             SlowApply = settings.SlowApply,
         };
         InlineWritePath = new InlineWritePath(Loop, Writer, Applier, inlineThread);
-        Proposer = new Proposer(State, Pending, Ids, Loop, InlineWritePath, settings.Proposals, time);
+        Proposer = new Proposer(State, Pending, Ids, Loop, InlineWritePath, settings.Proposals, time)
+        {
+            AbandonedMax = limits.AbandonedMax,
+        };
         Outgoing = new OutgoingSnapshots(
             State, () => Math.Max(parts.Entries.FirstIndex, parts.Wal.Reader.FirstIndex), Applier.Run,
             () => parts.States.Capture(Applier.Configuration));
+        var backlog = new ApplyBacklog(parts.Entries, State, settings.ApplyBacklogBytesMax);
         Inbox = new PeerInbox(State, Loop, machine.Members, Loop.Incoming, parts.States)
         {
-            IsApplyBacklogFull = new ApplyBacklog(parts.Entries, State, settings.ApplyBacklogBytesMax).IsFull,
+            IsBacklogFull = () => Writer.QueuedBytes >= limits.QueueBytes || backlog.IsFull(),
+            QueuedBytesMax = limits.QueueBytes,
         };
         Progress = new MemberProgress(State, settings.ProgressUnit, time, log) { FailWaitingCalls = FailWaitingCalls };
         Monitor = new ProgressMonitor(State, settings, Progress, time);
@@ -307,6 +313,9 @@ internal sealed record CoreSettings
     /// <summary>Memory for log entries above which a follower accepts no more until it has applied some.</summary>
     public long ApplyBacklogBytesMax { get; init; } = long.MaxValue;
 
+    /// <summary>The limits for a small heap.</summary>
+    public EntryLimits Entries { get; init; } = EntryLimits.None;
+
     /// <summary>The maximum total payload size of uncommitted entries.</summary>
     public ulong UncommittedBytesMax { get; init; } = 1UL << 30;
 
@@ -332,7 +341,8 @@ internal sealed record CoreSettings
         PreVote = PreVote,
         MaxSizePerMessage = MessageBytesMax,
         MaxInflightMessages = InflightMessagesMax,
-        MaxUncommittedEntriesSize = UncommittedBytesMax,
+        MaxUncommittedEntriesSize = Math.Min(UncommittedBytesMax, (ulong)Entries.Bytes),
+        MaxInflightBytes = Math.Max(MessageBytesMax, (ulong)Entries.InflightBytes),
         Random = Random,
         Logger = RaftLogger,
     };

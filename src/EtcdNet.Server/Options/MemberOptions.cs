@@ -136,15 +136,15 @@ public sealed record MemberOptions
 
     /// <summary>
     /// Memory that keys, revisions and leases may need (<c>--etcdnet-memory-quota-bytes</c>). 0 derives the quota from
-    /// <see cref="HeapLimitBytes"/>, and a negative value means no limit.
+    /// <see cref="HeapLimit"/>, and a negative value means no limit.
     /// </summary>
     public long MemoryQuotaBytes { get; init; }
 
     /// <summary>Automatic promotion and disarming; null if both are off.</summary>
     public AutoRecoveryOptions? AutoRecovery { get; init; }
 
-    /// <summary>Limit of the managed heap: 75 % of a container's limit, or the machine's memory.</summary>
-    public long HeapLimitBytes { get; init; } = GC.GetGCMemoryInfo().TotalAvailableMemoryBytes;
+    /// <summary>Returns the current limit of the managed heap. Writes call it, so it must be fast.</summary>
+    public Func<long> HeapLimit { get; init; } = static () => MemorySizing.InitialHeapLimit;
 
     /// <summary>
     /// Whether the leader periodically replicates remaining lease TTLs, so that a new leader does not reset them
@@ -265,6 +265,9 @@ public sealed record MemberOptions
     /// </summary>
     public long CatchUpBytes { get; init; } = 64L << 20;
 
+    /// <summary>The limits on entries that are not applied yet; null to derive them from the heap limit.</summary>
+    public EntryLimits? Entries { get; init; }
+
     /// <summary>How long a leader retains its WAL for a follower that acknowledges nothing after a snapshot.</summary>
     public TimeSpan CatchUpStallLimit { get; init; } = TimeSpan.FromMinutes(10);
 
@@ -285,6 +288,7 @@ public sealed record MemberOptions
         Random = new Random(unchecked((int)(memberId ^ (ulong)time.GetTimestamp()))),
         RaftLogger = new RaftLogAdapter(log),
         Proposals = Proposals,
+        Entries = Entries ?? EntryLimits.None,
         SlowApply = SlowApply,
         // This limit counts all entries in memory, including up to CatchUpBytes of applied entries that are kept for
         // lagging followers.

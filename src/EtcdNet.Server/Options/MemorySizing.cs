@@ -1,3 +1,5 @@
+using EtcdNet.Server.Consensus;
+
 namespace EtcdNet.Server.Options;
 
 /// <summary>Fits the memory quota and the buffers for log entries to the heap limit of the process.</summary>
@@ -16,14 +18,38 @@ internal static class MemorySizing
     private const int ReplayShare = 32;
     private const long ReplayBytesMin = 2L << 20;
 
-    /// <summary>Returns the options with the memory quota resolved and the buffers reduced where necessary.</summary>
+    // Unapplied entries may take 1/6 of the heap, but there is room for at least four of the largest requests. From
+    // 1 GiB on, etcd's own limits suffice.
+    private const int EntryShare = 6;
+    private const int RequestsMin = 4;
+    private const long EntryBytesMax = 1L << 30;
+
+    // Below this heap limit, the store buffers only two pages. A snapshot install needs two stores at once.
+    private const long SmallHeapBytes = 256L << 20;
+
+    /// <summary>The heap limit for members whose host does not track it.</summary>
+    public static long InitialHeapLimit { get; } = GC.GetGCMemoryInfo().TotalAvailableMemoryBytes;
+
+    /// <summary>Returns the configured memory quota, or the default for the current heap limit.</summary>
+    public static long QuotaOf(MemberOptions options)
+    {
+        if (options.MemoryQuotaBytes != 0)
+            return options.MemoryQuotaBytes;
+        long heap = options.HeapLimit();
+        return heap - Math.Min(heap / 2, Math.Max(ReserveBytesMin, heap / ReserveShare));
+    }
+
+    /// <summary>Returns the options with the buffers reduced where necessary.</summary>
     public static MemberOptions Fit(MemberOptions options)
     {
-        long heap = options.HeapLimitBytes;
-        long reserve = Math.Min(heap / 2, Math.Max(ReserveBytesMin, heap / ReserveShare));
+        long heap = options.HeapLimit();
+        long entryBytes = Math.Max(heap / EntryShare, (long)RequestsMin * options.Proposals.RequestBytesMax);
         return options with
         {
-            MemoryQuotaBytes = options.MemoryQuotaBytes == 0 ? heap - reserve : options.MemoryQuotaBytes,
+            Entries = options.Entries ?? (entryBytes < EntryBytesMax ? new EntryLimits(entryBytes) : EntryLimits.None),
+            Store = heap < SmallHeapBytes
+                ? options.Store with { MemoryBits = options.Store.PageBits + 1 }
+                : options.Store,
             CatchUpBytes = Math.Min(options.CatchUpBytes, heap / CatchUpShare),
             CheckpointAfterBytes = Math.Min(options.CheckpointAfterBytes, Math.Max(ReplayBytesMin, heap / ReplayShare)),
         };

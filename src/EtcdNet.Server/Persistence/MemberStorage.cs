@@ -189,6 +189,7 @@ internal sealed class MemberStorage : IStateStore, IDisposable
         try
         {
             StateMachine.StateMachine machine = NewMachine(incoming.Backend, _options);
+            machine.Store.ShareKeysWith(Machine.Store);
             StateImage image = StreamedDatabase.StartsWithMetaPage(opening)
                 ? EtcdStateStream.Read(opening, stream, announced, incoming, machine, Progressed)
                 : ReadNativeFormat(opening, stream, announced.Metadata, incoming.Backend, machine, Progressed);

@@ -6,6 +6,10 @@ namespace EtcdNet.StateMachine.Mvcc;
 public sealed partial class MvccStore
 {
     private int _adoptions;
+    private IndexNode? _keySource;
+
+    /// <summary>Makes the next load share equal keys with the store that it will replace, to save memory.</summary>
+    public void ShareKeysWith(MvccStore current) => _keySource = current.View.Root;
 
     /// <summary>Returns etcd's HashKV value at a revision, or at the current revision for 0. Thread-safe.</summary>
     /// <exception cref="Errors.EtcdException">Compacted, FutureRev.</exception>
@@ -84,6 +88,7 @@ public sealed partial class MvccStore
 
     private IndexBuilder BuildIndex(StateImage image, IRecordSource source, IndexBuilder builder)
     {
+        (builder.KeySource, _keySource) = (_keySource, null);
         source.Scan(builder.Add);
         builder.Build(this);
         return builder;

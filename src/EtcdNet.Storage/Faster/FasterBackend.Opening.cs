@@ -48,7 +48,7 @@ public sealed partial class FasterBackend
         // The member's reserve follows the configured sizes, which may differ from the store's.
         long reserveBytes = options.ReserveBytes;
         options = options with { PageBits = checkpoint.PageBits, SegmentBits = checkpoint.SegmentBits };
-        options = options with { MemoryBits = Math.Max(options.MemoryBits, options.PageBits + 2) };
+        options = options with { MemoryBits = Math.Max(options.MemoryBits, options.PageBits + 1) };
         options.Validate();
         if (!disk.DirectoryExists(checkpoint.StoreDirectory))
             throw new StoreCorruptedException(checkpoint.StoreDirectory, 0, "the directory is missing");

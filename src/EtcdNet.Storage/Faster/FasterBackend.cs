@@ -212,25 +212,19 @@ public sealed partial class FasterBackend : IBackend, IRecordSource, IDisposable
     {
         long pageBytes = 1L << Options.PageBits;
         long from = BeginAddress;
-        byte[] buffer = ArrayPool<byte>.Shared.Rent((int)pageBytes);
-        try
+        // Not pooled, because the pool would keep a page for each thread that has scanned.
+        byte[] buffer = GC.AllocateUninitializedArray<byte>((int)pageBytes);
+        while (from < tail && (from & -pageBytes) + pageBytes <= _device.WrittenUntil)
         {
-            while (from < tail && (from & -pageBytes) + pageBytes <= _device.WrittenUntil)
-            {
-                long page = from & -pageBytes;
-                long end = Math.Min(tail, page + pageBytes);
-                _device.ReadVerified(page, buffer.AsSpan(0, (int)pageBytes));
-                var records = new RawRecords(_device, buffer.AsSpan((int)(from - page), (int)(end - from)), from);
-                while (records.MoveNext())
-                    VisitPart(records.Key, records.Stored, reader, assembled, visitor);
-                from = end;
-            }
-            return from;
+            long page = from & -pageBytes;
+            long end = Math.Min(tail, page + pageBytes);
+            _device.ReadVerified(page, buffer.AsSpan(0, (int)pageBytes));
+            var records = new RawRecords(_device, buffer.AsSpan((int)(from - page), (int)(end - from)), from);
+            while (records.MoveNext())
+                VisitPart(records.Key, records.Stored, reader, assembled, visitor);
+            from = end;
         }
-        finally
-        {
-            ArrayPool<byte>.Shared.Return(buffer);
-        }
+        return from;
     }
 
     private void VisitPart(

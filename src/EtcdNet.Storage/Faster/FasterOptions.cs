@@ -15,7 +15,7 @@ public sealed record FasterOptions
 
     /// <summary>
     /// log2 of the memory for the newest records. The default is only 16 MiB, because the page cache serves older
-    /// records almost as fast. It must be at least <see cref="PageBits"/> + 2.
+    /// records almost as fast. It must be at least <see cref="PageBits"/> + 1.
     /// </summary>
     public int MemoryBits { get; init; } = 24;
 
@@ -35,7 +35,7 @@ public sealed record FasterOptions
     /// The disk space to keep free for unflushed records, and for the files that are written before a checkpoint
     /// releases space.
     /// </summary>
-    public long ReserveBytes => (1L << MemoryBits) + (3L << SegmentBits);
+    public long ReserveBytes => (1L << Math.Max(MemoryBits, PageBits + 2)) + (3L << SegmentBits);
 
     /// <summary>Whether recovery may use page summaries. It does not affect whether they are written.</summary>
     internal bool ReadsSummaries { get; init; } = true;
@@ -46,7 +46,7 @@ public sealed record FasterOptions
     internal void Validate()
     {
         ArgumentOutOfRangeException.ThrowIfLessThan(PageBits, 21);
-        ArgumentOutOfRangeException.ThrowIfLessThan(MemoryBits, PageBits + 2);
+        ArgumentOutOfRangeException.ThrowIfLessThan(MemoryBits, PageBits + 1);
         ArgumentOutOfRangeException.ThrowIfLessThan(SegmentBits, PageBits);
     }
 }

@@ -28,26 +28,20 @@ internal sealed class StoreFileRecords(
     internal static void Walk(
         StoreDevice device, Checkpoint checkpoint, SummarizedPages? summarized, PartVisitor visitor)
     {
-        byte[] page = ArrayPool<byte>.Shared.Rent(1 << checkpoint.PageBits);
-        try
+        // Not pooled, because the pool would keep a page for each thread that has scanned.
+        byte[] page = GC.AllocateUninitializedArray<byte>(1 << checkpoint.PageBits);
+        for (long from = checkpoint.BeginAddress, end; from < checkpoint.TailAddress; from = end)
         {
-            for (long from = checkpoint.BeginAddress, end; from < checkpoint.TailAddress; from = end)
+            end = Math.Min(checkpoint.TailAddress, ((from >> checkpoint.PageBits) + 1) << checkpoint.PageBits);
+            if (summarized is not null && summarized.Contains(from))
             {
-                end = Math.Min(checkpoint.TailAddress, ((from >> checkpoint.PageBits) + 1) << checkpoint.PageBits);
-                if (summarized is not null && summarized.Contains(from))
-                {
-                    summarized.Walk(from, page, visitor);
-                    continue;
-                }
-
-                RawRecords records = RawRecords.Read(device, from, page.AsSpan(0, (int)(end - from)));
-                while (records.MoveNext())
-                    visitor(new StoredPart(records.Address, records.Key, records.Stored, omittedBytes: 0));
+                summarized.Walk(from, page, visitor);
+                continue;
             }
-        }
-        finally
-        {
-            ArrayPool<byte>.Shared.Return(page);
+
+            RawRecords records = RawRecords.Read(device, from, page.AsSpan(0, (int)(end - from)));
+            while (records.MoveNext())
+                visitor(new StoredPart(records.Address, records.Key, records.Stored, omittedBytes: 0));
         }
     }
 

@@ -22,7 +22,9 @@ public sealed partial class Wal : IDisposable
     // A segment's overhead, rounded up: the header, the opening frames and the reserved end.
     private const int OpeningBytesMax = WalSegmentHeader.Bytes + ReservedBytes + 512;
     private const int BufferBytesInitial = 256 << 10;
-    private const int BufferBytesKept = 8 << 20;
+
+    // A batch is written in pieces of about this size, which keeps the buffer within 1 MiB.
+    private const int PieceBytes = 896 << 10;
 
     // For entries of this size or more, a separate write is cheaper than a copy.
     private const int OwnWriteBytesMin = 64 << 10;
@@ -202,6 +204,8 @@ public sealed partial class Wal : IDisposable
         {
             WalRecord.Write(ReserveInBuffer(payloadBytes), entry);
             Finish(payloadBytes, WalRecordType.Entry);
+            if (_buffered >= PieceBytes)
+                WriteBuffered();
         }
         else
         {
@@ -267,8 +271,6 @@ public sealed partial class Wal : IDisposable
             return;
         Write(_buffer.AsSpan(0, _buffered));
         _buffered = 0;
-        if (_buffer.Length > BufferBytesKept)
-            _buffer = new byte[BufferBytesInitial];
     }
 
     private void Write(ReadOnlySpan<byte> frames)

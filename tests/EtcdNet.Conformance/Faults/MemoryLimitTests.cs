@@ -46,6 +46,52 @@ public sealed class MemoryLimitTests
         Assert.Equal(GrpcStatus.OK, (await restarted.PutAsync("again", "v")).Status);
     }
 
+    [Fact]
+    public async Task A_member_at_its_quota_catches_up_from_a_snapshot()
+    {
+        ServerPlace[] places = [ServerPlace.OnLoopback("a"), ServerPlace.OnLoopback("b"), ServerPlace.OnLoopback("c")];
+        await using ServerProcess first = Create(0), second = Create(1), lagging = Create(2);
+        await Task.WhenAll(first.StartAsync(), second.StartAsync());
+        await lagging.StartAsync();
+        using var client = new EtcdClient(first.ClientUrl);
+        await FillAsync(client, static n => new PutRequest { Key = ByteString.CopyFromUtf8($"{n}".PadRight(1000)) });
+
+        await lagging.TerminateAsync();
+        for (int i = 0; i < 100; i++)
+            await client.DeleteAsync(new DeleteRangeRequest { Key = ByteString.CopyFromUtf8("missing") });
+        await lagging.StartAsync();
+
+        Assert.Contains("replaced by the leader's snapshot", lagging.LogSinceStart, StringComparison.Ordinal);
+
+        ServerProcess Create(int index) => ServerProcess.Create(
+            ServerTarget.EtcdNet,
+            places[index] with
+            {
+                InitialCluster = string.Join(',', places.Select(static place => place.InitialCluster)),
+                Environment = new Dictionary<string, string> { ["DOTNET_GCHeapHardLimit"] = $"0x{HeapLimitBytes:X}" },
+            },
+            null, "--snapshot-count=5", "--snapshot-catchup-entries=40");
+    }
+
+    [Fact]
+    public async Task A_member_that_runs_out_of_memory_exits_and_says_why()
+    {
+        var place = ServerPlace.OnLoopback("default") with
+        {
+            Environment = new Dictionary<string, string> { ["DOTNET_GCHeapHardLimit"] = "0x3000000" },
+        };
+        await using var server =
+            ServerProcess.Create(ServerTarget.EtcdNet, place, null, "--etcdnet-memory-quota-bytes=-1");
+        await server.StartAsync();
+        using var client = new EtcdClient(server.ClientUrl);
+
+        for (int i = 0; i < 200 && server.IsRunning; i++)
+            await Record.ExceptionAsync(async () => await client.PutAsync($"{i}".PadRight(500_000), "v"));
+
+        Assert.NotEqual(0, await server.WaitForExitAsync());
+        Assert.Contains("out of memory", server.Log, StringComparison.OrdinalIgnoreCase);
+    }
+
     private static async Task<int> FillAsync(EtcdClient client, Func<int, PutRequest> put)
     {
         for (int puts = 0; ; puts += PutsPerTxn)

@@ -20,7 +20,7 @@ public sealed class HeadroomTests
         StateMachine.StateMachine machine = world[1].Machine;
         long stored = machine.Backend.SizeInUseInBytes;
         Func<StoreFootprint> footprint = () => machine.Store.Footprint;
-        long memory = new MemoryQuota(footprint, -1, Logger.None).UsedBytes;
+        long memory = new MemoryQuota(footprint, () => -1, Logger.None).UsedBytes;
 
         Assert.Empty(Describe(stored * 100 / 85, memory * 100 / 85, 1500, 48));
         Assert.Empty(Describe(-1, -1, 1500, 48));
@@ -34,7 +34,7 @@ public sealed class HeadroomTests
             var disk = new SimDisk { Free = freeBytes, FilesLeft = freeFiles };
             var space = new DiskSpaceGuard(disk, [new DiskReserve("/data", 1000)], new ManualTimeProvider());
             return new Headroom(
-                new StoreQuota(machine, quota), new MemoryQuota(footprint, memoryQuota, Logger.None), space)
+                new StoreQuota(machine, quota), new MemoryQuota(footprint, () => memoryQuota, Logger.None), space)
                 .DescribeShortage();
         }
     }

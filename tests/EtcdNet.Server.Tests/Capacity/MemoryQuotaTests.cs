@@ -1,11 +1,13 @@
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Server.Calls;
 using EtcdNet.Server.Capacity;
+using EtcdNet.Server.Consensus.Snapshots;
 using EtcdNet.Server.Options;
 using EtcdNet.Server.Tests.Cluster;
 using EtcdNet.Server.Tests.Damage;
 using EtcdNet.StateMachine.Errors;
 using EtcdNet.StateMachine.Mvcc;
+using EtcdNet.Testing;
 using Google.Protobuf;
 using Serilog;
 using Serilog.Core;
@@ -27,7 +29,8 @@ public sealed class MemoryQuotaTests
         using Logger log = new LoggerConfiguration().WriteTo.Sink(sink).CreateLogger();
         long revisions = 0;
         var quota = new MemoryQuota(
-            () => default(StoreFootprint) with { Revisions = revisions }, 100 * MemoryQuota.BytesPerRevision, log);
+            () => default(StoreFootprint) with { Revisions = revisions },
+            () => 100 * MemoryQuota.BytesPerRevision, log);
 
         foreach ((long percent, int warnings) in new[] { (69, 0), (70, 1), (65, 1), (100, 1), (59, 1), (90, 2) })
         {
@@ -48,9 +51,37 @@ public sealed class MemoryQuotaTests
     public void The_quota_follows_the_heap_limit_unless_it_is_configured(long heap, long configured, long expected)
     {
         MemberOptions fitted = MemorySizing.Fit(
-            MemberYard.Options with { HeapLimitBytes = heap * MiB, MemoryQuotaBytes = configured * MiB });
-        Assert.Equal(expected * MiB, fitted.MemoryQuotaBytes);
+            MemberYard.Options with { HeapLimit = () => heap * MiB, MemoryQuotaBytes = configured * MiB });
+        Assert.Equal(expected * MiB, MemorySizing.QuotaOf(fitted));
         Assert.Equal(heap * MiB / 16, fitted.CatchUpBytes);
+    }
+
+    [Fact]
+    public async Task The_quota_and_the_budget_follow_a_changing_heap_limit()
+    {
+        long heap = 400 * MiB;
+        await using var world = new ClusterWorld(1) { Adjust = options => options with { HeapLimit = () => heap } };
+        await world.StartAllAsync();
+        Assert.Equal(300 * MiB, world[1].Quota.Memory.Bytes);
+
+        heap = 96 * MiB;
+        Assert.Equal(48 * MiB, world[1].Quota.Memory.Bytes);
+        await world.UntilAsync(() => world[1].Memory.Bytes <= 48 * MiB, "a smaller budget");
+    }
+
+    [Fact]
+    public void The_budget_makes_room_for_an_incoming_snapshot()
+    {
+        var (time, snapshots) = (new ManualTimeProvider(), new IncomingSnapshots());
+        using var sizer = new BudgetSizer(() => 400 * MiB, () => 100 * MiB, snapshots, time);
+        long before = sizer.Budget.Bytes;
+
+        Assert.True(snapshots.TryBegin());
+        Assert.True(sizer.Budget.Bytes < before);
+
+        snapshots.Fail();
+        time.Advance(TimeSpan.FromSeconds(1));
+        Assert.Equal(before, sizer.Budget.Bytes);
     }
 
     [Fact]

@@ -18,7 +18,7 @@ public sealed class CollectionPolicyTests
     [InlineData(992, false, 62)]
     public void Less_dead_space_is_tolerated_near_a_limit(long inUse, bool isDiskShort, long threshold)
     {
-        var policy = new CollectionPolicy(4 * MiB, Quota, memoryQuotaBytes: -1);
+        var policy = new CollectionPolicy(4 * MiB, Quota, memoryQuotaBytes: () => -1);
         var usage = new StoreUsage(inUse * MiB, threshold * MiB, DeadRecords: 1, isDiskShort);
         Assert.True(policy.IsWorthwhile(usage));
         Assert.False(policy.IsWorthwhile(usage with { DeadBytes = usage.DeadBytes - 1 }));
@@ -27,7 +27,7 @@ public sealed class CollectionPolicyTests
     [Fact]
     public void Many_small_dead_records_are_collected_for_their_memory()
     {
-        var policy = new CollectionPolicy(4 * MiB, Quota, memoryQuotaBytes: 100 * MiB);
+        var policy = new CollectionPolicy(4 * MiB, Quota, memoryQuotaBytes: () => 100 * MiB);
         Assert.False(policy.IsWorthwhile(new StoreUsage(400 * MiB, 20 * MiB, 50_000, IsDiskShort: false)));
         Assert.True(policy.IsWorthwhile(new StoreUsage(400 * MiB, 20 * MiB, 200_000, IsDiskShort: false)));
     }
@@ -40,7 +40,7 @@ public sealed class CollectionPolicyTests
         for (int round = 0; round < 20; round++)
         {
             int live = random.Next(100, 950);
-            var policy = new CollectionPolicy(4 * MiB, Quota, memoryQuotaBytes: -1);
+            var policy = new CollectionPolicy(4 * MiB, Quota, memoryQuotaBytes: () => -1);
             var isLiveByMebibyte = new Queue<bool>(Enumerable.Repeat(true, live));
             int peak = 0;
             for (int written = 0; written < 20 * live; written++)

@@ -17,14 +17,15 @@ internal sealed class LoopOfThree : IRaftLoopOutput
 {
     private readonly RaftEntryLog _log = new(new HardState(2, 0, 0), new ConfState { Voters = [1, 2, 3] }, default, []);
 
-    public LoopOfThree()
+    public LoopOfThree(EntryLimits? limits = null)
     {
         var options = new RaftOptions
         {
             Id = 1, ElectionTick = 10, HeartbeatTick = 1, AsyncStorageWrites = true, MaxInflightMessages = 1000, Random = new Random(1),
         };
         Loop = new RaftLoop(
-            new RaftNode(options, _log), State, Pending, this, new InlineThread(), TickInterval, Time, Logger.None);
+            new RaftNode(options, _log), State, Pending, this, new InlineThread(), TickInterval,
+            limits ?? EntryLimits.None, Time, Logger.None);
     }
 
     public static TimeSpan TickInterval { get; } = TimeSpan.FromSeconds(1);
@@ -39,6 +40,9 @@ internal sealed class LoopOfThree : IRaftLoopOutput
 
     /// <summary>The messages sent to the peers.</summary>
     public List<Message> Sent { get; } = [];
+
+    /// <summary>The work that was passed to the applier.</summary>
+    public List<Message> Committed { get; } = [];
 
     /// <summary>The read rounds that the loop has confirmed.</summary>
     public List<(ulong Round, ulong Index)> Confirmed { get; } = [];
@@ -93,9 +97,7 @@ internal sealed class LoopOfThree : IRaftLoopOutput
     {
     }
 
-    public void Apply(Message work)
-    {
-    }
+    public void Apply(Message work) => Committed.Add(work);
 
     public void Append(Message work)
     {

@@ -222,7 +222,7 @@ public sealed class QuotaGuardTests
     private QuotaGuard NewGuard(DiskSpaceGuard space, long quota)
     {
         var size = new StoreQuota(new StateMachine.StateMachine(_backend, minLeaseTtl: 2), quota);
-        var memory = new MemoryQuota(static () => default, bytes: -1, Logger.None);
+        var memory = new MemoryQuota(static () => default, bytes: () => -1, Logger.None);
         return new QuotaGuard(size, memory, space, () => _pendingBytes, _alarms.Add, _time)
         {
             IsReclaimPending = () => _isRoomComing,

@@ -29,7 +29,7 @@ internal sealed class Life : IDisposable
             Faster = new FasterOptions
             {
                 PageBits = 21,
-                MemoryBits = 23,
+                MemoryBits = 22, // two pages, as with a small heap
                 SegmentBits = segmentBits,
                 SummarizedBytesMin = usesSummaries ? 0 : long.MaxValue,
             },

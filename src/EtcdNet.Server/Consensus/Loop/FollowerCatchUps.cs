@@ -13,7 +13,8 @@ namespace EtcdNet.Server.Consensus.Loop;
 /// <remarks>
 /// A catch-up ends when the follower keeps up or is removed, or when this member is no longer the leader. It is
 /// abandoned when the follower stalls, the WAL cannot be read, or <see cref="WalRetentionGuard"/> drops its hold. The
-/// follower then gets another snapshot.
+/// follower then gets another snapshot. A follower that the limit on in-flight bytes has held back catches up in the
+/// same way, but without a snapshot.
 /// </remarks>
 /// <param name="wal">The WAL to hold and read.</param>
 /// <param name="memory">The entries that Raft can send without this class.</param>
@@ -48,13 +49,21 @@ internal sealed class FollowerCatchUps(
     {
         WalHold hold = wal.Holds.Add($"follower {follower:x}", snapshot.Index + 1);
         _byFollower.GetValueOrDefault(follower)?.Hold.Dispose();
-        var id = new EntryId(snapshot.Term, snapshot.Index);
-        _byFollower[follower] = new CatchUp(follower, id, hold, time.GetTimestamp());
+        _byFollower[follower] = new CatchUp(follower, snapshot.Index, snapshot.Term, hold, time.GetTimestamp());
+    }
+
+    /// <inheritdoc/>
+    public void Retain(ulong member, ulong match)
+    {
+        if (match == 0 || match < wal.Reader.FirstIndex || _byFollower.ContainsKey(member))
+            return;
+        WalHold hold = wal.Holds.Add($"follower {member:x}", match);
+        _byFollower[member] = new CatchUp(member, match, snapshotTerm: null, hold, time.GetTimestamp());
     }
 
     /// <inheritdoc/>
     public bool Covers(ulong member, ulong next) =>
-        _byFollower.TryGetValue(member, out CatchUp? catchUp) && next > catchUp.Snapshot.Index;
+        _byFollower.TryGetValue(member, out CatchUp? catchUp) && next > catchUp.Start;
 
     /// <inheritdoc/>
     public RetainedEntries? Find(ulong member, ulong next)
@@ -64,7 +73,7 @@ internal sealed class FollowerCatchUps(
             return catchUp.Offered;
         if (catchUp.Loaded?.Entries[0].Index != next)
         {
-            BeginRead(catchUp, next - 1, next - 1 == catchUp.Snapshot.Index ? catchUp.Snapshot.Term : null);
+            BeginRead(catchUp, next - 1, next - 1 == catchUp.Start ? catchUp.SnapshotTerm : null);
             return null;
         }
 
@@ -116,14 +125,16 @@ internal sealed class FollowerCatchUps(
 
         // Keep the WAL from the follower's match index on, including that entry: the next append message needs its
         // term.
-        if (progress.Match > catchUp.Snapshot.Index)
+        if (progress.Match > catchUp.Start)
             catchUp.Hold.Move(progress.Match);
         if (progress.Match < commitIndex && !KeepsUp(catchUp, progress.Match, commitIndex, now))
             return;
+        End(catchUp);
+        if (catchUp.SnapshotTerm is null)
+            return;
         _log.Information(
             "member {RemotePeerId:x} caught up after the snapshot at index {Index}; took {Took}",
-            catchUp.Follower, catchUp.Snapshot.Index, time.GetElapsedTime(catchUp.BeganAt, now));
-        End(catchUp);
+            catchUp.Follower, catchUp.Start, time.GetElapsedTime(catchUp.BeganAt, now));
     }
 
     /// <summary>
@@ -134,7 +145,7 @@ internal sealed class FollowerCatchUps(
     /// </summary>
     private bool KeepsUp(CatchUp catchUp, ulong match, ulong commitIndex, long now)
     {
-        if (match + 1 < memory.FirstIndex || match < catchUp.Snapshot.Index)
+        if (match + 1 < memory.FirstIndex || match < catchUp.Start)
             catchUp.NeededWalAt = now;
         if (match < catchUp.RoundGoal)
             return false;
@@ -206,11 +217,15 @@ internal sealed class FollowerCatchUps(
     }
 
     /// <summary>The state of one follower's catch-up. Times are timestamps of the clock.</summary>
-    private sealed class CatchUp(ulong follower, EntryId snapshot, WalHold hold, long now)
+    private sealed class CatchUp(ulong follower, ulong start, ulong? snapshotTerm, WalHold hold, long now)
     {
         public ulong Follower => follower;
 
-        public EntryId Snapshot { get; } = snapshot;
+        /// <summary>The index after which entries are retained.</summary>
+        public ulong Start { get; } = start;
+
+        /// <summary>The term of the snapshot at that index; null if none was sent.</summary>
+        public ulong? SnapshotTerm => snapshotTerm;
 
         public WalHold Hold => hold;
 
@@ -225,10 +240,10 @@ internal sealed class FollowerCatchUps(
         public long NeededWalAt { get; set; } = now;
 
         /// <summary>
-        /// The follower's catch-up target: first the snapshot's index, then the leader's commit index at the time the
+        /// The follower's catch-up target: first the starting index, then the leader's commit index at the time the
         /// previous target was reached.
         /// </summary>
-        public ulong RoundGoal { get; set; } = snapshot.Index;
+        public ulong RoundGoal { get; set; } = start;
 
         public long RoundBeganAt { get; set; } = now;
 

@@ -33,8 +33,9 @@ public sealed class RaftLoop
     private readonly Func<List<RaftInput>, bool> _canRunInline;
     private readonly Func<Urgency> _turn;
     private readonly ProposalQueue _proposals;
-    private readonly List<Message> _heldMessages = [];
+    private readonly ForwardedProposals _forwarded;
     private List<RaftInput> _batch = [];
+    private long _receivedBytes;
     private long _lastTick;
     private ulong _readsAsked;
     private bool _hasTicked;
@@ -44,13 +45,14 @@ public sealed class RaftLoop
 
     internal RaftLoop(
         RaftNode node, ConsensusState state, PendingProposals pending, IRaftLoopOutput output,
-        InlineThread inlineThread, TimeSpan tickInterval, TimeProvider time, ILogger log)
+        InlineThread inlineThread, TimeSpan tickInterval, EntryLimits limits, TimeProvider time, ILogger log)
     {
         _inbox = new Mailbox<RaftInput>(inlineThread);
         _output = output;
         _node = node;
         _state = state;
-        _proposals = new ProposalQueue(node, pending);
+        _proposals = new ProposalQueue(node, pending, new ProposalWindow(limits, state, pending));
+        _forwarded = new ForwardedProposals(node, limits);
         _tickInterval = tickInterval;
         _time = time;
         _log = log.ForContext<RaftLoop>();
@@ -87,6 +89,9 @@ public sealed class RaftLoop
 
     /// <summary>The Raft node. Access it only between calls of <see cref="RunOnce"/>.</summary>
     internal RaftNode Node => _node;
+
+    /// <summary>Counts entry bytes from a peer. Returns how many preceded them since the last iteration.</summary>
+    internal long CountReceived(long bytes) => Interlocked.Add(ref _receivedBytes, bytes) - bytes;
 
     /// <summary>Queues a proposal. False when the loop has stopped.</summary>
     internal bool Propose(ulong id, ReadOnlyMemory<byte> data) => _inbox.Post(RaftInput.Proposal(id, data), Urgency.Soon);
@@ -220,6 +225,7 @@ public sealed class RaftLoop
 
     private void Work(bool ticked)
     {
+        Volatile.Write(ref _receivedBytes, 0);
         foreach (RaftInput input in _batch)
             Handle(input);
         PublishState();
@@ -335,11 +341,8 @@ public sealed class RaftLoop
         if (message.Type == MessageType.StorageAppendResp)
             _writes--;
         _snapshotPending |= message.Type == MessageType.Snap;
-        if (message.Type == MessageType.Prop && IsTransferringLeadership)
-        {
-            _heldMessages.Add(message);
+        if (message.Type == MessageType.Prop && _forwarded.TryHold(message, IsTransferringLeadership))
             return;
-        }
         bool isFollower = _node.Role == RaftRole.Follower && _node.Leader != 0;
         _node.Step(message);
         if (message.Term != _node.Term)
@@ -368,13 +371,11 @@ public sealed class RaftLoop
         // when the leader would drop them.
         if (_node.Leader == 0 || IsTransferringLeadership)
         {
-            _proposals.Hold(dropAbandoned: ticked);
+            _proposals.Hold(ticked);
             return;
         }
-        foreach (Message message in _heldMessages)
-            _node.Step(message);
-        _heldMessages.Clear();
-        _proposals.Propose();
+        _forwarded.Release();
+        _proposals.Propose(ticked);
     }
 
     /// <summary>

@@ -28,6 +28,7 @@ internal sealed class WalWriter
     private readonly List<Message> _responses = [];
     private List<LogWork> _batch = [];
     private ulong _completed;
+    private long _queuedBytes;
     private long _reportedBytes;
     private int _releases;
     private (ulong Term, ulong Vote) _promised;
@@ -61,13 +62,18 @@ internal sealed class WalWriter
     /// <summary>The number of those writes that are durable. Thread-safe.</summary>
     public ulong Completed => Volatile.Read(ref _completed);
 
+    /// <summary>The data size of the entries that are not durable yet. Thread-safe.</summary>
+    public long QueuedBytes => Volatile.Read(ref _queuedBytes);
+
     /// <summary>Queues a write requested by the Raft core. Called by the Raft loop.</summary>
     public void Append(Message work)
     {
         bool isLazy = MovesOnlyCommit(work);
         if (!isLazy)
             Requested++;
-        _inbox.Post(new LogWork(work, 0, Requested), isLazy ? Urgency.Lazy : Urgency.Now);
+        long bytes = EntryLimits.PayloadOf(work);
+        Interlocked.Add(ref _queuedBytes, bytes);
+        _inbox.Post(new LogWork(work, 0, Requested, bytes), isLazy ? Urgency.Lazy : Urgency.Now);
     }
 
     /// <summary>Whether WAL segments are being removed or are queued for removal. Thread-safe.</summary>
@@ -117,13 +123,12 @@ internal sealed class WalWriter
 
     private static bool CanRunInline(List<LogWork> waiting)
     {
-        int entries = 0, bytes = 0;
+        long entries = 0, bytes = 0;
         foreach (LogWork work in waiting)
         {
             if (work.Append is not { Snapshot: null } message || (entries += message.Entries.Count) > InlineItemsMax)
                 return false;
-            for (int i = 0; i < message.Entries.Count; i++)
-                bytes += message.Entries[i].Data.Length;
+            bytes += work.Bytes;
         }
         return waiting.Count <= InlineItemsMax && bytes <= InlineBytesMax;
     }
@@ -228,9 +233,10 @@ internal sealed class WalWriter
         }
         if (message.Entries.Count > 0)
             _entries.Append(message.Entries);
+        Interlocked.Add(ref _queuedBytes, -work.Bytes);
         _responses.AddRange(message.Responses);
         Volatile.Write(ref _completed, work.Number);
     }
 
-    private readonly record struct LogWork(Message? Append, ulong ReleaseBefore, ulong Number = 0);
+    private readonly record struct LogWork(Message? Append, ulong ReleaseBefore, ulong Number = 0, long Bytes = 0);
 }

@@ -20,8 +20,11 @@ internal sealed class PeerInbox : IThreadPoolWorkItem
         (_state, _loop, _members, _snapshots, _states) = (state, loop, members, snapshots, states);
     }
 
-    /// <summary>Returns whether the applier is so far behind that no more entries should be accepted.</summary>
-    public Func<bool> IsApplyBacklogFull { get; init; } = static () => false;
+    /// <summary>Returns whether the disk or the applier is too far behind to accept more entries.</summary>
+    public Func<bool> IsBacklogFull { get; init; } = static () => false;
+
+    /// <summary>The entry bytes that may wait for the Raft loop.</summary>
+    public long QueuedBytesMax { get; init; } = long.MaxValue;
 
     public ulong MemberId => _state.MemberId;
 
@@ -46,7 +49,10 @@ internal sealed class PeerInbox : IThreadPoolWorkItem
         if (Validate(peer, message) is var verdict and not ReceiveResult.Taken)
             return verdict;
         // Raft treats this as a lost message: the leader sends the entries again after a heartbeat.
-        if (message is { Type: MessageType.App, Entries.Count: > 0 } && IsApplyBacklogFull())
+        if (message is { Type: MessageType.App, Entries.Count: > 0 } && IsBacklogFull())
+            return ReceiveResult.Taken;
+        if (message is { Type: MessageType.App or MessageType.Prop, Entries.Count: > 0 }
+            && _loop.CountReceived(EntryLimits.PayloadOf(message)) >= QueuedBytesMax)
             return ReceiveResult.Taken;
         if (!_loop.StepWithoutWake(message, out bool wouldWake))
             return ReceiveResult.Stopped;

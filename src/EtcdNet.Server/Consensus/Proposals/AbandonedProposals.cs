@@ -10,6 +10,10 @@ internal sealed class AbandonedProposals
 
     public bool IsEmpty => _byId.Count == 0;
 
+    public int Count => _byId.Count;
+
+    public bool Contains(ulong id) => _byId.ContainsKey(id);
+
     public void Add(ulong id, int bytes) => _byId.Add(id, new AbandonedProposal(bytes));
 
     /// <summary>

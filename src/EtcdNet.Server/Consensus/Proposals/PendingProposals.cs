@@ -28,6 +28,9 @@ internal sealed class PendingProposals
         }
     }
 
+    /// <summary>The approximate number of unapplied proposals whose clients have left. It takes no lock.</summary>
+    public int AbandonedCount => _abandoned.Count;
+
     /// <summary>Registers a proposal.</summary>
     /// <param name="id">The request ID.</param>
     /// <param name="request">The request, or null for a configuration change.</param>
@@ -95,6 +98,13 @@ internal sealed class PendingProposals
     {
         lock (_gate)
             return _byId.ContainsKey(id);
+    }
+
+    /// <summary>True until a proposal is applied or lost, even if its client has left.</summary>
+    public bool IsUnsettled(ulong id)
+    {
+        lock (_gate)
+            return _byId.ContainsKey(id) || _abandoned.Contains(id);
     }
 
     /// <summary>Fails the proposals that have exceeded the member's request timeout. Thread-safe.</summary>

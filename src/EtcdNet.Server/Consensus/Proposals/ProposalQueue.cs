@@ -4,14 +4,20 @@ using EtcdNet.StateMachine.Errors;
 namespace EtcdNet.Server.Consensus.Proposals;
 
 /// <summary>Holds proposals until the Raft loop passes them to the node as a single batch. Raft loop only.</summary>
-internal sealed class ProposalQueue(RaftNode node, PendingProposals pending)
+internal sealed class ProposalQueue(RaftNode node, PendingProposals pending, ProposalWindow window)
 {
+    // Abandoned proposals are outside the memory budget, so they are also dropped after this many new bytes.
+    private const int SweepAfterBytes = 1 << 20;
+
+    private readonly List<ulong> _batchIds = [];
+    private readonly List<ReadOnlyMemory<byte>> _batch = [];
     private readonly List<ulong> _ids = [];
     private readonly List<ReadOnlyMemory<byte>> _data = [];
     private readonly Dictionary<ulong, ulong> _requiredTerms = [];
     private readonly List<(ulong Id, EntryType Type, ReadOnlyMemory<byte> Data)> _confChanges = [];
     private ulong _highestProposed;
     private bool _wasHeld;
+    private long _bytesSinceSweep;
 
     /// <summary>
     /// The ID up to which all requests have been passed to the Raft node. Requests can be queued out of order, so this
@@ -40,6 +46,7 @@ internal sealed class ProposalQueue(RaftNode node, PendingProposals pending)
     {
         _ids.Add(id);
         _data.Add(data);
+        _bytesSinceSweep += data.Length;
     }
 
     /// <summary>
@@ -63,13 +70,14 @@ internal sealed class ProposalQueue(RaftNode node, PendingProposals pending)
     }
 
     /// <summary>Keeps the requests queued until a leader can accept them.</summary>
-    /// <param name="dropAbandoned">True to drop requests whose clients have stopped waiting.</param>
-    public void Hold(bool dropAbandoned)
+    public void Hold(bool ticked)
     {
+        window.Advance(ticked);
         if (_requiredTerms.Count != 0)
             RejectOutdated(LedTerm);
+        _requiredTerms.Clear();
         _wasHeld = true;
-        if (dropAbandoned)
+        if (ticked || _bytesSinceSweep >= SweepAfterBytes)
             DropAbandoned();
     }
 
@@ -82,24 +90,45 @@ internal sealed class ProposalQueue(RaftNode node, PendingProposals pending)
         return true;
     });
 
-    /// <summary>Passes all queued proposals to the node.</summary>
-    public void Propose()
+    /// <summary>Passes the queued proposals to the node, except for large ones that must wait for room.</summary>
+    public void Propose(bool ticked)
     {
+        window.Advance(ticked);
         if (_requiredTerms.Count != 0)
             RejectOutdated(LedTerm);
         if (_wasHeld)
             DropAbandoned();
-        _wasHeld = false;
         foreach ((ulong id, EntryType type, ReadOnlyMemory<byte> data) in _confChanges)
             Settle(id, node.ProposeConfChange(type, data));
         _confChanges.Clear();
-        if (_ids.Count == 0)
+        TakeBatch();
+        _requiredTerms.Clear();
+        _wasHeld = _ids.Count != 0;
+        if (_batch.Count == 0)
             return;
-        ProposeResult result = node.Propose(_data);
-        foreach (ulong id in _ids)
+        ProposeResult result = node.Propose(_batch);
+        foreach (ulong id in _batchIds)
             Settle(id, result);
-        _ids.Clear();
-        _data.Clear();
+        _batchIds.Clear();
+        _batch.Clear();
+    }
+
+    private void TakeBatch()
+    {
+        int kept = 0;
+        for (int i = 0; i < _ids.Count; i++)
+        {
+            // A request that is bound to a term never waits, because its term is checked only once.
+            if (window.TryEnter(_ids[i], _data[i].Length) || _requiredTerms.ContainsKey(_ids[i]))
+            {
+                _batchIds.Add(_ids[i]);
+                _batch.Add(_data[i]);
+                continue;
+            }
+            (_ids[kept], _data[kept]) = (_ids[i], _data[i]);
+            kept++;
+        }
+        Truncate(kept);
     }
 
     private void Settle(ulong id, ProposeResult result)
@@ -119,7 +148,6 @@ internal sealed class ProposalQueue(RaftNode node, PendingProposals pending)
         RemoveWhere(Reject);
         if (_confChanges.Count != 0)
             _confChanges.RemoveAll(change => Reject(change.Id));
-        _requiredTerms.Clear();
 
         bool Reject(ulong id)
         {
@@ -130,9 +158,10 @@ internal sealed class ProposalQueue(RaftNode node, PendingProposals pending)
         }
     }
 
-    /// <summary>Drops proposals whose clients stopped waiting while there was no leader.</summary>
+    /// <summary>Drops proposals whose clients stopped waiting while they were held.</summary>
     private void DropAbandoned()
     {
+        _bytesSinceSweep = 0;
         RemoveWhere(IsAbandoned);
         _confChanges.RemoveAll(change => change.Id != 0 && IsAbandoned(change.Id));
     }
@@ -155,6 +184,11 @@ internal sealed class ProposalQueue(RaftNode node, PendingProposals pending)
             (_ids[kept], _data[kept]) = (_ids[i], _data[i]);
             kept++;
         }
+        Truncate(kept);
+    }
+
+    private void Truncate(int kept)
+    {
         _ids.RemoveRange(kept, _ids.Count - kept);
         _data.RemoveRange(kept, _data.Count - kept);
     }

@@ -65,6 +65,9 @@ internal sealed class Proposer : IProposer, IDisposable
         _deadlines = new ClientDeadlines(time, ExpireClients);
     }
 
+    /// <inheritdoc cref="EntryLimits.AbandonedMax"/>
+    public long AbandonedMax { get; init; } = long.MaxValue;
+
     /// <summary>The number of writes whose client deadline passed before they were applied.</summary>
     public long Expired => Volatile.Read(ref _expired);
 
@@ -91,6 +94,8 @@ internal sealed class Proposer : IProposer, IDisposable
     private PendingProposal Propose(InternalRaftRequest request, IProposalClient? client, ulong term)
     {
         CheckLag(_limits.LagMax(request));
+        if (term == 0 && _pending.AbandonedCount >= AbandonedMax)
+            throw EtcdError.RequestTooManyRequests.ToException();
         ulong id = _ids.Next();
         request.Header ??= new RequestHeader();
         request.Header.ID = id;

@@ -1,3 +1,4 @@
+using EtcdNet.Memory;
 using EtcdNet.Server.Consensus.Proposals;
 
 namespace EtcdNet.Server.Consensus.Reads;
@@ -77,7 +78,7 @@ internal sealed class ReadRound(ulong number)
                 read.Error = error;
             var batch = new CompletionBatch<PendingRead>([.. reads]);
             if (usesThreadPool)
-                ThreadPool.UnsafeQueueUserWorkItem(batch, preferLocal: false);
+                FailureScope.Queue(FailureScope.Current, batch);
             else
                 post(batch);
         }

@@ -30,6 +30,19 @@ internal sealed class IncomingSnapshots
         }
     }
 
+    /// <summary>Whether a snapshot's state is in memory besides the current one. Thread-safe.</summary>
+    public bool IsInProgress
+    {
+        get
+        {
+            lock (_gate)
+                return _stage != Stage.Idle;
+        }
+    }
+
+    /// <summary>Called before a snapshot is received.</summary>
+    public Action? Beginning { get; set; }
+
     /// <summary>
     /// Starts receiving a snapshot. Returns false if another is in progress. Called by the transport.
     /// </summary>
@@ -40,8 +53,9 @@ internal sealed class IncomingSnapshots
             if (_stage != Stage.Idle)
                 return false;
             _stage = Stage.Receiving;
-            return true;
         }
+        Beginning?.Invoke();
+        return true;
     }
 
     /// <summary>Records that the transfer failed. Called by the transport.</summary>

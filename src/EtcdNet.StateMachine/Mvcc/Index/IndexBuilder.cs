@@ -31,6 +31,9 @@ internal sealed class IndexBuilder(long currentRevision, long finishedCompactRev
     /// </summary>
     public ICollection<Revision>? Dead { get; init; }
 
+    /// <summary>An index whose key arrays are reused instead of copying equal keys; may be null.</summary>
+    public IndexNode? KeySource { get; set; }
+
     /// <summary>Adds a record from a backend scan.</summary>
     public void Add(Revision revision, RecordInfo info, ReadOnlySpan<byte> keyValue)
     {
@@ -95,7 +98,7 @@ internal sealed class IndexBuilder(long currentRevision, long finishedCompactRev
         var lookup = _keyNumbers.GetAlternateLookup<ReadOnlySpan<byte>>();
         if (lookup.TryGetValue(key, out int number))
             return number;
-        byte[] own = key.ToArray();
+        byte[] own = (KeySource is null ? null : IndexReader.Find(KeySource, key)?.Key) ?? key.ToArray();
         number = _keys.Count;
         _keys.Add(own);
         _keyNumbers.Add(own, number);

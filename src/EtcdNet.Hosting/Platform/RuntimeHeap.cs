@@ -1,0 +1,37 @@
+namespace EtcdNet.Hosting.Platform;
+
+/// <summary>The garbage collector's heap limit. Tests replace it.</summary>
+internal class RuntimeHeap
+{
+    /// <summary>The limit that the garbage collector enforces.</summary>
+    public virtual long Limit => GC.GetGCMemoryInfo().TotalAvailableMemoryBytes;
+
+    /// <summary>
+    /// The highest usable limit. The runtime reserves its address space once, five times the initial limit, and needs
+    /// at least twice the limit because it fills regions only partly.
+    /// </summary>
+    public virtual long LimitMax =>
+        GC.GetConfigurationVariables().GetValueOrDefault("GCRegionRange") is long range and > 0 ? range / 2 : Limit;
+
+    /// <summary>Changes the limit. Returns false if the runtime refuses, or the live objects would fill it.</summary>
+    public virtual bool TrySetLimit(long bytes)
+    {
+        long usableBytes = bytes - (bytes / 4);
+        if (bytes < Limit && Math.Max(GC.GetGCMemoryInfo().TotalCommittedBytes, GC.GetTotalMemory(false)) > usableBytes)
+        {
+            GC.Collect(GC.MaxGeneration, GCCollectionMode.Aggressive, blocking: true, compacting: true);
+            if (GC.GetTotalMemory(forceFullCollection: false) > usableBytes)
+                return false;
+        }
+        try
+        {
+            AppContext.SetData("GCHeapHardLimit", (ulong)bytes);
+            GC.RefreshMemoryLimit();
+        }
+        catch (InvalidOperationException)
+        {
+            // The native runtime does not report its result reliably, so the limit is read back instead.
+        }
+        return Limit == bytes;
+    }
+}

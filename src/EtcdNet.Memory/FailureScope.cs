@@ -1,0 +1,119 @@
+using System.Runtime.ExceptionServices;
+
+namespace EtcdNet.Memory;
+
+/// <summary>
+/// Reports the failures after which a member must stop. An <see cref="OutOfMemoryException"/>, which also stands for a
+/// thread that could not be created, is reported where it is thrown, even if it is caught later. It can interrupt any
+/// code, including that of libraries, and silently end a loop or leave a lock held.
+/// </summary>
+/// <remarks>
+/// The server's scope is its process, where an unhandled exception is fatal anyway. An embedded member's scope is the
+/// execution context that started it. It also takes the exceptions that would otherwise end the application.
+/// </remarks>
+public sealed class FailureScope : IDisposable
+{
+    // Contexts can outlive the member, so a disposed scope does not refer to it.
+    private static readonly AsyncLocal<FailureScope?> s_current = new();
+
+    [ThreadStatic]
+    private static bool s_isTolerant;
+
+    private readonly bool _ownsProcess;
+    private Action<Exception>? _fail;
+
+    /// <summary>Starts a scope.</summary>
+    /// <param name="ownsProcess">Whether the scope covers all threads instead of the calling context.</param>
+    /// <param name="fail">Receives the first failure, on the failing thread, which may hold any lock.</param>
+    public FailureScope(bool ownsProcess, Action<Exception> fail)
+    {
+        (_ownsProcess, _fail) = (ownsProcess, fail);
+        if (!ownsProcess)
+            s_current.Value = this;
+        AppDomain.CurrentDomain.FirstChanceException += OnThrown;
+    }
+
+    /// <summary>The scope of the embedded member that the calling code belongs to, or null.</summary>
+    public static FailureScope? Current => s_current.Value;
+
+    /// <summary>The system clock. Its timers report their exceptions to the current scope, if there is one.</summary>
+    public static TimeProvider Clock => Current is { } scope ? new GuardedClock(scope) : TimeProvider.System;
+
+    /// <summary>Starts a thread that the member can work without. Returns false if the system refuses it.</summary>
+    public static bool TryStartOptional(Thread thread)
+    {
+        s_isTolerant = true;
+        try
+        {
+            thread.UnsafeStart();
+            return true;
+        }
+        catch (OutOfMemoryException)
+        {
+            return false;
+        }
+        finally
+        {
+            s_isTolerant = false;
+        }
+    }
+
+    /// <summary>Queues work on the thread pool. Without a scope, an exception from it ends the process.</summary>
+    public static void Queue<T>(FailureScope? scope, Action<T> work, T state)
+    {
+        if (scope is null)
+            ThreadPool.UnsafeQueueUserWorkItem(work, state, preferLocal: false);
+        else
+            ThreadPool.UnsafeQueueUserWorkItem(static x => x.scope.Run(x.work, x.state), (scope, work, state), false);
+    }
+
+    /// <inheritdoc cref="Queue{T}"/>
+    public static void Queue(FailureScope? scope, IThreadPoolWorkItem work, bool preferLocal = false)
+    {
+        if (scope is null)
+            ThreadPool.UnsafeQueueUserWorkItem(work, preferLocal);
+        else
+            Queue(scope, static item => item.Execute(), work);
+    }
+
+    /// <summary>Makes a thread that did not inherit the execution context part of this scope.</summary>
+    public void Enter() => s_current.Value = this;
+
+    /// <summary>Reports a failure, unless one was reported before or the scope has ended.</summary>
+    public void Fail(Exception error) => Interlocked.Exchange(ref _fail, null)?.Invoke(error);
+
+    /// <inheritdoc/>
+    public void Dispose()
+    {
+        AppDomain.CurrentDomain.FirstChanceException -= OnThrown;
+        Volatile.Write(ref _fail, null);
+    }
+
+    private void Run<T>(Action<T> work, T state)
+    {
+        try
+        {
+            Enter();
+            work(state);
+        }
+        catch (Exception error)
+        {
+            Fail(error);
+        }
+    }
+
+    private void OnThrown(object? sender, FirstChanceExceptionEventArgs thrown)
+    {
+        if (thrown.Exception is OutOfMemoryException && !s_isTolerant && (_ownsProcess || Current == this))
+            Fail(thrown.Exception);
+    }
+
+    private sealed class GuardedClock(FailureScope scope) : TimeProvider
+    {
+        public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period)
+        {
+            Action<object?> work = callback.Invoke;
+            return base.CreateTimer(argument => scope.Run(work, argument), state, dueTime, period);
+        }
+    }
+}

@@ -1,0 +1,164 @@
+using EtcdNet.Raft;
+using EtcdNet.Server.Consensus;
+using EtcdNet.Server.Consensus.Proposals;
+using EtcdNet.Server.Tests.Cluster;
+using EtcdNet.StateMachine.Errors;
+
+namespace EtcdNet.Server.Tests.Consensus;
+
+/// <summary>Tests that the entries in a member's queues stay within their byte limits.</summary>
+public sealed class EntryLimitsTests
+{
+    private const int Large = 10_000;
+
+    // A member may have two large proposals in flight. A leader appends six and holds nine more.
+    private static readonly EntryLimits s_limits = new(18 * Large);
+
+    private readonly LoopOfThree _member = new(s_limits);
+
+    public EntryLimitsTests() => _member.State.PublishConfiguration(new ConfState { Voters = [1, 2, 3] });
+
+    [Fact]
+    public void Large_proposals_wait_for_earlier_ones_even_if_those_were_abandoned()
+    {
+        _member.HearOfLeader3(term: 3);
+        for (byte id = 1; id <= 6; id++)
+            Propose(id, id == 6 ? 100 : Large);
+        Assert.Equal([1, 2, 6], Forwarded());
+        Assert.Equal(2UL, _member.Loop.LastProposed);
+
+        _member.Pending.GiveUp(1);
+        _member.Pending.GiveUp(3);
+        Assert.Empty(Forwarded());
+        Assert.False(_member.Pending.IsUnsettled(3));
+
+        _member.Pending.Remove(1);
+        Assert.Equal([4], Forwarded());
+
+        // The others were lost in transit.
+        for (int tick = 0; tick < ProposalWindow.ExpiryTicks; tick++)
+        {
+            _member.Time.Advance(LoopOfThree.TickInterval);
+            _member.HearOfLeader3(term: 3);
+            _member.Settle();
+        }
+        Assert.Equal([5], Forwarded());
+    }
+
+    [Fact]
+    public void A_proposal_that_is_bound_to_a_term_does_not_wait_and_is_never_forwarded()
+    {
+        _member.Lead();
+        for (byte id = 1; id <= 3; id++)
+            Propose(id, Large);
+        _member.Loop.ProposeAsLeader(4, Register(4, Large), term: 3);
+        _member.Settle();
+        Assert.Equal(3UL * Large, _member.Loop.Node.UnappliedBytes);
+
+        _member.HearOfLeader3(term: 4);
+        _member.Pending.FailUpTo(2, EtcdError.Timeout.ToException());
+        Assert.Equal([3], Forwarded());
+    }
+
+    [Fact]
+    public void A_leader_holds_a_limited_amount_of_forwarded_proposals_and_lets_small_ones_pass()
+    {
+        _member.Lead();
+        ulong first = _member.Loop.Node.LastIndex;
+        for (int i = 0; i <= 30; i++)
+        {
+            Entry[] entries = [new(EntryType.Normal, 0, 0, new byte[i == 30 ? 100 : Large])];
+            _member.Loop.Step(new Message { Type = MessageType.Prop, From = 2, To = 1, Entries = entries });
+        }
+        _member.Settle();
+        Assert.Equal((6UL * Large) + 100, _member.Loop.Node.UnappliedBytes);
+
+        for (int round = 0; round < 10; round++)
+        {
+            _member.Acknowledge();
+            foreach (Message response in _member.Committed.SelectMany(static work => work.Responses))
+                _member.Loop.Step(response);
+            _member.Committed.Clear();
+            _member.Settle();
+        }
+        Assert.Equal(first + 6 + 1 + 9, _member.Loop.Node.LastIndex);
+    }
+
+    [Fact]
+    public async Task A_slow_follower_gets_limited_bytes_and_catches_up_without_a_snapshot()
+    {
+        await using var world = new ClusterWorld(3)
+        {
+            Adjust = static options => options with
+            {
+                Entries = new EntryLimits(4 << 20), CatchUpEntries = 1000, CatchUpBytes = 3 << 20,
+            },
+        };
+        await world.StartAllAsync();
+        RunningMember leader = await world.LeaderAsync();
+        await world.AgreeAsync();
+        ulong slow = world.Running.First(member => member != leader).Peers.MemberId;
+        long sent = 0;
+        world.Network.Drops = message =>
+        {
+            if (message.Type == MessageType.App && message.To == slow)
+                Interlocked.Add(ref sent, EntryLimits.PayloadOf(message));
+            return message.Type == MessageType.AppResp && message.From == slow;
+        };
+
+        for (int i = 0; i < 50; i++)
+            await ClusterWorld.PutAsync(leader, "k", new string('v', 100_000));
+        Assert.InRange(Volatile.Read(ref sent), 900_000, 1_200_000);
+
+        world.Network.Drops = null;
+        await world.AgreeAsync();
+        Assert.Equal(0, world.Network.Snapshots);
+        await world.UntilAsync(() => leader.CatchUps is { EntriesRead: > 0, Count: 0 }, "the end of the catch-up");
+    }
+
+    [Fact]
+    public async Task A_follower_with_a_frozen_disk_accepts_limited_bytes()
+    {
+        await using var world = new ClusterWorld(3)
+        {
+            Adjust = static options => options with { Entries = s_limits, CatchUpEntries = 1000 },
+        };
+        await world.StartAllAsync();
+        RunningMember leader = await world.LeaderAsync();
+        await world.AgreeAsync();
+        RunningMember follower = world.Running.First(member => member != leader);
+        ulong before = follower.Status.Current.CommitIndex;
+        var thawed = new TaskCompletionSource();
+        world.DiskOf(world.NumberOf(follower)).BeforeChange = (_, _) => thawed.Task.Wait(Deadline.Limit);
+
+        for (int i = 0; i < 80; i++)
+            await ClusterWorld.PutAsync(leader, "k", new string('v', Large));
+        ulong accepted = follower.Status.Current.CommitIndex - before;
+        thawed.SetResult();
+
+        Assert.InRange(accepted, 0UL, 40UL);
+        await world.AgreeAsync();
+    }
+
+    private void Propose(byte id, int bytes) => _member.Loop.Propose(id, Register(id, bytes));
+
+    private byte[] Register(byte id, int bytes)
+    {
+        byte[] data = new byte[bytes];
+        data[0] = id;
+        _member.Pending.Add(id, null, data, long.MaxValue);
+        return data;
+    }
+
+    private byte[] Forwarded()
+    {
+        _member.Settle();
+        byte[] ids =
+        [
+            .. _member.Sent.Where(static message => message.Type == MessageType.Prop)
+                .SelectMany(static message => message.Entries).Select(static entry => entry.Data.Span[0]),
+        ];
+        _member.Sent.Clear();
+        return ids;
+    }
+}
