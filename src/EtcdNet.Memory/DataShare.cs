@@ -3,7 +3,8 @@ namespace EtcdNet.Memory;
 /// <summary>The part of the budget for reservations, which can wait, and transport buffers, which cannot.</summary>
 internal sealed class DataShare(MemoryBudget budget)
 {
-    // If nothing was granted for this many ticks, the largest holders lose their connections even if they have traffic.
+    // If only much smaller work passes the first waiter for this many ticks, the largest holders lose their connections
+    // even if they have traffic.
     private const int BlockedTicksMax = 30;
 
     private readonly FairQueue _queue = new();
@@ -12,6 +13,7 @@ internal sealed class DataShare(MemoryBudget budget)
     private long _buffered;
     private long _overdraftHandled;
     private int _blockedTicks;
+    private long _blockedBytes;
 
     public long Reserved => Volatile.Read(ref _reserved);
 
@@ -99,6 +101,7 @@ internal sealed class DataShare(MemoryBudget budget)
         // An unauthenticated client that has only reached its own limit must not close the connections of users.
         Waiter? next = NextWaiter();
         IEnumerable<MemoryAccount> holders = budget.Accounts.Where(account => next is not null || !account.IsTrusted);
+        _blockedBytes = next?.Bytes ?? 0;
         SlowClients.CloseStalled(holders);
         if (++_blockedTicks < BlockedTicksMax)
             return;
@@ -165,7 +168,8 @@ internal sealed class DataShare(MemoryBudget budget)
         {
             Add(next.Reservation, next.Bytes);
             _queue.Complete(next, isGranted: true);
-            _blockedTicks = 0;
+            if (next.Bytes >= _blockedBytes / 2)
+                _blockedTicks = 0;
         }
     }
 

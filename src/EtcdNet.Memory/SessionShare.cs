@@ -99,7 +99,7 @@ internal sealed class SessionShare(MemoryBudget budget)
     private IEnumerable<MemoryAccount> Expendable()
     {
         List<MemoryAccount> candidates = [];
-        long kept = 0;
+        long kept = 0, newAnonymous = 0;
         foreach (MemoryAccount account in budget.Accounts.Where(static account => !account.IsClosing))
         {
             if (account is { IsTrusted: true, HasSessions: true } && (_waiting.Count == 0
@@ -107,7 +107,12 @@ internal sealed class SessionShare(MemoryBudget budget)
                 kept += account.SessionBytes;
             else if (budget.Time.GetElapsedTime(account.AdmittedAt) >= s_grace)
                 candidates.Add(account);
+            else if (!account.IsTrusted)
+                newAnonymous += account.SessionBytes;
         }
+        // Unauthenticated connections replace each other once they have some room.
+        if (newAnonymous >= budget.SessionBytes / 8)
+            candidates.RemoveAll(static account => account.IsTrusted);
         candidates.Reverse();
         return candidates.OrderBy(static account => (account.IsTrusted ? 2L : 0) + (account.HasSessions ? 1 : 0));
     }

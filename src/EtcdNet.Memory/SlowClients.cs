@@ -16,7 +16,7 @@ internal static class SlowClients
         {
             (long target, int ticks) = account.Progress;
             long held = HeldBy(account);
-            if (held <= MemoryAccount.StepBytes)
+            if (held < MemoryAccount.StepBytes)
                 account.Progress = default;
             else if (account.Transferred >= target)
                 account.Progress = (account.Transferred + (held / 4), 0);
@@ -30,7 +30,7 @@ internal static class SlowClients
     /// <summary>Frees a number of bytes, starting with unauthenticated clients and with the largest holders.</summary>
     public static void CloseLargest(IEnumerable<MemoryAccount> accounts, long bytes)
     {
-        List<MemoryAccount> holders = [.. accounts.Where(static account => HeldBy(account) > MemoryAccount.StepBytes)];
+        List<MemoryAccount> holders = [.. accounts.Where(static one => HeldBy(one) >= MemoryAccount.StepBytes)];
         // Closing every connection would not help if the memory is held elsewhere.
         if (holders.Sum(HeldBy) < bytes / 2)
             return;

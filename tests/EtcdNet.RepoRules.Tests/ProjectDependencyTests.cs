@@ -9,7 +9,10 @@ public sealed class ProjectDependencyTests
     {
         { "EtcdNet.Protocol", [], ["Google.Protobuf", "Grpc.Tools"] },
         { "EtcdNet.Raft", [], ["Microsoft.CodeAnalysis.BannedApiAnalyzers"] },
-        { "EtcdNet.StateMachine", ["EtcdNet.Protocol"], ["Microsoft.CodeAnalysis.BannedApiAnalyzers"] },
+        {
+            "EtcdNet.StateMachine", ["EtcdNet.Memory", "EtcdNet.Protocol"],
+            ["Microsoft.CodeAnalysis.BannedApiAnalyzers"]
+        },
         { "EtcdNet.Storage", ["EtcdNet.Raft", "EtcdNet.StateMachine"], ["Microsoft.FASTER.Core"] },
         { "EtcdNet.Memory", [], [] },
         {

@@ -36,7 +36,7 @@ internal sealed class LargeResponse : IBufferWriter<byte>
             while (writer._chunks.TryDequeue(out ArraySegment<byte> chunk))
             {
                 destination.Write(chunk.AsSpan());
-                ArrayPool<byte>.Shared.Return(chunk.Array!);
+                BoundedArrayPool.Instance.Return(chunk.Array!);
                 await GrpcOutput.FlushAsync(call.Http.Response.BodyWriter, call.Cancellation).ConfigureAwait(false);
             }
         }
@@ -55,7 +55,7 @@ internal sealed class LargeResponse : IBufferWriter<byte>
 
     public Memory<byte> GetMemory(int sizeHint = 0) => _current?.Length >= sizeHint
         ? _current
-        : _current = ArrayPool<byte>.Shared.Rent(Math.Max(ChunkBytes, sizeHint));
+        : _current = BoundedArrayPool.Instance.Rent(Math.Max(ChunkBytes, sizeHint));
 
     public Span<byte> GetSpan(int sizeHint = 0) => GetMemory(sizeHint).Span;
 

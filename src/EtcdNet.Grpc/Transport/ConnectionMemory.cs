@@ -1,5 +1,6 @@
 using System.Buffers;
 using System.Runtime.InteropServices;
+using EtcdNet.Memory;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.Extensions.DependencyInjection;
 
@@ -25,7 +26,7 @@ internal sealed class ConnectionMemory(IMemoryPoolFactory<byte> small) : IMemory
 
     // A small heap gives at most 1/64 of its size.
     private readonly long _blocksMax =
-        Math.Min(LargeBlocksMax, GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 64 / LargeBlockBytes);
+        Math.Min(LargeBlocksMax, BoundedArrayPool.HeapLimit / 64 / LargeBlockBytes);
 
     private readonly Lock _gate = new();
     private readonly Block[] _free = new Block[LargeBlocksMax];
@@ -96,7 +97,10 @@ internal sealed class ConnectionMemory(IMemoryPoolFactory<byte> small) : IMemory
         public override int MaxBufferSize => small.MaxBufferSize;
 
         public override IMemoryOwner<byte> Rent(int minBufferSize = -1) =>
-            minBufferSize <= small.MaxBufferSize && owner.TryTake() is { } block ? new Rental(owner, block) : small.Rent(minBufferSize);
+            minBufferSize <= small.MaxBufferSize && owner.TryTake() is { } block ? new Rental(owner, block)
+            // Kestrel's pool keeps the blocks of a burst for minutes, which a small heap cannot afford.
+            : owner._blocksMax < LargeBlocksMax ? Shared.Rent(Math.Max(minBufferSize, small.MaxBufferSize))
+            : small.Rent(minBufferSize);
 
         protected override void Dispose(bool disposing)
         {

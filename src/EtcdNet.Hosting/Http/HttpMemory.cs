@@ -1,4 +1,3 @@
-using System.Buffers;
 using EtcdNet.Memory;
 using Microsoft.AspNetCore.Http;
 
@@ -15,7 +14,7 @@ internal static class HttpMemory
 
     private const int FreeBytesMax = 8 << 10;
 
-    // The shared pool would keep larger arrays after their reservation has ended.
+    // The pool would round larger arrays up far beyond their reservation.
     private const int PooledBytesMax = 256 << 10;
 
     /// <summary>Returns the reservation that ends with the request.</summary>
@@ -50,12 +49,12 @@ internal static class HttpMemory
 
     /// <summary>Returns an uninitialized array of at least this size, to be passed to <see cref="Return"/>.</summary>
     public static byte[] Rent(int bytes) =>
-        bytes <= PooledBytesMax ? ArrayPool<byte>.Shared.Rent(bytes) : GC.AllocateUninitializedArray<byte>(bytes);
+        bytes <= PooledBytesMax ? BoundedArrayPool.Instance.Rent(bytes) : GC.AllocateUninitializedArray<byte>(bytes);
 
     public static void Return(byte[] array)
     {
         if (array.Length is > 0 and <= PooledBytesMax)
-            ArrayPool<byte>.Shared.Return(array);
+            BoundedArrayPool.Instance.Return(array);
     }
 
     private static long Growth(MemoryReservation memory, long total) =>

@@ -100,11 +100,11 @@ internal sealed class RpcTable(CallGate gate, MemoryBudget memory)
         long messagesMax = memory.DataBytes / 4 / BytesPerMessage;
         if (message.Length / 2 <= messagesMax)
             return null;
-        byte[] copy = ArrayPool<byte>.Shared.Rent((int)message.Length);
+        byte[] copy = BoundedArrayPool.Instance.Rent((int)message.Length);
         message.CopyTo(copy);
         int messages = MessageCounter.Count(
             copy.AsSpan(0, (int)message.Length), MessageSchema.Of(TxnRequest.Descriptor), LevelsMax);
-        ArrayPool<byte>.Shared.Return(copy);
+        BoundedArrayPool.Instance.Return(copy);
         return messages <= messagesMax ? null : throw EtcdError.TooManyOps.ToException();
     }
 

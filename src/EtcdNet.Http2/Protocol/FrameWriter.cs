@@ -164,6 +164,7 @@ internal sealed class FrameWriter
             Advance(response);
             if (send.Unsent == 0)
                 send.Body.ReleaseTaken();
+            send.IsDraining = send.Unsent > 0;
             send.IsFlushWaiting = send.Unsent > UnsentMax && !_buffer.IsBroken;
             return !send.IsFlushWaiting;
         }
@@ -215,6 +216,13 @@ internal sealed class FrameWriter
         if (wasWaiting)
             response.Resume();
         return true;
+    }
+
+    /// <summary>Gives the body buffer back to the handler. See <see cref="SendState.IsDraining"/>.</summary>
+    public void ResumeWriting(SendState send)
+    {
+        lock (_gate)
+            send.IsDraining = false;
     }
 
     /// <summary>Abandons a pending flush. Returns false if none is pending or it is already being resumed.</summary>
@@ -345,6 +353,8 @@ internal sealed class FrameWriter
         SendState send = response.Send;
         if (send.IsClosed)
             _closed.Add(response.Owner);
+        else if (send is { IsDraining: true, Unsent: 0 })
+            send.Body.ReleaseTaken();
         if (!send.IsFlushWaiting || send.Unsent > UnsentMax / 2)
             return;
         send.IsFlushWaiting = false;

@@ -143,7 +143,12 @@ internal sealed class Http2Response(Http2Stream stream, FrameWriter output, Conn
         Freeze();
     }
 
-    public override Memory<byte> GetMemory(int sizeHint = 0) => Send.Body.GetMemory(sizeHint);
+    public override Memory<byte> GetMemory(int sizeHint = 0)
+    {
+        if (Send.IsDraining)
+            output.ResumeWriting(Send);
+        return Send.Body.GetMemory(sizeHint);
+    }
 
     public override Span<byte> GetSpan(int sizeHint = 0) => GetMemory(sizeHint).Span;
 

@@ -8,6 +8,12 @@ internal sealed class SendState(ConnectionArrays arrays)
 {
     public BodyBuffer Body { get; } = new(arrays);
 
+    /// <summary>
+    /// Whether the handler has flushed unsent bytes and is not writing, so that the thread that sends the last of them
+    /// may free <see cref="Body"/>. Only the handler changes it, so the handler can read it without the lock.
+    /// </summary>
+    public bool IsDraining { get; set; }
+
     /// <summary>The stream's send window in bytes. It can be negative after the client has reduced it.</summary>
     public long Window { get; set; }
 

@@ -68,8 +68,9 @@ public sealed partial class KvService
         await _quota.CheckPutAsync(request, call).ConfigureAwait(false);
         if (request.PrevKv)
         {
-            long bytes = RangeSizes.OfSmall(request.Key.Memory, default, _store.View) ?? _proposer.RequestBytesMax;
-            await ResponseMemory.ReserveMessageAsync(call, bytes).ConfigureAwait(false);
+            int? size = RangeSizes.OfSmall(request.Key.Memory, default, _store.View);
+            await CheckBeforeProposingAsync(Wrap(new RequestOp { RequestPut = request }), size, call)
+                .ConfigureAwait(false);
         }
         var response = (PutResponse)await ProposeWriteAsync(new InternalRaftRequest { Put = request }, call)
             .ConfigureAwait(false);
@@ -169,7 +170,6 @@ public sealed partial class KvService
     /// </summary>
     private async ValueTask CheckBeforeProposingAsync(TxnRequest request, long? smallBytes, CallContext call)
     {
-        await ResponseMemory.ReserveMessageAsync(call, smallBytes ?? 0).ConfigureAwait(false);
         // Wait for a quorum, because this member may not have applied a recent write, compaction or disarm yet.
         bool namesRevision = RequestChecks.HasExplicitRevision(request);
         if (namesRevision || IsNestedPutWithoutSpace(request))
@@ -189,17 +189,17 @@ public sealed partial class KvService
                 throw blocked.ToException();
             }
         }
-        bool isLarge = smallBytes is null;
+        bool isLarge = smallBytes is not <= ResponseMemory.FreeBytes;
         if (!namesRevision && !isLarge)
             return;
         // The errors of the revision and size checks reveal stored data, so only authorized callers may see them.
-        if (_guard.IsOn && !await IsAdmittedAsync(request, call).ConfigureAwait(false))
+        if (_guard.IsOn && !await IsAdmittedAsync(request, namesRevision, call).ConfigureAwait(false))
             return;
         if (namesRevision)
             _txns.Check(request);
         if (!isLarge)
             return;
-        long bytes = await EstimateAsync(request, call).ConfigureAwait(false);
+        long bytes = smallBytes ?? await EstimateAsync(request, call).ConfigureAwait(false);
         _txns.CheckResponseSize(bytes);
         await ResponseMemory.ReserveMessageAsync(call, bytes).ConfigureAwait(false);
         // A compaction may have been applied during the wait.
@@ -219,14 +219,15 @@ public sealed partial class KvService
     /// Returns whether the local auth state permits a transaction. Callers must not reject a write on false,
     /// because this member may not have applied a recent grant yet.
     /// </summary>
-    private async ValueTask<bool> IsAdmittedAsync(TxnRequest request, CallContext call)
+    private async ValueTask<bool> IsAdmittedAsync(TxnRequest request, bool namesRevision, CallContext call)
     {
         try
         {
             await _guard.AdmitAsync(request, call).ConfigureAwait(false);
             return true;
         }
-        catch (EtcdException refusal) when (refusal.Message == EtcdError.PermissionDenied.Message)
+        // Without a revision, the size of the stored data has caused this check, so it must not change the caller's error.
+        catch (EtcdException refusal) when (!namesRevision || refusal.Message == EtcdError.PermissionDenied.Message)
         {
             return false;
         }

@@ -1,4 +1,5 @@
 using System.Buffers;
+using EtcdNet.Memory;
 using EtcdNet.StateMachine;
 
 namespace EtcdNet.Server.Services;
@@ -42,7 +43,7 @@ internal sealed class PooledChunks : IPooledBufferWriter, IDisposable
             return _current.AsMemory(_written);
         if (_current is not null)
             _full.Add((_current, _written));
-        _current = ArrayPool<byte>.Shared.Rent(Math.Max(ChunkBytes, sizeHint));
+        _current = BoundedArrayPool.Instance.Rent(Math.Max(ChunkBytes, sizeHint));
         _written = 0;
         return _current;
     }
@@ -85,7 +86,7 @@ internal sealed class PooledChunks : IPooledBufferWriter, IDisposable
     public void Clear()
     {
         foreach ((byte[] bytes, _) in _full)
-            ArrayPool<byte>.Shared.Return(bytes);
+            BoundedArrayPool.Instance.Return(bytes);
         _full.Clear();
         (_written, Length, _piece, _copied) = (0, 0, 0, 0);
     }
@@ -95,7 +96,7 @@ internal sealed class PooledChunks : IPooledBufferWriter, IDisposable
     {
         Clear();
         if (_current is not null)
-            ArrayPool<byte>.Shared.Return(_current);
+            BoundedArrayPool.Instance.Return(_current);
         _current = null;
     }
 }

@@ -1,4 +1,5 @@
 using System.Buffers;
+using EtcdNet.Memory;
 
 namespace EtcdNet.StateMachine.Mvcc;
 
@@ -50,16 +51,16 @@ internal sealed class RecordBuffer : IBufferWriter<byte>, IDisposable
     public void Dispose()
     {
         if (_bytes.Length > 0)
-            ArrayPool<byte>.Shared.Return(_bytes);
+            BoundedArrayPool.Instance.Return(_bytes);
         (_bytes, _written) = ([], 0);
     }
 
     private void Grow(int capacity)
     {
-        byte[] grown = ArrayPool<byte>.Shared.Rent(capacity);
+        byte[] grown = BoundedArrayPool.Instance.Rent(capacity);
         WrittenSpan.CopyTo(grown);
         if (_bytes.Length > 0)
-            ArrayPool<byte>.Shared.Return(_bytes);
+            BoundedArrayPool.Instance.Return(_bytes);
         _bytes = grown;
     }
 }

@@ -1,4 +1,4 @@
-using System.Buffers;
+using EtcdNet.Memory;
 using EtcdNet.Storage.Records;
 
 namespace EtcdNet.Storage.Faster;
@@ -69,7 +69,7 @@ internal sealed class RecordFileReader(StoreDevice device, ReadSink sink)
             return found.Hash == key.Hash;
         if (RawRecords.HeaderBytes + length <= bytes.Length)
             return Give(key, place.Address, bytes.Slice(RawRecords.HeaderBytes, length));
-        byte[] large = ArrayPool<byte>.Shared.Rent(length);
+        byte[] large = BoundedArrayPool.Instance.Rent(length);
         try
         {
             int read = device.ReadAt(place.Address + RawRecords.HeaderBytes, large.AsSpan(0, length));
@@ -77,7 +77,7 @@ internal sealed class RecordFileReader(StoreDevice device, ReadSink sink)
         }
         finally
         {
-            ArrayPool<byte>.Shared.Return(large);
+            BoundedArrayPool.Instance.Return(large);
         }
     }
 

@@ -1,4 +1,5 @@
 using System.Buffers;
+using EtcdNet.Memory;
 using EtcdNet.StateMachine;
 using EtcdNet.Storage.Checkpoints;
 
@@ -81,7 +82,7 @@ internal sealed class UnverifiedPages
 
     private void VerifyPage(int index)
     {
-        byte[] buffer = ArrayPool<byte>.Shared.Rent(1 << _pageBits);
+        byte[] buffer = BoundedArrayPool.Instance.Rent(1 << _pageBits);
         try
         {
             uint[] sectors = CheckWithRetry(AddressOf(index), _checksums[index], buffer.AsSpan(0, 1 << _pageBits));
@@ -98,7 +99,7 @@ internal sealed class UnverifiedPages
         }
         finally
         {
-            ArrayPool<byte>.Shared.Return(buffer);
+            BoundedArrayPool.Instance.Return(buffer);
         }
     }
 

@@ -1,5 +1,6 @@
 using System.Buffers;
 using System.Collections.Concurrent;
+using EtcdNet.Memory;
 using EtcdNet.StateMachine;
 using EtcdNet.StateMachine.Mvcc;
 
@@ -77,11 +78,11 @@ public sealed class MemoryBackend : IBackend, IRecordSource
     private static uint CrcOf(Revision revision, bool tombstone, ReadOnlySpan<byte> keyValue)
     {
         int parts = RecordCodec.PartCount(keyValue.Length);
-        byte[] scratch = ArrayPool<byte>.Shared.Rent(RecordCodec.HeaderBytes + RecordCodec.PartBytesMax);
+        byte[] scratch = BoundedArrayPool.Instance.Rent(RecordCodec.HeaderBytes + RecordCodec.PartBytesMax);
         uint crc = 0;
         for (int part = 0; part < parts; part++)
             crc = RecordCodec.Combine(crc, part, RecordCodec.Encode(scratch, revision, part, parts, tombstone, RecordCodec.Part(keyValue, part)));
-        ArrayPool<byte>.Shared.Return(scratch);
+        BoundedArrayPool.Instance.Return(scratch);
         return crc;
     }
 }

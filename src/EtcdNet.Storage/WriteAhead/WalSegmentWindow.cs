@@ -1,4 +1,4 @@
-using System.Buffers;
+using EtcdNet.Memory;
 using EtcdNet.Storage.Disk;
 
 namespace EtcdNet.Storage.WriteAhead;
@@ -7,7 +7,7 @@ namespace EtcdNet.Storage.WriteAhead;
 internal sealed class WalSegmentWindow : IDisposable
 {
     private const int WindowBytes = 1 << 20;
-    private byte[] _buffer = ArrayPool<byte>.Shared.Rent(WindowBytes);
+    private byte[] _buffer = BoundedArrayPool.Instance.Rent(WindowBytes);
     private IDiskFile _file = null!;
     private long _capacity;
     private long _start;
@@ -19,7 +19,7 @@ internal sealed class WalSegmentWindow : IDisposable
         (_start, _filled) = (0, 0);
     }
 
-    public void Dispose() => ArrayPool<byte>.Shared.Return(_buffer);
+    public void Dispose() => BoundedArrayPool.Instance.Return(_buffer);
 
     /// <summary>
     /// Returns the frame at an offset without verifying its CRC, or an empty span if no frame can start there.
@@ -93,8 +93,8 @@ internal sealed class WalSegmentWindow : IDisposable
                 return default;
             if (bytes > _buffer.Length)
             {
-                ArrayPool<byte>.Shared.Return(_buffer);
-                _buffer = ArrayPool<byte>.Shared.Rent(bytes);
+                BoundedArrayPool.Instance.Return(_buffer);
+                _buffer = BoundedArrayPool.Instance.Rent(bytes);
             }
 
             _start = offset;

@@ -1,3 +1,4 @@
+using System.Net;
 using System.Text;
 using EtcdNet.Memory;
 using EtcdNet.Protocol.Etcdserverpb;
@@ -67,6 +68,30 @@ public sealed class BudgetedHostTests
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
         await Eventually.TrueAsync(() => _budget.CountOf(Shortage.ClosedConnection) == 1, "the connection is closed");
         await IdleAsync();
+    }
+
+    [Fact]
+    public async Task A_stream_that_has_caught_up_holds_no_buffer()
+    {
+        GrpcMethod idle = GrpcMethod.ServerStreaming<RangeRequest, KeyValue>(
+            EchoHost.Wait, RangeRequest.Parser, static async (_, call) =>
+            {
+                await call.Output.WriteAsync(new KeyValue { Value = ByteString.CopyFrom(new byte[900_000]) }, default);
+                await new TaskCompletionSource().Task.WaitAsync(call.Cancellation);
+            });
+        await using var host = new GrpcHost(
+            new GrpcServerOptions { Memory = _budget, Transport = TestTransport.Current },
+            [new GrpcEndpoint { Address = new IPEndPoint(IPAddress.Loopback, 0) }], [idle]);
+        await host.StartAsync();
+        using RawHttp2 client = await RawHttp2.ConnectAsync(((IPEndPoint)host.BoundEndPoints[0]).Port);
+        await client.SendAsync(
+            Open(1, EchoHost.Wait), new Frame(Frame.Data, Frame.EndStream, 1, RawHttp2.RangeBody("k")));
+        await Eventually.TrueAsync(() => _budget.Buffered > 0, "the message waits for the client");
+        await client.SendAsync(
+            new Frame(Frame.WindowUpdate, 0, 0, [1, 0, 0, 0]), new Frame(Frame.WindowUpdate, 0, 1, [1, 0, 0, 0]));
+        for (int received = 0; received < 900_000;)
+            received += (await client.ReadAsync(Frame.Data))!.Payload.Length;
+        await Eventually.TrueAsync(() => _budget.Buffered == 0, "the buffers are released");
     }
 
     [Fact]

@@ -155,6 +155,29 @@ public sealed class MemoryBudgetTests
     }
 
     [Fact]
+    public void A_flood_of_unauthenticated_connections_does_not_close_those_of_users()
+    {
+        _budget.RequiresVerification = static () => true;
+        Open(bytes: 7 * MiB);
+        Pass(10);
+        Open(isVerified: false, 7 * MiB);
+        Task next = _budget.OpenAccountAsync(MiB, static () => { }, default).AsTask();
+        Pass(1);
+        Assert.Equal((0, false), (Closed, next.IsCompleted));
+        Pass(5);
+        Assert.Equal(1, Closed);
+    }
+
+    [Fact]
+    public void The_array_pool_retains_only_the_newest_arrays_that_fit()
+    {
+        var pool = new BoundedArrayPool(static () => 2 * MiB);
+        byte[][] burst = [.. Enumerable.Range(0, 5).Select(_ => pool.Rent(1_000_000))];
+        Array.ForEach(burst, array => pool.Return(array));
+        Assert.Equal([4, 3, -1], Enumerable.Range(0, 3).Select(_ => Array.IndexOf(burst, pool.Rent(MiB))).ToArray());
+    }
+
+    [Fact]
     public void Random_work_stays_within_the_budget_and_leaves_nothing_behind()
     {
         var random = new Random(TestSeed.Next());

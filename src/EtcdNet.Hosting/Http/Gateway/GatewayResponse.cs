@@ -139,11 +139,24 @@ internal sealed class GatewayResponse(GatewayExchange exchange, MemoryReservatio
             return canSplit ? null : throw new GatewayResponseTooLargeException(unsplitMax);
         // Avoid waiting, because the handler keeps its own reservation until its message has been read.
         if (!canSplit)
-            await memory.GrowToAsync(bytes + SlackBytes, exchange.Aborted).ConfigureAwait(false);
+            await GrowUnsplitAsync(bytes + SlackBytes, json.Written.Length).ConfigureAwait(false);
         else if (!memory.TryGrowTo(bytes + SlackBytes))
             return null;
         json.GrowTo(bytes + SlackBytes);
         return bytes;
+    }
+
+    private async ValueTask GrowUnsplitAsync(long total, long written)
+    {
+        try
+        {
+            await memory.GrowToAsync(total, exchange.Aborted).ConfigureAwait(false);
+        }
+        catch (MemoryBudgetException)
+        {
+            // The call may have applied a write, so the error must not suggest a retry.
+            throw new GatewayResponseTooLargeException(written);
+        }
     }
 
     /// <exception cref="IOException">The client has disconnected.</exception>
