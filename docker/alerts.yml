@@ -176,6 +176,11 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} is short of file descriptors"
+      - alert: EtcdLimitReached
+        expr: increase(etcdnet_limit_reached_total{job="etcd", limit!~"policy-.*|memory-wait|request-size|txn-operations"}[15m]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} has reached its {{ $labels.limit }} limit; its log names the remedy"
       - alert: EtcdNotInHaproxy
         expr: haproxy_server_status{proxy="members", state="UP"} == 0
         for: 1m

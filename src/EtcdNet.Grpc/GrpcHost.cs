@@ -59,7 +59,10 @@ public sealed class GrpcHost : IAsyncDisposable
         options.Validate();
         _options = options;
         foreach (var endpoint in endpoints)
-            _listeners.Add(new SharedListener(endpoint, options.MaxConnections, options.TimeProvider));
+            _listeners.Add(new SharedListener(endpoint, options.MaxConnections, options.TimeProvider)
+            {
+                LimitReached = options.ConnectionLimitReached,
+            });
         if (_listeners.Count == 0)
             throw new ArgumentException("no address to listen on", nameof(endpoints));
         _state = new HostState(options);
@@ -75,7 +78,8 @@ public sealed class GrpcHost : IAsyncDisposable
         var calls = new Calls(_state, new MethodTable(_methods, _host.Services));
         _application = new GrpcApplication(
             calls, new GrpcLoopback(calls, options.MaxReceiveMessageSize), fallback, _state.Buffers,
-            _host.Services.GetRequiredService<IServiceScopeFactory>());
+            _host.Services.GetRequiredService<IServiceScopeFactory>())
+        { LimitReached = options.Http2LimitReached };
     }
 
     /// <summary>The addresses listened on, in the order given, with real ports. Valid after <see cref="StartAsync"/>.</summary>

@@ -25,6 +25,12 @@ public sealed record GrpcServerOptions
     /// </summary>
     public int MaxConnections { get; init; } = int.MaxValue;
 
+    /// <summary>Receives a description when <see cref="MaxConnections"/> is reached, and while that lasts.</summary>
+    public Action<string>? ConnectionLimitReached { get; init; }
+
+    /// <summary>Receives a description when a client reaches a limit of HTTP/2. It must not block or throw.</summary>
+    public Action<string>? Http2LimitReached { get; init; }
+
     /// <summary>
     /// The shortest interval at which a client may ping (etcd: <c>--grpc-keepalive-min-time</c>, 5 s). After three
     /// violations, the client gets GOAWAY with ENHANCE_YOUR_CALM and "too_many_pings".

@@ -134,14 +134,14 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
         MemberTls tls = MemberTls.Load(options, TimeProvider.System, serverLog.Logger);
         using var addresses = ListenAddresses.Bind(options, tls);
         int connections = Listeners.ConnectionsMax();
-        await using PeerListener peers = Listeners.ForPeers(options, addresses, connections, serverLog.Logger);
+        await using PeerListener peers = Listeners.ForPeers(options, addresses, connections, serverLog);
         using var states = new StateDownload(
             options.PeerLocalAddress, tls.ForPeer, peers.ServeAsync,
             new(options.ElectionTimeout, TimeProvider.System), owner.Token);
         MemberOptions settings = await BootstrapAsync(tls, owner.Token).ConfigureAwait(false) with { States = states };
         (CollectorRegistry registry, ServerMetrics metrics) = NewMetrics();
         using var expiry = new ExpiryMonitor(tls.Files, registry, FailureScope.Clock, serverLog.Logger);
-        await using OtlpExport? export = options.Telemetry.Any ? new OtlpExport(options.Telemetry, serverLog.Forwarded, registry, serverLog.Logger) : null;
+        await using OtlpExport? export = options.Telemetry.Any ? new OtlpExport(options.Telemetry, registry, serverLog) : null;
         RunningMember member = OpenWithStartupKeepAlive(settings, addresses, metrics, owner);
         bool hasFailed = false;
         try

@@ -14,6 +14,7 @@ using EtcdNet.Hosting.Policies;
 using EtcdNet.Hosting.Rpc;
 using EtcdNet.Server;
 using EtcdNet.Server.Metrics;
+using EtcdNet.StateMachine.Errors;
 using Microsoft.AspNetCore.Http;
 using Prometheus;
 using Serilog;
@@ -57,7 +58,9 @@ internal sealed class Listeners : IAsyncDisposable
         CollectorRegistry registry, ServerMetrics metrics, CallTracing? tracing, ServerLog serverLog)
     {
         ILogger log = serverLog.Logger;
-        _policy = MemberPolicy.Start(options, member, registry, log);
+        LimitReporter limits = serverLog.Limits;
+        limits.Bind(registry, member.Memory);
+        _policy = MemberPolicy.Start(options, member, registry, limits, log);
         var gate = new CallGate(metrics, member.Status, member.Divergence, member.Progress)
         {
             LacksKnownData = () => member.History.LacksKnownData,
@@ -70,7 +73,7 @@ internal sealed class Listeners : IAsyncDisposable
             new AccessControl(options.Cors, options.HostWhitelist), registry, metrics, new HealthProbe(member),
             () => ClusterVersions.Of(member.Machine.Members.ClusterVersion), log);
         if (options.EnableGrpcGateway)
-            http.Add(new JsonGateway(methods, log));
+            http.Add(new JsonGateway(methods, log) { Limits = limits });
         var reporter = new LocalReporter(options, member, registry);
         _inspection = new Lazy<InspectionService>(() => new InspectionService(
             options.Name, member,
@@ -85,22 +88,22 @@ internal sealed class Listeners : IAsyncDisposable
         http.Add(new LogLevelEndpoint(serverLog.Level, member.Administration, log));
         if (options.EnableV2)
             http.Add(_v2 = new V2Endpoints(
-                options, member, _policy?.Clients, new V2HttpMetrics(registry.Factory()), TimeProvider.System, log,
-                _stopping.Token));
+                options, member, _policy?.Clients, new V2HttpMetrics(registry.Factory()), TimeProvider.System, limits,
+                log, _stopping.Token));
         _peers = new PeerNetwork(
             options, peerTls, member, http.PeerVersionJson, registry, _v2?.PeerObserver, reporter.ReportAsync, log);
-        var frameworkLog = new FrameworkLog(log);
         var slow = new SlowCalls(options.WarningApplyDuration, options.WarningUnaryRequestDuration, metrics.Consensus.SlowReads, log);
         var observer = new CallObserver(
-            methods, registry, metrics, options.ExtensiveMetrics, slow, clients, tracing, log);
-        GrpcServerOptions client = ClientOptions(options, connections - (connections / 4), observer, frameworkLog);
+            methods, registry, metrics, options.ExtensiveMetrics, slow, clients, tracing, limits, log);
+        GrpcServerOptions client = ClientOptions(options, connections - (connections / 4), observer, serverLog);
 
         _clients.Add(new GrpcHost(
             client with { Memory = member.Memory }, addresses.Clients, methods, http.HandleClientAsync));
         _peerListener = peerListener;
         if (addresses.Metrics.Count > 0)
         {
-            GrpcServerOptions monitoring = HttpOptions(options, connections, log) with { Memory = member.Memory };
+            GrpcServerOptions monitoring =
+                HttpOptions(options, connections, Limit.MetricsConnections, serverLog) with { Memory = member.Memory };
             _others.Add(new GrpcHost(monitoring, addresses.Metrics, [], http.HandleMetricsAsync));
         }
     }
@@ -109,8 +112,10 @@ internal sealed class Listeners : IAsyncDisposable
     /// Creates the HTTP server for the peer URLs. It is created separately, because a member with a damaged store needs
     /// it to obtain a snapshot before the member is open.
     /// </summary>
-    public static PeerListener ForPeers(EtcdOptions options, ListenAddresses addresses, int connections, ILogger log) =>
-        new(addresses.Peers, HttpOptions(options, connections, log) with { ReadTimeout = options.RaftReadTimeout });
+    public static PeerListener ForPeers(
+        EtcdOptions options, ListenAddresses addresses, int connections, ServerLog log) => new(
+        addresses.Peers,
+        HttpOptions(options, connections, Limit.PeerConnections, log) with { ReadTimeout = options.RaftReadTimeout });
 
     /// <summary>
     /// Starts the peer and metrics listeners. They run before the member is ready, because it needs its peers to become
@@ -160,20 +165,26 @@ internal sealed class Listeners : IAsyncDisposable
         ? null
         : options.HostWhitelist.Concat(options.AdvertiseClientUrls.Select(static url => url.Host));
 
-    private static GrpcServerOptions ClientOptions(EtcdOptions options, int maxConnections, CallObserver observer, FrameworkLog frameworkLog) => new()
+    private static GrpcServerOptions ClientOptions(EtcdOptions options, int maxConnections, CallObserver observer, ServerLog log) => new()
     {
         Transport = options.Transport,
         MaxReceiveMessageSize = checked((int)options.MaxRequestBytes) + ReceiveOverheadBytes,
         MaxConnections = maxConnections,
+        ConnectionLimitReached = detail => log.Limits.Report(Limit.ClientConnections, detail),
+        Http2LimitReached = detail => log.Limits.Report(Limit.Http2, detail),
         MaxConcurrentStreams = (int)Math.Min(options.MaxConcurrentStreams, 1_000_000),
         KeepaliveMinTime = options.GrpcKeepaliveMinTime,
         KeepaliveInterval = options.GrpcKeepaliveInterval,
         KeepaliveTimeout = options.GrpcKeepaliveTimeout,
-        ShutdownMessage = StateMachine.Errors.EtcdError.Stopped.Message,
+        ShutdownMessage = EtcdError.Stopped.Message,
         Observer = observer,
-        LoggerFactory = frameworkLog,
+        LoggerFactory = new FrameworkLog(log.Logger),
         OverBudgetStatus = RejectedCalls.OverBudget,
-        TranslateError = ErrorTranslation.Translate,
+        TranslateError = error =>
+        {
+            log.Limits.Report((error as EtcdException)?.Limit);
+            return ErrorTranslation.Translate(error);
+        },
     };
 
     /// <summary>
@@ -196,11 +207,13 @@ internal sealed class Listeners : IAsyncDisposable
         return left;
     }
 
-    private static GrpcServerOptions HttpOptions(EtcdOptions options, int connections, ILogger log) =>
+    private static GrpcServerOptions HttpOptions(EtcdOptions options, int connections, Limit limit, ServerLog log) =>
         new()
         {
             Transport = options.Transport,
             MaxConnections = connections / 8,
-            LoggerFactory = new FrameworkLog(log),
+            ConnectionLimitReached = detail => log.Limits.Report(limit, detail),
+            Http2LimitReached = detail => log.Limits.Report(Limit.Http2, detail),
+            LoggerFactory = new FrameworkLog(log.Logger),
         };
 }

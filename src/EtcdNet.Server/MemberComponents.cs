@@ -168,7 +168,7 @@ internal sealed class MemberComponents : IDisposable
         var quotas = new QuotaTracker(machine, core.Applier.Run, time, log);
         Services.Kv.PrefixQuotas = new QuotaProposer(
             quotas, new QuotaLedger(rejected), Guard, machine.Leases, core.Proposer, core.Reads, time);
-        return _policy = new PolicyEnforcer(new ClientLimiter(machine, _tokens, rejected, time), quotas);
+        return _policy = new PolicyEnforcer(new ClientLimiter(machine, _tokens, rejected, Memory, time), quotas);
     }
 
     /// <summary>Stops the background components. Call before the consensus threads stop.</summary>

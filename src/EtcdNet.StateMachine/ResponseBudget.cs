@@ -39,5 +39,6 @@ internal sealed class ResponseBudget(long bytesMax)
         Error($"the request was applied at revision {revision}, but its response needs more than "
             + $"{bytesMax >> 20} MiB of memory; do not repeat it");
 
-    private static EtcdException Error(string detail) => new(GrpcStatus.ResourceExhausted, $"etcdserver: response is too large: {detail}");
+    private static EtcdException Error(string detail) =>
+        new(GrpcStatus.ResourceExhausted, $"etcdserver: response is too large: {detail}") { Limit = Limit.ResponseSize };
 }

@@ -21,6 +21,8 @@ internal sealed class GrpcApplication(
     private const string ContentType = GrpcHost.ContentType;
     private const int EnhanceYourCalm = 0xb;
 
+    public Action<string>? LimitReached { get; init; }
+
     public Request CreateContext(IFeatureCollection contextFeatures)
     {
         var container = contextFeatures as IHostContextContainer<Request>;
@@ -56,6 +58,7 @@ internal sealed class GrpcApplication(
             return FallBackAsync(context);
         if (context.HeaderCharge > 0 && connection!.HeaderBudget!.IsExceeded)
         {
+            LimitReached?.Invoke("the request headers are too large");
             http.Features.GetRequiredFeature<IHttpResetFeature>().Reset(EnhanceYourCalm);
             return Task.CompletedTask;
         }

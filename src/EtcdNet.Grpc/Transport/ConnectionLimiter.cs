@@ -2,12 +2,19 @@ namespace EtcdNet.Grpc.Transport;
 
 /// <summary>Limits the connections of one listener. The accept loop waits here while the limit is reached.</summary>
 /// <param name="max">The maximum number of open connections.</param>
-internal sealed class ConnectionLimiter(int max)
+/// <param name="time">The clock.</param>
+internal sealed class ConnectionLimiter(int max, TimeProvider time)
 {
+    // The report is repeated, so that an alert lasts as long as the listener is full.
+    private static readonly TimeSpan s_reportInterval = TimeSpan.FromSeconds(10);
+
     private readonly Lock _lock = new();
-    private int _free = max;
+    private int _used;
     private TaskCompletionSource<bool>? _waiting;
     private bool _closed;
+
+    /// <summary>Receives a description when the limit is reached, and while that lasts. It must not block.</summary>
+    public Action<string>? Reached { get; set; }
 
     /// <summary>
     /// Waits for a free slot and takes it. Returns false after <see cref="Close"/>. One caller at a time.
@@ -18,14 +25,14 @@ internal sealed class ConnectionLimiter(int max)
         {
             if (_closed)
                 return new(false);
-            if (_free > 0)
+            if (_used < max)
             {
-                _free--;
+                _used++;
                 return new(true);
             }
 
             _waiting = new TaskCompletionSource<bool>(TaskCreationOptions.RunContinuationsAsynchronously);
-            return new(_waiting.Task);
+            return WaitAsync(_waiting.Task);
         }
     }
 
@@ -35,7 +42,7 @@ internal sealed class ConnectionLimiter(int max)
         lock (_lock)
         {
             if (_waiting is null)
-                _free++;
+                _used--;
             else
                 _waiting.TrySetResult(true);
             _waiting = null;
@@ -51,5 +58,14 @@ internal sealed class ConnectionLimiter(int max)
             _waiting?.TrySetResult(false);
             _waiting = null;
         }
+    }
+
+    private async ValueTask<bool> WaitAsync(Task<bool> slot)
+    {
+        Report(null);
+        using ITimer timer = time.CreateTimer(Report, null, s_reportInterval, s_reportInterval);
+        return await slot.ConfigureAwait(false);
+
+        void Report(object? _) => Reached?.Invoke($"{max} connections are open, so new ones wait");
     }
 }

@@ -16,7 +16,7 @@ internal sealed class SharedListener(GrpcEndpoint endpoint, int maxConnections, 
 
     private static readonly TimeSpan AcceptRetryDelay = TimeSpan.FromMilliseconds(100);
 
-    private readonly ConnectionLimiter _limiter = new(maxConnections);
+    private readonly ConnectionLimiter _limiter = new(maxConnections, time);
     private readonly Lock _sync = new();
     private readonly ConcurrentDictionary<ConnectionContext, byte> _sniffing = new();
     private readonly Dictionary<ListenerShare, Channel<ConnectionContext>> _shares = [];
@@ -32,6 +32,12 @@ internal sealed class SharedListener(GrpcEndpoint endpoint, int maxConnections, 
 
     /// <summary>Receives the first of consecutive failures to accept a connection.</summary>
     public Action<Exception>? AcceptFailed { get; set; }
+
+    /// <inheritdoc cref="ConnectionLimiter.Reached"/>
+    public Action<string>? LimitReached
+    {
+        init => _limiter.Reached = value;
+    }
 
     /// <summary>The address listened on, with the real port.</summary>
     public EndPoint BoundTo => _socket?.EndPoint ?? Endpoint.Address;

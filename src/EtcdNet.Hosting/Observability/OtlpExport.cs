@@ -3,6 +3,7 @@ using EtcdNet.Hosting.Configuration.Options;
 using EtcdNet.Hosting.Logging;
 using EtcdNet.Protocol.Otlp;
 using EtcdNet.Server.Metrics;
+using EtcdNet.StateMachine.Errors;
 using Prometheus;
 using Serilog;
 using Serilog.Events;
@@ -29,11 +30,11 @@ internal sealed class OtlpExport : IAsyncDisposable
     private readonly OtlpQueue<LogEvent>? _lines;
 
     /// <param name="options">What to export; <see cref="TelemetryOptions.Any"/> must be true.</param>
-    /// <param name="lines">The queue of log events to export, or null.</param>
     /// <param name="registry">The metrics to export. Two export counters are added to it.</param>
-    /// <param name="log">The logger.</param>
-    public OtlpExport(TelemetryOptions options, OtlpQueue<LogEvent>? lines, CollectorRegistry registry, ILogger log)
+    /// <param name="serverLog">The log of the process, whose events may be exported too.</param>
+    public OtlpExport(TelemetryOptions options, CollectorRegistry registry, ServerLog serverLog)
     {
+        ILogger log = serverLog.Logger;
         _client = new OtlpClient(options.Address, log);
         Resource resource = OtlpText.ResourceOf(options);
         IMetricFactory factory = registry.Factory();
@@ -45,7 +46,7 @@ internal sealed class OtlpExport : IAsyncDisposable
             Tracing = new CallTracing(options.SamplesPerMillion, _spans.Add);
             Run(_spans, "traces");
         }
-        if (lines is not null)
+        if (serverLog.Forwarded is { } lines)
         {
             _lines = lines;
             Run(lines, "logs");
@@ -61,6 +62,7 @@ internal sealed class OtlpExport : IAsyncDisposable
 
         void Run<T>(OtlpQueue<T> queue, string signal)
         {
+            queue.Overflowed = () => serverLog.Limits.Report(Limit.TelemetryQueue, signal);
             Counter.Child droppedHere = dropped.WithLabels(signal);
             registry.AddBeforeCollectCallback(() => droppedHere.IncTo(queue.Dropped));
             _running.Add(queue.RunAsync(_client, sent.WithLabels(signal), _stopping.Token, _abort.Token));

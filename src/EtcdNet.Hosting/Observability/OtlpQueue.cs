@@ -16,7 +16,8 @@ internal sealed class OtlpQueue<T>(string service, Func<IReadOnlyList<T>, IMessa
     private const int RecordsMax = 8192;
     private const int BatchMax = 512;
     private const int AttemptsMax = 5;
-    private static readonly TimeSpan s_gather = TimeSpan.FromMilliseconds(200);
+    private const int GatherSteps = 8;
+    private static readonly TimeSpan s_gatherStep = TimeSpan.FromMilliseconds(25);
     private static readonly TimeSpan s_firstPause = TimeSpan.FromSeconds(1);
 
     private readonly Channel<T> _records = Channel.CreateBounded<T>(new BoundedChannelOptions(RecordsMax)
@@ -31,17 +32,29 @@ internal sealed class OtlpQueue<T>(string service, Func<IReadOnlyList<T>, IMessa
     /// <summary>The number of dropped records.</summary>
     public long Dropped => Interlocked.Read(ref _dropped);
 
+    /// <summary>Called for each record that is dropped because the queue is full.</summary>
+    public Action? Overflowed { get; set; }
+
+    /// <summary>The clock of the pauses.</summary>
+    public TimeProvider Time { get; init; } = TimeProvider.System;
+
     /// <summary>Enqueues a record without blocking. Thread-safe.</summary>
     public void Add(T record)
     {
-        if (!_records.Writer.TryWrite(record))
-            Interlocked.Increment(ref _dropped);
+        if (_records.Writer.TryWrite(record))
+            return;
+        Interlocked.Increment(ref _dropped);
+        Overflowed?.Invoke();
     }
 
     /// <summary>
     /// Stops accepting records. <see cref="RunAsync"/> returns after one more attempt to send the queued ones.
     /// </summary>
-    public void Complete() => _records.Writer.TryComplete();
+    public void Complete()
+    {
+        Overflowed = null;
+        _records.Writer.TryComplete();
+    }
 
     /// <summary>Sends batches until <see cref="Complete"/> is called. Never throws.</summary>
     /// <param name="client">The collector's client.</param>
@@ -53,7 +66,9 @@ internal sealed class OtlpQueue<T>(string service, Func<IReadOnlyList<T>, IMessa
         var batch = new List<T>(BatchMax);
         while (await _records.Reader.WaitToReadAsync(CancellationToken.None).ConfigureAwait(false))
         {
-            await PauseAsync(s_gather, stopping).ConfigureAwait(false);
+            // Wait only for a batch to fill. A pause after every batch would limit the rate.
+            for (int step = 0; step < GatherSteps && _records.Reader.Count < BatchMax; step++)
+                await PauseAsync(s_gatherStep, stopping).ConfigureAwait(false);
             while (batch.Count < BatchMax && _records.Reader.TryRead(out T? record))
                 batch.Add(record);
             if (await SendAsync(client, encode(batch), stopping, giveUp).ConfigureAwait(false))
@@ -77,6 +92,6 @@ internal sealed class OtlpQueue<T>(string service, Func<IReadOnlyList<T>, IMessa
         }
     }
 
-    private static Task PauseAsync(TimeSpan pause, CancellationToken stopping) =>
-        Task.Delay(pause, stopping).ContinueWith(static _ => { }, CancellationToken.None, TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default);
+    private async Task PauseAsync(TimeSpan pause, CancellationToken stopping) =>
+        await Task.Delay(pause, Time, stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
 }

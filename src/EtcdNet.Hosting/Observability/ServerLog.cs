@@ -3,6 +3,7 @@ using EtcdNet.Hosting.Common;
 using EtcdNet.Hosting.Configuration.Options;
 using EtcdNet.Hosting.Logging;
 using EtcdNet.Hosting.Platform;
+using EtcdNet.Server.Metrics;
 using Serilog;
 using Serilog.Core;
 using Serilog.Events;
@@ -44,6 +45,10 @@ public sealed class ServerLog : IDisposable
 
     /// <summary>The events queued for the OpenTelemetry collector; null if log export is disabled.</summary>
     internal OtlpQueue<LogEvent>? Forwarded { get; }
+
+    /// <summary>Logs and counts the limits that the member reaches.</summary>
+    internal LimitReporter Limits =>
+        LazyInitializer.EnsureInitialized(ref field, () => new LimitReporter(TimeProvider.System, Logger));
 
     /// <summary>Opens the outputs that <paramref name="options"/> name.</summary>
     /// <exception cref="IOException">A file cannot be opened.</exception>

@@ -2,7 +2,9 @@ using EtcdNet.Hosting.Common;
 using EtcdNet.Hosting.Configuration.Options;
 using EtcdNet.Memory;
 using EtcdNet.Server;
+using EtcdNet.Server.Metrics;
 using EtcdNet.Server.Policies;
+using EtcdNet.StateMachine.Errors;
 using Prometheus;
 using Serilog;
 
@@ -13,11 +15,14 @@ internal sealed class MemberPolicy : IDisposable
 {
     private readonly PolicyReloader _reloader;
 
-    private MemberPolicy(string path, RunningMember member, CollectorRegistry registry, ILogger log)
+    private MemberPolicy(
+        string path, RunningMember member, CollectorRegistry registry, LimitReporter limits, ILogger log)
     {
         var metrics = new PolicyMetrics(registry, TimeProvider.System);
-        PolicyEnforcer enforcer = member.EnablePolicy(metrics.Rejected);
+        Action<string, string> report = (limit, entry) => limits.Report(Limit.OfPolicy(limit, entry));
+        PolicyEnforcer enforcer = member.EnablePolicy(report + metrics.Rejected);
         Clients = enforcer.Clients;
+        Clients.Delayed = report;
         registry.AddBeforeCollectCallback(() => metrics.CollectQuotas(enforcer));
         _reloader = new PolicyReloader(
             path, policy => _ = enforcer.ApplyAsync(policy), metrics, FailureScope.Clock, log);
@@ -36,8 +41,8 @@ internal sealed class MemberPolicy : IDisposable
     /// <summary>Starts enforcing the policy file. Returns null if none is configured.</summary>
     /// <exception cref="ConfigurationException">The file is unreadable or invalid.</exception>
     public static MemberPolicy? Start(
-        EtcdOptions options, RunningMember member, CollectorRegistry registry, ILogger log) =>
-        options.PolicyFile.Length > 0 ? new MemberPolicy(options.PolicyFile, member, registry, log) : null;
+        EtcdOptions options, RunningMember member, CollectorRegistry registry, LimitReporter limits, ILogger log) =>
+        options.PolicyFile.Length > 0 ? new MemberPolicy(options.PolicyFile, member, registry, limits, log) : null;
 
     /// <inheritdoc/>
     public void Dispose() => _reloader.Dispose();

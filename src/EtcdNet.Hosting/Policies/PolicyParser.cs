@@ -122,6 +122,8 @@ internal sealed class PolicyParser(string path)
             return Policy.Unlimited;
         if (TryParse(text, isSize, out long value) && value >= least)
             return value;
+        if (FileValue.TryParseInteger(text, out Int128 whole) && whole >= least && whole <= ValueMax)
+            return (long)whole;
         string expected = isSize ? "a size such as 10MiB" : $"a whole number of at least {least}";
         throw Error(node.Line, $"{name}: expected {expected}, or {Unlimited}");
     }

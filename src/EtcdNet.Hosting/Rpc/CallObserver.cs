@@ -3,6 +3,7 @@ using EtcdNet.Grpc;
 using EtcdNet.Hosting.Observability;
 using EtcdNet.Protocol;
 using EtcdNet.Server.Metrics;
+using EtcdNet.StateMachine.Errors;
 using Grpc.Core;
 using Prometheus;
 using Serilog;
@@ -16,16 +17,18 @@ internal sealed class CallObserver : IGrpcObserver
     private readonly SlowCalls _slow;
     private readonly ClientRegistry _clients;
     private readonly CallTracing? _tracing;
+    private readonly LimitReporter _limits;
     private readonly ILogger _log;
 
     public CallObserver(
         IReadOnlyList<GrpcMethod> methods, CollectorRegistry registry, ServerMetrics metrics, bool extensive,
-        SlowCalls slow, ClientRegistry clients, CallTracing? tracing, ILogger log)
+        SlowCalls slow, ClientRegistry clients, CallTracing? tracing, LimitReporter limits, ILogger log)
     {
         _metrics = metrics;
         _slow = slow;
         _clients = clients;
         _tracing = tracing;
+        _limits = limits;
         _log = log.ForContext<CallObserver>();
         var labels = methods.ToDictionary(method => method, method => new GrpcMethodLabels(method.Service, method.Name, TypeOf(method.Kind)));
         // The series of the Inspection methods appear when they are first called.
@@ -93,6 +96,9 @@ internal sealed class CallObserver : IGrpcObserver
                 RequestSpans.Add(span, context, elapsed);
             CallTracing.End(call, code, message);
         }
+        // The transport rejects an oversized message before any service sees it.
+        if (code == GrpcStatusCode.ResourceExhausted && message.StartsWith("grpc: received", StringComparison.Ordinal))
+            _limits.Report(Limit.RequestSize, message);
         // Calls that a limit delays on purpose must not flood the log as slow requests.
         if (call.IsRejected || call.IsOverBudget || call.State is GrpcCallContext { IsDelayed: true })
         {

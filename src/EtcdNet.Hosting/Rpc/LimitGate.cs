@@ -86,7 +86,7 @@ internal sealed class LimitGate(ClientLimiter limiter, bool verifiesCertificates
             await handler(responses, context).ConfigureAwait(false);
             return;
         }
-        ClientBudget budget = await EnterAsync(call, context).ConfigureAwait(false);
+        ClientBudget budget = await EnterAsync(call, context, isWatch: request is null).ConfigureAwait(false);
         bool holdsWatch = false;
         try
         {
@@ -172,14 +172,14 @@ internal sealed class LimitGate(ClientLimiter limiter, bool verifiesCertificates
         return delay;
     }
 
-    private async ValueTask<ClientBudget> EnterAsync(GrpcCall call, CallContext context)
+    private async ValueTask<ClientBudget> EnterAsync(GrpcCall call, CallContext context, bool isWatch = false)
     {
         // Unlike authentication, limits also use the certificate of a call that came through a gateway. Otherwise a
         // client could avoid its limits by using one.
         string? name = verifiesCertificates && call.Connection?.ClientCertificate is { } certificate
             ? CertificateNames.CommonName(certificate)
             : null;
-        ClientBudget budget = await limiter.EnterAsync(context, name).ConfigureAwait(false);
+        ClientBudget budget = await limiter.EnterAsync(context, name, isWatch).ConfigureAwait(false);
         context.Budget = budget;
         return budget;
     }

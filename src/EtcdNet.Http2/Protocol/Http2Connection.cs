@@ -84,6 +84,8 @@ internal sealed class Http2Connection : IThreadPoolWorkItem
 
     public int MaxStreams => _options.MaxConcurrentStreams;
 
+    public void ReportLimit(string description) => _options.OnLimit?.Invoke(description);
+
     /// <summary>Creates the features through which the application sees the requests of a stream.</summary>
     public StreamFeatures CreateFeatures(Http2Stream stream) => _createFeatures(stream, this);
 
@@ -319,6 +321,8 @@ internal sealed class Http2Connection : IThreadPoolWorkItem
     private async Task EndAsync(Exception? error)
     {
         _isClosed = true;
+        if (error is Http2ConnectionException { Error: Http2Error.EnhanceYourCalm })
+            ReportLimit(error.Message);
         bool isHeard = error is null or Http2ConnectionException;
         if (isHeard)
             SendFinalGoAway(error as Http2ConnectionException);

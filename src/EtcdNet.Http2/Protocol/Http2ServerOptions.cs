@@ -32,6 +32,9 @@ public sealed class Http2ServerOptions
     /// <summary>Receives the exceptions of the application and of the server itself. It must not throw.</summary>
     public Action<Exception>? OnError { get; init; }
 
+    /// <summary>Receives a description when a client reaches a limit. It must not block or throw.</summary>
+    public Action<string>? OnLimit { get; init; }
+
     /// <summary>
     /// The only header field of most successful responses. It is kept in the client's HPACK table.
     /// </summary>

@@ -160,6 +160,11 @@ internal sealed class RequestReader(
         request.Begin(block, _headers, hasBody);
         stream.Begin(id, connection.Output.InitialWindow);
         Http2Error error = Admit(stream);
+        if (error == Http2Error.EnhanceYourCalm)
+            connection.ReportLimit("the request headers are too large");
+        // The last permitted stream is reported too, because a correct client waits instead of exceeding the limit.
+        else if (_openedStreams - connection.Output.ClosedStreams >= connection.MaxStreams - 1)
+            connection.ReportLimit("a connection has the maximum number of concurrent streams");
         if (error != Http2Error.None)
         {
             Reset(stream.Receiving, null, error);

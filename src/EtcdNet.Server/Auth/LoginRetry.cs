@@ -35,7 +35,10 @@ internal static class LoginRetry
                 if (call is { Redirected.IsCancellationRequested: true, ClientApiVersion: not "unknown" })
                     throw MemberProgress.NotExecuted.ToException();
                 if (attempt == MaxAttempts || !IsLeaderChange(error))
-                    throw new EtcdException(GrpcStatus.Unavailable, $"login failed, try again: {error.Message}");
+                {
+                    string message = $"login failed, try again: {error.Message}";
+                    throw new EtcdException(GrpcStatus.Unavailable, message) { Limit = error.Limit };
+                }
             }
         }
     }

@@ -79,7 +79,7 @@ public sealed class Passwords(int cost, TaskScheduler? threads = null)
     private async Task<T> RunAsync<T>(string client, Func<T> work, CancellationToken cancellation)
     {
         if (!await _slots.WaitAsync(client, cancellation).ConfigureAwait(false))
-            throw EtcdError.RequestTooManyRequests.ToException();
+            throw EtcdError.TooManyRequests(Limit.PasswordQueue);
         // A cancelled caller returns at once, but the slot stays occupied until the hash is done. The hash runs on a
         // dedicated thread, because the pool has only one thread per CPU to serve requests.
         return await Start().WaitAsync(cancellation).ConfigureAwait(false);
@@ -94,7 +94,7 @@ public sealed class Passwords(int cost, TaskScheduler? threads = null)
             {
                 // The OS cannot create a thread right now.
                 _slots.Release();
-                throw EtcdError.RequestTooManyRequests.ToException();
+                throw EtcdError.TooManyRequests(Limit.PasswordQueue);
             }
         }
 

@@ -8,6 +8,12 @@ public interface IClientBudget
     /// <summary>Charges one request and its bytes. Returns null, or the error if a rate limit rejects it.</summary>
     EtcdError? TryAdmit(long bytes);
 
+    /// <summary>
+    /// Waits until the rates permit another watch, and then calls <see cref="TryAddWatch"/>. Rates never reject a
+    /// watch: the Go client resumes all its watches at once, and does not retry one that is canceled.
+    /// </summary>
+    ValueTask<EtcdError?> AdmitWatchAsync(long bytes, CancellationToken cancellation);
+
     /// <summary>Counts a watch until <see cref="RemoveWatch"/>. Returns null, or the error if it is rejected.</summary>
     EtcdError? TryAddWatch();
 

@@ -107,7 +107,7 @@ public sealed class KeyInspector : IDisposable
         try
         {
             if (Interlocked.Increment(ref _scans) > ScansMax)
-                throw EtcdError.RequestTooManyRequests.ToException();
+                throw EtcdError.TooManyRequests(Limit.UsageScans);
             await _scanner.WaitAsync(cancellation).ConfigureAwait(false);
             // A scan can take seconds, so it gets its own thread. It must always start, to release the semaphore.
             return await Task.Factory.StartNew(

@@ -17,4 +17,7 @@ public enum Allowance
 
     /// <summary>TTL refreshes of v2 keys. Beyond the allowance, the normal limits apply.</summary>
     V2Refreshes,
+
+    /// <summary>Creations of v3 watches. Beyond the allowance, they wait.</summary>
+    WatchCreations,
 }

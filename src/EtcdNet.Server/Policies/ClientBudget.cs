@@ -1,3 +1,4 @@
+using EtcdNet.Memory;
 using EtcdNet.Server.Calls;
 using EtcdNet.StateMachine.Errors;
 
@@ -108,15 +109,17 @@ public sealed class ClientBudget : IClientBudget
     public double Charge(Allowance allowance, int calls, long bytes)
     {
         // The debt of requests that are never rejected would grow without bound, so it is capped.
-        double debtSecondsMax = allowance is Allowance.DeletionReads or Allowance.V2Refreshes
-            ? double.PositiveInfinity
-            : RejectionPacer.DelaySecondsMax;
+        double debtSecondsMax = allowance is Allowance.EmptyDeletions or Allowance.Alarms
+            ? RejectionPacer.DelaySecondsMax
+            : double.PositiveInfinity;
         Buckets buckets = _allowances[(int)allowance];
         lock (_gate)
         {
             Refill();
             buckets.Calls.Take(calls, debtSecondsMax);
             buckets.Bytes.Take(bytes, debtSecondsMax);
+            if (calls > 0 && (buckets.Calls.Balance < 0 || buckets.Bytes.Balance < 0))
+                _owner.Delayed?.Invoke(buckets.Calls.Balance < 0 ? LimitErrors.Requests : LimitErrors.Bytes, _entry);
             return Math.Max(buckets.Calls.DebtSeconds, buckets.Bytes.DebtSeconds);
         }
     }
@@ -133,10 +136,40 @@ public sealed class ClientBudget : IClientBudget
     {
         for (TimeSpan debt = ByteDebt; debt > TimeSpan.Zero; debt = ByteDebt)
         {
+            _owner.Delayed?.Invoke(LimitErrors.Bytes, _entry);
             // Check at least once a second, because a reload may raise the limit.
             var pause = TimeSpan.FromMilliseconds(Math.Clamp(debt.TotalMilliseconds, 10, 1000));
             await Task.Delay(pause, _owner.Time, cancellation).ConfigureAwait(false);
         }
+    }
+
+    /// <inheritdoc/>
+    public async ValueTask<EtcdError?> AdmitWatchAsync(long bytes, CancellationToken cancellation)
+    {
+        // A watch with an invalid token fails in any case, so it must not wait behind a flood.
+        if (ErrorOverride is not null)
+            return TryAdmit(bytes) ?? TryAddWatch();
+        var pause = TimeSpan.FromSeconds(Charge(Allowance.WatchCreations, calls: 1, bytes: 0));
+        long held = 0;
+        try
+        {
+            if (bytes > RejectionPacer.CallBytes && pause + ByteDebt > TimeSpan.Zero)
+                held = Pacer.TryHold(bytes) ? bytes : throw new MemoryBudgetException();
+            await Task.Delay(pause, _owner.Time, cancellation).ConfigureAwait(false);
+            await WaitForByteRateAsync(cancellation).ConfigureAwait(false);
+        }
+        catch
+        {
+            // Without the refund, abandoned streams could build up an unbounded debt.
+            Charge(Allowance.WatchCreations, calls: -1, bytes: 0);
+            throw;
+        }
+        finally
+        {
+            Pacer.Release(held);
+        }
+        Charge(bytes);
+        return TryAddWatch();
     }
 
     /// <inheritdoc/>

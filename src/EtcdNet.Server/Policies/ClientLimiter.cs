@@ -1,3 +1,5 @@
+using EtcdNet.Memory;
+using EtcdNet.Protocol;
 using EtcdNet.Server.Auth;
 using EtcdNet.Server.Calls;
 using EtcdNet.StateMachine.Auth;
@@ -31,19 +33,23 @@ public sealed class ClientLimiter
     private long _sweptAt;
 
     internal ClientLimiter(
-        StateMachine.StateMachine machine, ITokenProvider tokens, Action<string, string> rejected, TimeProvider time)
+        StateMachine.StateMachine machine, ITokenProvider tokens, Action<string, string> rejected,
+        MemoryBudget memory, TimeProvider time)
     {
         (_auth, _leases, _tokens, Rejected, Time) = (machine.Auth, machine.Leases, tokens, rejected, time);
-        Pacer = new RejectionPacer(time);
+        Pacer = new RejectionPacer(memory, time);
         _anonymous = new ClientBudget(this, "anonymous clients");
         // A client whose token has expired must learn that it has to log in again, even during a flood.
         _invalidToken = new ClientBudget(this, "invalid tokens") { ErrorOverride = EtcdError.InvalidAuthToken };
         _overflow = new ClientBudget(this, "clients that share the default entry");
         // Anyone can send large logins, which must not use up the memory for delaying other calls.
-        _failedLogins = new ClientBudget(this, "failed logins") { Pacer = new RejectionPacer(time) };
+        _failedLogins = new ClientBudget(this, "failed logins") { Pacer = new RejectionPacer(memory, time) };
         _sweptAt = time.GetTimestamp();
         _leases.Removed = OnLeaseRemoved;
     }
+
+    /// <summary>Receives the limit and the policy entry when work is delayed instead of rejected.</summary>
+    public Action<string, string>? Delayed { get; set; }
 
     internal TimeProvider Time { get; }
 
@@ -64,7 +70,9 @@ public sealed class ClientLimiter
     /// <summary>Returns the budget of a call. Call <see cref="ClientBudget.Leave"/> when the call ends.</summary>
     /// <param name="call">The call.</param>
     /// <param name="certificateName">The common name of the connection's verified certificate, if any.</param>
-    public async ValueTask<ClientBudget> EnterAsync(CallContext call, string? certificateName)
+    /// <param name="isWatch">Whether the call is a watch stream, which keeps its budget indefinitely.</param>
+    /// <exception cref="EtcdException">Unavailable: the token of a watch stream cannot be verified now.</exception>
+    public async ValueTask<ClientBudget> EnterAsync(CallContext call, string? certificateName, bool isWatch = false)
     {
         AuthView auth = _auth.View;
         if (!auth.Enabled || call.Token is not { } token)
@@ -73,6 +81,11 @@ public sealed class ClientLimiter
         {
             Caller? caller = await _tokens.IdentifyAsync(token, auth.Revision, call.Cancellation).ConfigureAwait(false);
             return caller is { } verified ? EnterNamed(verified.Name) : _invalidToken.Enter();
+        }
+        catch (EtcdException error) when (isWatch)
+        {
+            // The anonymous limits could cancel a user's watches. The Go client resumes them after this error.
+            throw new EtcdException(GrpcStatus.Unavailable, $"cannot verify the token, try again: {error.Message}");
         }
         catch (EtcdException)
         {

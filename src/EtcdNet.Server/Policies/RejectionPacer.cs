@@ -1,10 +1,12 @@
+using EtcdNet.Memory;
+
 namespace EtcdNet.Server.Policies;
 
 /// <summary>
 /// Delays rejections. Even a rejected request must be received and parsed, so a client that retries immediately would
 /// otherwise use as much CPU time as it can. Thread-safe.
 /// </summary>
-internal sealed class RejectionPacer(TimeProvider time)
+internal sealed class RejectionPacer(MemoryBudget memory, TimeProvider time)
 {
     /// <summary>The interval between the rejections of one client.</summary>
     public const double IntervalSeconds = 0.002;
@@ -12,9 +14,11 @@ internal sealed class RejectionPacer(TimeProvider time)
     /// <summary>The longest delay.</summary>
     public const double DelaySecondsMax = 1;
 
-    // Bounds the memory of all delayed calls. Further calls are rejected immediately.
-    private const long HeldBytesMax = 32 << 20;
-    private const long CallBytes = 4 << 10;
+    /// <summary>The approximate memory of a small call.</summary>
+    public const long CallBytes = 4 << 10;
+
+    // Delayed calls keep their reservations, so their requests may take only this fraction of the memory budget.
+    private const int BudgetDivisor = 16;
 
     private long _heldBytes;
 
@@ -23,11 +27,20 @@ internal sealed class RejectionPacer(TimeProvider time)
     {
         if (timeLeft is { } left)
             seconds = Math.Min(seconds, left.TotalSeconds / 2);
-        if (seconds <= 0)
+        if (seconds <= 0 || !TryHold(requestBytes + CallBytes))
             return;
-        long bytes = requestBytes + CallBytes;
-        if (Interlocked.Add(ref _heldBytes, bytes) <= HeldBytesMax)
-            await Task.Delay(TimeSpan.FromSeconds(seconds), time).ConfigureAwait(false);
-        Interlocked.Add(ref _heldBytes, -bytes);
+        await Task.Delay(TimeSpan.FromSeconds(seconds), time).ConfigureAwait(false);
+        Release(requestBytes + CallBytes);
     }
+
+    /// <summary>Counts a delayed request until <see cref="Release"/>. Returns false if there is no room.</summary>
+    public bool TryHold(long bytes)
+    {
+        if (Interlocked.Add(ref _heldBytes, bytes) <= memory.DataBytes / BudgetDivisor)
+            return true;
+        Release(bytes);
+        return false;
+    }
+
+    public void Release(long bytes) => Interlocked.Add(ref _heldBytes, -bytes);
 }

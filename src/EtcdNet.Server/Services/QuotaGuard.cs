@@ -154,10 +154,10 @@ internal sealed class QuotaGuard
                 await Task.Delay(s_interval, _time, cancellation).ConfigureAwait(false);
             // Space is still being reclaimed, so return a retryable error instead of raising the alarm.
             if (shouldWait && MustWaitForCompaction(cost))
-                throw EtcdError.RequestTooManyRequests.ToException();
+                throw EtcdError.TooManyRequests(Limit.SpaceReclaim);
             ThrowIfQuotaIsUsedUp(cost);
             if (FindShortage(cost) is { } shortage)
-                throw shouldWait ? EtcdError.RequestTooManyRequests.ToException() : Reject(shortage);
+                throw shouldWait ? EtcdError.TooManyRequests(Limit.SpaceReclaim) : Reject(shortage);
             (_passedBytes, _passedAt) = (JustPassed() + cost, _time.GetTimestamp());
         }
         finally

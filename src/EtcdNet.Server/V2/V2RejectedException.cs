@@ -1,3 +1,5 @@
+using EtcdNet.StateMachine.Errors;
+
 namespace EtcdNet.Server.V2;
 
 /// <summary>Thrown when a v2 request is rejected before it reaches the store.</summary>
@@ -7,4 +9,7 @@ public sealed class V2RejectedException(int httpStatus, string message) : Except
 {
     /// <summary>The status of the response.</summary>
     public int HttpStatus { get; } = httpStatus;
+
+    /// <summary>The limit to report when the error is sent to the client, or null.</summary>
+    public Limit? Limit { get; init; }
 }

@@ -70,7 +70,8 @@ public sealed class V2Service
             return watch;
         watch.Dispose();
         throw new V2RejectedException(
-            (int)HttpStatusCode.TooManyRequests, $"this member already has {V2Limits.WatchersMax} waiting v2 clients");
+            (int)HttpStatusCode.TooManyRequests, $"this member already has {V2Limits.WatchersMax} waiting v2 clients")
+        { Limit = Limit.V2Watchers };
     }
 
     private async ValueTask<V2Result> GetAsync(Request request, CancellationToken cancellation)

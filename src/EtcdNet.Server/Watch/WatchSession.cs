@@ -80,7 +80,7 @@ internal sealed class WatchSession(
             switch (request.RequestUnionCase)
             {
                 case WatchRequest.RequestUnionOneofCase.CreateRequest:
-                    await CreateAsync(request.CreateRequest);
+                    await CreateAsync(request.CreateRequest, cancellation);
                     break;
                 case WatchRequest.RequestUnionOneofCase.CancelRequest:
                     Cancel(request.CancelRequest.WatchId);
@@ -97,11 +97,11 @@ internal sealed class WatchSession(
         }
     }
 
-    private async ValueTask CreateAsync(WatchCreateRequest request)
+    private async ValueTask CreateAsync(WatchCreateRequest request, CancellationToken cancellation)
     {
         WatcherParameters wanted = Read(request);
         string? refusal = context.Budget is { } budget
-            ? await TryCreateWithinAsync(budget, wanted, request.CalculateSize())
+            ? await TryCreateWithinAsync(budget, wanted, request.CalculateSize(), cancellation)
             : await TryCreateAsync(wanted);
         if (refusal is not null)
         {
@@ -118,9 +118,10 @@ internal sealed class WatchSession(
     }
 
     /// <summary>Like <see cref="TryCreateAsync"/>, and counts the watcher until the hub retires it.</summary>
-    private async ValueTask<string?> TryCreateWithinAsync(IClientBudget budget, WatcherParameters wanted, int size)
+    private async ValueTask<string?> TryCreateWithinAsync(
+        IClientBudget budget, WatcherParameters wanted, int size, CancellationToken cancellation)
     {
-        if ((budget.TryAdmit(size) ?? budget.TryAddWatch()) is { } exceeded)
+        if (await budget.AdmitWatchAsync(size, cancellation) is { } exceeded)
         {
             await budget.PaceRejectionAsync(size, timeLeft: null);
             return $"rpc error: code = {exceeded.Code} desc = {exceeded.Message}";

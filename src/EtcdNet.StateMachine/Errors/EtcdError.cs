@@ -12,7 +12,8 @@ public sealed record EtcdError(GrpcStatus Code, string Message)
     public static readonly EtcdError KeyNotFound = new(GrpcStatus.InvalidArgument, "etcdserver: key not found");
     public static readonly EtcdError ValueProvided = new(GrpcStatus.InvalidArgument, "etcdserver: value is provided");
     public static readonly EtcdError LeaseProvided = new(GrpcStatus.InvalidArgument, "etcdserver: lease is provided");
-    public static readonly EtcdError TooManyOps = new(GrpcStatus.InvalidArgument, "etcdserver: too many operations in txn request");
+    public static readonly EtcdError TooManyOps = new(GrpcStatus.InvalidArgument, "etcdserver: too many operations in txn request")
+    { Limit = Limit.TxnOperations };
     public static readonly EtcdError DuplicateKey = new(GrpcStatus.InvalidArgument, "etcdserver: duplicate key given in txn request");
     public static readonly EtcdError Compacted = new(GrpcStatus.OutOfRange, "etcdserver: mvcc: required revision has been compacted");
     public static readonly EtcdError FutureRev = new(GrpcStatus.OutOfRange, "etcdserver: mvcc: required revision is a future revision");
@@ -30,7 +31,8 @@ public sealed record EtcdError(GrpcStatus Code, string Message)
     public static readonly EtcdError LearnerNotReady = new(GrpcStatus.FailedPrecondition, "etcdserver: can only promote a learner member which is in sync with leader");
     public static readonly EtcdError TooManyLearners = new(GrpcStatus.FailedPrecondition, "etcdserver: too many learner members in cluster");
     public static readonly EtcdError ClusterIDMismatch = new(GrpcStatus.FailedPrecondition, "etcdserver: cluster ID mismatch");
-    public static readonly EtcdError RequestTooLarge = new(GrpcStatus.InvalidArgument, "etcdserver: request is too large");
+    public static readonly EtcdError RequestTooLarge = new(GrpcStatus.InvalidArgument, "etcdserver: request is too large")
+    { Limit = Limit.RequestSize };
     public static readonly EtcdError RequestTooManyRequests = new(GrpcStatus.ResourceExhausted, "etcdserver: too many requests");
     public static readonly EtcdError RootUserNotExist = new(GrpcStatus.FailedPrecondition, "etcdserver: root user does not exist");
     public static readonly EtcdError RootRoleNotExist = new(GrpcStatus.FailedPrecondition, "etcdserver: root user does not have root role");
@@ -72,6 +74,12 @@ public sealed record EtcdError(GrpcStatus Code, string Message)
     public static readonly EtcdError DeadlineExceeded = new(GrpcStatus.DeadlineExceeded, "etcdserver: context deadline exceeded");
     public static readonly EtcdError InvalidClientAPIVersion = new(GrpcStatus.InvalidArgument, "etcdserver: invalid client api version");
     public static readonly EtcdError InvalidSortOption = new(GrpcStatus.InvalidArgument, "etcdserver: invalid sort option");
+
+    /// <summary>The limit that always causes this error, or null.</summary>
+    public Limit? Limit { get; private init; }
+
+    /// <summary>Creates the exception for a request that is rejected because too much work waits.</summary>
+    public static EtcdException TooManyRequests(Limit limit) => new(RequestTooManyRequests) { Limit = limit };
 
     /// <summary>Creates an exception for this error.</summary>
     public EtcdException ToException() => new(this);

@@ -7,10 +7,11 @@ public sealed class EtcdException(GrpcStatus code, string message) : Exception(m
 {
     /// <summary>Creates an exception for a well-known error.</summary>
     public EtcdException(EtcdError error)
-        : this(error.Code, error.Message)
-    {
-    }
+        : this(error.Code, error.Message) => Limit = error.Limit;
 
     /// <summary>The gRPC status code that the client receives.</summary>
     public GrpcStatus Code { get; } = code;
+
+    /// <summary>The limit to report when the error is sent to the client, or null.</summary>
+    public Limit? Limit { get; init; }
 }

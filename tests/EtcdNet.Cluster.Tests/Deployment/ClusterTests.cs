@@ -21,7 +21,7 @@ public sealed class ClusterTests
         "etcd_server_has_leader", "etcd_server_leader_changes_seen_total", "etcd_server_proposals_failed_total", "etcd_server_quota_backend_bytes",
         "etcdnet_disk_free_bytes", "etcdnet_disk_free_inodes", "etcdnet_disk_reserve_bytes",
         "etcdnet_disk_reserve_inodes", "etcdnet_log_dropped_lines_total", "etcdnet_server_diverged",
-        "etcdnet_server_history_conflicts", "etcdnet_server_leader_handovers_total",
+        "etcdnet_limit_reached_total", "etcdnet_server_history_conflicts", "etcdnet_server_leader_handovers_total",
         "etcdnet_server_redirecting_clients", "etcdnet_server_stalled", "etcdnet_server_stalls_total",
         "etcdnet_server_state_mismatches_total",
         "process_max_fds", "process_open_fds",

@@ -83,6 +83,7 @@ public sealed partial class FileTests
     [InlineData("etcdnet_server_redirecting_clients", "1x70", "EtcdClientsRedirected")]
     [InlineData("etcdnet_log_dropped_lines_total", "9x70", "")]
     [InlineData("etcdnet_log_dropped_lines_total", "0x60 1x10", "EtcdLogLinesDropped")]
+    [InlineData("etcdnet_limit_reached_total", "0x60 1x10", "EtcdLimitReached")]
     public Task Stalls_redirects_and_dropped_lines_raise_alerts(string metric, string values, string firing) =>
         AssertFiringAsync(firing, ($"{metric}{{job=\"etcd\"}}", values));
 

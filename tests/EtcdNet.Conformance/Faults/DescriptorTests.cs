@@ -3,6 +3,7 @@ using System.Net.Sockets;
 using System.Runtime.Versioning;
 using EtcdNet.Protocol;
 using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Testing;
 using EtcdNet.Testing.Clients;
 using EtcdNet.Testing.Processes;
 using Google.Protobuf;
@@ -24,6 +25,9 @@ public sealed class DescriptorTests
         _ = (await client.PutAsync("first", "1")).Answer;
         var idle = await ConnectAsync(server, 400);
         Assert.InRange(Directory.GetFiles($"/proc/{server.Id}/fd").Length, 1, Limit - 50);
+
+        await Deadline.UntilAsync(
+            () => server.Log.Contains("client-connections", StringComparison.Ordinal), "a warning about the limit");
 
         // These writes create new WAL segments, a checkpoint and a store file.
         for (var i = 0; i < 80; i++)

@@ -39,11 +39,22 @@ public sealed class PolicyFileTests(ITestOutputHelper output)
     }
 
     [Theory]
+    [InlineData("1.073741824e+09", 1 << 30)]
+    [InlineData("1_000_000", 1_000_000)]
+    [InlineData("0x10", 16)]
+    [InlineData("010", 10)]
+    public void Numbers_have_the_notations_of_the_configuration_file(string text, long value) => Assert.Equal(
+        new PrefixQuota("a", value, value),
+        Assert.Single(PolicyParser.Parse($"quotas: [{{prefix: a, bytes: {text}, keys: {text}}}]", "p").Quotas));
+
+    [Theory]
     [InlineData("# nothing", "line 1: the policy file is empty")]
     [InlineData("default:\n  watchs: 1", "line 2: unknown key \"watchs\". Did you mean watches?")]
     [InlineData("default: {}\nclients:", "line 2: \"clients\" has no value")]
     [InlineData("default: {}\ndefault: {}", "line 2: \"default\" is already set on line 1")]
     [InlineData("default:\n  burst: 5", "line 2: burst and requests-per-second")]
+    [InlineData("default: {leases: 1.5}", "line 1: leases: expected a whole number")]
+    [InlineData("default: {leases: 1e+19}", "line 1: leases: expected a whole number")]
     [InlineData("default: {leases: -1}", "line 1: leases: expected a whole number")]
     [InlineData("default: {bytes-per-second: 99999999TiB}", "line 1: bytes-per-second: expected a size")]
     [InlineData("quotas:\n- prefix: a", "line 2: a quota needs")]

@@ -1,11 +1,14 @@
+using EtcdNet.Memory;
 using EtcdNet.Protocol;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.V3electionpb;
 using EtcdNet.Protocol.V3lockpb;
+using EtcdNet.Server.Auth;
 using EtcdNet.Server.Calls;
 using EtcdNet.Server.Policies;
 using EtcdNet.Server.Tests.Auth;
 using EtcdNet.Server.Tests.Cluster;
+using EtcdNet.StateMachine.Auth;
 using EtcdNet.StateMachine.Errors;
 using EtcdNet.Testing;
 
@@ -161,7 +164,7 @@ public sealed class ClientLimiterTests : IAsyncLifetime
         Assert.True(budget.PaceRejectionAsync(0, null).IsCompleted);
         Task[] delayed = [.. Enumerable.Range(0, 1000).Select(_ => budget.PaceRejectionAsync(0, null))];
         Assert.DoesNotContain(delayed, static task => task.IsCompleted);
-        Assert.True(budget.PaceRejectionAsync(1 << 30, null).IsCompleted);
+        Assert.True(budget.PaceRejectionAsync(_world[1].Memory.DataBytes / 16, null).IsCompleted);
         Assert.True((await EnterAsync("bob")).PaceRejectionAsync(0, null).IsCompleted);
         _time.Advance(TimeSpan.FromSeconds(RejectionPacer.DelaySecondsMax));
         await Task.WhenAll(delayed).WaitAsync(Deadline.Limit);
@@ -172,13 +175,56 @@ public sealed class ClientLimiterTests : IAsyncLifetime
     {
         Assert.False(ExemptRequests.IsUnlimited(new AuthenticateRequest()));
         Assert.True(_enforcer.Clients.PaceFailedLoginAsync(0, null).IsCompleted);
-        Task delayed = _enforcer.Clients.PaceFailedLoginAsync(20 << 20, null);
+        Task delayed = _enforcer.Clients.PaceFailedLoginAsync(_world[1].Memory.DataBytes / 20, null);
         Assert.False(delayed.IsCompleted);
         ClientBudget anonymous = await EnterAsync(null);
         Assert.True(anonymous.PaceRejectionAsync(0, null).IsCompleted);
-        Assert.False(anonymous.PaceRejectionAsync(20 << 20, null).IsCompleted);
+        Assert.False(anonymous.PaceRejectionAsync(_world[1].Memory.DataBytes / 20, null).IsCompleted);
         _time.Advance(TimeSpan.FromSeconds(RejectionPacer.DelaySecondsMax));
         await delayed.WaitAsync(Deadline.Limit);
+    }
+
+    [Fact]
+    public async Task Watches_wait_for_the_request_rate_and_do_not_use_that_of_other_requests()
+    {
+        await ApplyAsync(new ClientLimits { RequestsPerSecond = 1, Burst = 1 });
+        ClientBudget budget = await EnterAsync("root");
+        var (requests, responses) = (new FakeRequests<WatchRequest>(), new FakeResponses<WatchResponse>());
+        using var stop = new CancellationTokenSource();
+        Task stream = _world[1].Services.Watch.WatchAsync(
+            requests, responses, new() { Budget = budget, CertificateUser = "root", Cancellation = stop.Token });
+        for (int i = 0; i < 4; i++)
+            requests.Send(new WatchRequest { CreateRequest = new WatchCreateRequest() });
+        for (int i = 0; i < 3; i++)
+        {
+            if (i > 0)
+                _time.Advance(TimeSpan.FromSeconds(1));
+            Assert.Empty((await responses.NextAsync()).CancelReason);
+            await Deadline.UntilAsync(() => _time.ActiveTimers == 1, "the next watch to wait");
+            Assert.Null(budget.TryAdmit(0));
+        }
+        await Assert.ThrowsAsync<MemoryBudgetException>(
+            () => budget.AdmitWatchAsync(_world[1].Memory.DataBytes, default).AsTask());
+        await stop.CancelAsync();
+        await stream.ConfigureAwait(
+            ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
+        // The two watches that were not created leave no debt.
+        _time.Advance(TimeSpan.FromSeconds(1));
+        Assert.True(budget.Allows(Allowance.WatchCreations));
+        Assert.Empty(_rejections);
+    }
+
+    [Fact]
+    public async Task A_watch_stream_does_not_become_anonymous_while_its_token_cannot_be_verified()
+    {
+        var limiter = new ClientLimiter(
+            _world[1].Machine, new LeaderlessTokens(), static (_, _) => { }, MemoryBudget.Unlimited, _time);
+        var call = new CallContext { Token = "token" };
+        Assert.Same(limiter.Enter(null), await limiter.EnterAsync(call, null));
+        EtcdException error =
+            await Assert.ThrowsAsync<EtcdException>(() => limiter.EnterAsync(call, null, isWatch: true).AsTask());
+        Assert.Equal(GrpcStatus.Unavailable, error.Code);
+        Assert.NotEqual(EtcdError.NoLeader.Message, error.Message);
     }
 
     private static int Admitted(ClientBudget budget)
@@ -193,4 +239,14 @@ public sealed class ClientLimiterTests : IAsyncLifetime
 
     private async Task<ClientBudget> EnterAsync(string? name) =>
         await _enforcer.Clients.EnterAsync(new CallContext(), name);
+
+    private sealed class LeaderlessTokens : ITokenProvider
+    {
+        public string NewPrefix() => "";
+
+        public string Issue(string user, ulong revision, string applied) => "";
+
+        public ValueTask<Caller?> IdentifyAsync(string token, ulong revision, CancellationToken cancellation) =>
+            throw EtcdError.NoLeader.ToException();
+    }
 }

@@ -39,6 +39,7 @@ internal sealed class EpollTransport() : GrpcTransport("epoll")
                 MaxConcurrentStreams = Math.Min(_grpc.MaxConcurrentStreams, host.Buffers.Streams),
                 StreamWindowBytes = host.Buffers.StreamWindow,
                 SpareStreams = host.Buffers.SpareStreams,
+                OnLimit = _grpc.Http2LimitReached,
                 KeepaliveInterval = _grpc.KeepaliveInterval,
                 KeepaliveTimeout = _grpc.KeepaliveTimeout,
                 TimeProvider = _grpc.TimeProvider,

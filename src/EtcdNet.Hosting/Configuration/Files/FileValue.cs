@@ -23,8 +23,12 @@ internal static class FileValue
     public static bool IsNanoseconds(Flag flag, FileNode node, out Int128 nanoseconds)
     {
         nanoseconds = 0;
-        return flag.Kind == FlagKind.Duration && node is FileScalar scalar && GoValue.TryParseInteger(AsInteger(scalar.Text), out nanoseconds);
+        return flag.Kind == FlagKind.Duration && node is FileScalar scalar && TryParseInteger(scalar.Text, out nanoseconds);
     }
+
+    /// <summary>Parses a whole number in any notation that a file may use.</summary>
+    public static bool TryParseInteger(string text, out Int128 value) =>
+        GoValue.TryParseInteger(AsInteger(text), out value);
 
     /// <summary>Returns advice on how to write a valid value.</summary>
     public static string Instead(Flag flag) => flag.Kind switch
@@ -41,7 +45,7 @@ internal static class FileValue
     private static string Text(FlagKind kind, string text) => kind switch
     {
         FlagKind.Int or FlagKind.UInt or FlagKind.UInt32 => AsInteger(text),
-        FlagKind.Duration when GoValue.TryParseInteger(AsInteger(text), out Int128 nanoseconds) => string.Create(CultureInfo.InvariantCulture, $"{nanoseconds}ns"),
+        FlagKind.Duration when TryParseInteger(text, out Int128 nanoseconds) => string.Create(CultureInfo.InvariantCulture, $"{nanoseconds}ns"),
         FlagKind.Bool => text.ToLowerInvariant() switch
         {
             "yes" or "on" or "y" => "true",

@@ -2,6 +2,8 @@ using System.Collections.Frozen;
 using EtcdNet.Grpc;
 using EtcdNet.Hosting.Logging;
 using EtcdNet.Memory;
+using EtcdNet.Server.Metrics;
+using EtcdNet.StateMachine.Errors;
 using Google.Protobuf;
 using Grpc.Core;
 using Microsoft.AspNetCore.Http;
@@ -29,6 +31,9 @@ internal sealed class JsonGateway(FrozenDictionary<string, GrpcMethod> routes, I
         : this(GatewayRoutes.For(methods), log)
     {
     }
+
+    /// <summary>Receives the limits that requests reach.</summary>
+    public LimitReporter? Limits { get; init; }
 
     /// <summary>
     /// How long a WebSocket client has to acknowledge the server's close frame. The default is shorter than the grace
@@ -103,6 +108,7 @@ internal sealed class JsonGateway(FrozenDictionary<string, GrpcMethod> routes, I
         }
         catch (Exception error) when (error is GatewayBodyTooLargeException or GatewayResponseTooLargeException)
         {
+            Limits?.Report(error is GatewayBodyTooLargeException ? Limit.RequestSize : Limit.ResponseSize);
             return (GrpcStatusCode.ResourceExhausted, error.Message);
         }
         catch (Exception error) when (!IsClientGone(error))

@@ -5,6 +5,7 @@ using EtcdNet.Memory;
 using EtcdNet.Protocol.Etcdnetpb;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Server.Consensus.Proposals;
+using EtcdNet.Server.Metrics;
 using EtcdNet.Server.V2;
 using EtcdNet.StateMachine.Errors;
 using EtcdNet.StateMachine.V2;
@@ -32,6 +33,9 @@ internal sealed class KeysEndpoint(
 
     /// <summary>Returns a token that ends a watch when the member falls behind its peers.</summary>
     public Func<CancellationToken> NextRedirect { get; init; } = static () => default;
+
+    /// <summary>Receives the limits that requests reach.</summary>
+    public LimitReporter? Limits { get; init; }
 
     /// <summary>Handles a request for a key, which is the decoded path after /v2/keys.</summary>
     public async Task HandleAsync(HttpContext context, string key)
@@ -82,6 +86,7 @@ internal sealed class KeysEndpoint(
         }
         catch (EtcdException error) when (!context.Response.HasStarted)
         {
+            Limits?.Report(error.Limit);
             V2Responses.WriteKeyError(context, V2ErrorCodes.RaftInternal, error.Message);
         }
     }

@@ -6,6 +6,7 @@ using EtcdNet.Peer.Transport;
 using EtcdNet.Server;
 using EtcdNet.Server.Consensus;
 using EtcdNet.Server.Consensus.Stalls;
+using EtcdNet.Server.Metrics;
 using EtcdNet.Server.Policies;
 using EtcdNet.Server.V2;
 using EtcdNet.StateMachine.Errors;
@@ -19,6 +20,7 @@ namespace EtcdNet.Hosting.Http.V2;
 internal sealed class V2Endpoints
 {
     private readonly RunningMember _member;
+    private readonly LimitReporter _limits;
     private readonly ILogger _log;
     private readonly TimeProvider _time;
     private readonly KeysEndpoint _keys;
@@ -30,8 +32,9 @@ internal sealed class V2Endpoints
     /// <summary>Creates the endpoints. The token ends waiting requests when the listener shuts down.</summary>
     public V2Endpoints(
         EtcdOptions options, RunningMember member, ClientLimiter? limiter, V2HttpMetrics metrics, TimeProvider time,
-        ILogger log, CancellationToken stopping)
+        LimitReporter limits, ILogger log, CancellationToken stopping)
     {
+        _limits = limits;
         _member = member;
         _time = time;
         _log = log.ForContext<V2Endpoints>();
@@ -45,11 +48,15 @@ internal sealed class V2Endpoints
             CancellationTokenSource.CreateLinkedTokenSource(stopping, member.Divergence.Found).Token;
         _keys = new KeysEndpoint(member.V2, member.Status, authorizer, options.Transport, time, metrics, ended)
         {
+            Limits = limits,
             NextRedirect = () => member.Progress.NextRedirect(retries: false),
         };
         _members = new MembersEndpoint(member, authorizer, new AdminCredentials(member, certificates), _log);
         _stats = new StatsEndpoint(member, options.Name, time);
-        _auth = new V2AuthEndpoints(member.V2, authorizer, () => member.Status.Current.ClusterId, time);
+        _auth = new V2AuthEndpoints(member.V2, authorizer, () => member.Status.Current.ClusterId, time)
+        {
+            Limits = limits,
+        };
     }
 
     /// <summary>Collects the peer statistics of /v2/stats.</summary>
@@ -80,6 +87,7 @@ internal sealed class V2Endpoints
         }
         catch (V2RejectedException error) when (!context.Response.HasStarted)
         {
+            _limits.Report(error.Limit);
             await V2Responses.WriteErrorAsync(context, error.HttpStatus, error.Message).ConfigureAwait(false);
         }
         catch (MemoryBudgetException error) when (!context.Response.HasStarted)
@@ -90,6 +98,7 @@ internal sealed class V2Endpoints
         }
         catch (EtcdException error) when (!context.Response.HasStarted)
         {
+            _limits.Report(error.Limit);
             await V2Responses.WriteErrorAsync(context, StatusCodes.Status500InternalServerError, error.Message)
                 .ConfigureAwait(false);
         }

@@ -10,7 +10,7 @@ internal static class ProposalErrors
     public static Exception Dropped(ProposeResult result) => result switch
     {
         ProposeResult.DroppedNoLeader => EtcdError.NoLeader.ToException(),
-        ProposeResult.DroppedTooMuchUncommitted => EtcdError.RequestTooManyRequests.ToException(),
+        ProposeResult.DroppedTooMuchUncommitted => EtcdError.TooManyRequests(Limit.ProposalBacklog),
         _ => EtcdError.Timeout.ToException(),
     };
 }

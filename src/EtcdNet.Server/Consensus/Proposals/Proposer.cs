@@ -95,7 +95,7 @@ internal sealed class Proposer : IProposer, IDisposable
     {
         CheckLag(_limits.LagMax(request));
         if (term == 0 && _pending.AbandonedCount >= AbandonedMax)
-            throw EtcdError.RequestTooManyRequests.ToException();
+            throw EtcdError.TooManyRequests(Limit.ProposalBacklog);
         ulong id = _ids.Next();
         request.Header ??= new RequestHeader();
         request.Header.ID = id;
@@ -106,7 +106,7 @@ internal sealed class Proposer : IProposer, IDisposable
     private void CheckLag(ulong entriesMax)
     {
         if (_state.CommitIndex > _state.AppliedIndex + entriesMax)
-            throw EtcdError.RequestTooManyRequests.ToException();
+            throw EtcdError.TooManyRequests(Limit.ProposalBacklog);
     }
 
     private int Checked(int size) => size <= _limits.RequestBytesMax ? size : throw EtcdError.RequestTooLarge.ToException();

@@ -2,6 +2,7 @@ using System.Buffers;
 using System.Text;
 using EtcdNet.Memory;
 using EtcdNet.Protocol.Etcdnetpb;
+using EtcdNet.Server.Metrics;
 using EtcdNet.Server.V2;
 using EtcdNet.StateMachine.Errors;
 using Microsoft.AspNetCore.Http;
@@ -37,6 +38,9 @@ internal sealed class V2AuthEndpoints
         _administration = new V2AuthAdministration(_records, authorizer.Passwords, authorizer.Log);
     }
 
+    /// <summary>Receives the limits that requests reach.</summary>
+    public LimitReporter? Limits { get; init; }
+
     /// <summary>Handles a request for a path under /v2/auth.</summary>
     public async Task HandleAsync(HttpContext context)
     {
@@ -51,10 +55,12 @@ internal sealed class V2AuthEndpoints
         }
         catch (V2RejectedException error)
         {
+            Limits?.Report(error.Limit);
             reply = new Reply(error.HttpStatus, V2AuthJsonWriter.Error(error.Message));
         }
         catch (EtcdException error) when (V2Rejections.IsOverload(error))
         {
+            Limits?.Report(error.Limit);
             reply = new Reply(StatusCodes.Status429TooManyRequests, V2AuthJsonWriter.Error(error.Message));
         }
         catch (EtcdException error)

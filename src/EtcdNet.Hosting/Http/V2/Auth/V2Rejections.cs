@@ -9,7 +9,7 @@ internal static class V2Rejections
 {
     /// <summary>The rejection of a request that exceeds <c>--max-request-bytes</c>.</summary>
     public static V2RejectedException TooLarge() =>
-        new(StatusCodes.Status413PayloadTooLarge, EtcdError.RequestTooLarge.Message);
+        new(StatusCodes.Status413PayloadTooLarge, EtcdError.RequestTooLarge.Message) { Limit = Limit.RequestSize };
 
     /// <summary>Returns whether the request exceeds <c>--max-request-bytes</c>.</summary>
     public static bool IsTooLarge(EtcdException error) => error.Message == EtcdError.RequestTooLarge.Message;
@@ -20,5 +20,6 @@ internal static class V2Rejections
     /// <summary>The rejection of a request whose permissions could not be checked.</summary>
     public static V2RejectedException Unchecked(EtcdException error) => new(
         IsOverload(error) ? StatusCodes.Status429TooManyRequests : StatusCodes.Status503ServiceUnavailable,
-        error.Message);
+        error.Message)
+    { Limit = error.Limit };
 }
