@@ -1,3 +1,4 @@
+using EtcdNet.Memory;
 using EtcdNet.Server.Backups;
 using EtcdNet.Server.Consensus.Proposals;
 using EtcdNet.Server.History;
@@ -29,6 +30,7 @@ internal sealed class MemberBackups : IDisposable
     /// <param name="snapshots">The source of the state while the member runs.</param>
     /// <param name="status">The source of the applied index.</param>
     /// <param name="history">Returns the identity of the member's history.</param>
+    /// <param name="budget">The budget for the buffers.</param>
     /// <param name="time">Clock.</param>
     /// <param name="log">Log of the process.</param>
     public MemberBackups(
@@ -37,6 +39,7 @@ internal sealed class MemberBackups : IDisposable
         DatabaseSnapshots snapshots,
         IConsensusStatus status,
         Func<HistoryIdentity> history,
+        MemoryBudget budget,
         TimeProvider time,
         ILogger log)
     {
@@ -46,6 +49,7 @@ internal sealed class MemberBackups : IDisposable
             ClusterMembers = () => [.. storage.Machine.Members.Members.Select(static member => member.Name)],
         };
         _snapshotsAtShutdown = new DatabaseSnapshots(storage.Machine, RunInline, time, log);
+        var memory = new BackupMemory(new MemoryReservation(budget.Internal));
         Schedules = _plan is null ? [] : [.. _plan.Targets.Select(target => Schedule(_plan, target))];
 
         BackupSchedule Schedule(BackupPlan plan, IBackupTarget destination)
@@ -53,8 +57,10 @@ internal sealed class MemberBackups : IDisposable
             var owner = new BackupOwner(plan.Member, storage.ClusterId);
             var target = new CancellableTarget(
                 (destination as DirectoryTarget)?.Sparing(storage.Space.CurrentReserves) ?? destination, time);
-            LogArchive? archive = plan.WithLog ? new LogArchive(owner, target, storage.Log, status, time, log) : null;
-            return new BackupSchedule(plan, owner, target, archive, time, log);
+            LogArchive? archive = plan.WithLog
+                ? new LogArchive(owner, target, storage.Log, status, time, log) { Memory = memory }
+                : null;
+            return new BackupSchedule(plan, owner, target, archive, time, log) { Memory = memory };
         }
     }
 

@@ -40,5 +40,6 @@ internal sealed class ResponseBudget(long bytesMax)
             + $"{bytesMax >> 20} MiB of memory; do not repeat it");
 
     private static EtcdException Error(string detail) =>
-        new(GrpcStatus.ResourceExhausted, $"etcdserver: response is too large: {detail}") { Limit = Limit.ResponseSize };
+        new(GrpcStatus.ResourceExhausted, $"etcdserver: response is too large: {detail}")
+        { Limit = Limit.ResponseSize };
 }

@@ -38,11 +38,14 @@ internal sealed class S3Target : IBackupTarget
     public string Kind => "s3";
 
     /// <inheritdoc/>
+    public int WriteBufferBytes => MultipartUpload.MinPartBytes;
+
+    /// <inheritdoc/>
     public void Dispose() => _connection.Dispose();
 
     /// <inheritdoc/>
-    public Task<IReadOnlyList<string>> ListAsync(CancellationToken cancellation) =>
-        ObjectListing.ReadAsync(_connection, cancellation);
+    public Task VisitAsync(Action<string> visit, CancellationToken cancellation) =>
+        ObjectListing.VisitAsync(_connection, visit, cancellation);
 
     /// <inheritdoc/>
     public async Task<IBackupFile> CreateAsync(string name, long bytes, CancellationToken cancellation)

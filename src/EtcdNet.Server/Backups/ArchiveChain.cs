@@ -19,9 +19,6 @@ namespace EtcdNet.Server.Backups;
 /// <param name="Base">The last entry in the backup while the chain has no file; otherwise null.</param>
 internal sealed record ArchiveChain(BackupName Backup, ulong Next, ulong HeldFrom, EntryId? Base = null)
 {
-    /// <summary>The approximate maximum size of a log file.</summary>
-    public const int FileBytesMax = 8 << 20;
-
     /// <summary>Starts a chain that has no log files yet, directly after the last entry of a backup.</summary>
     public static ArchiveChain StartAt(BackupName backup, EntryId last) =>
         new(backup, last.Index + 1, HeldFrom: 0, last);
@@ -59,14 +56,14 @@ internal sealed record ArchiveChain(BackupName Backup, ulong Next, ulong HeldFro
     /// <summary>The entries of the next file. Empty if no request has been applied since the last file.</summary>
     /// <exception cref="LogCompactedException">The WAL no longer has them.</exception>
     /// <exception cref="IOException">The WAL cannot be read.</exception>
-    public IReadOnlyList<Entry> ReadNextFile(Wal wal, ulong applied)
+    public IReadOnlyList<Entry> ReadNextFile(Wal wal, ulong applied, int bytesMax)
     {
         if (Base is { } last)
             return ReadFirstFile(wal, last);
         var entries = new List<Entry>();
         for (ulong next = Next; next <= applied; next = entries[^1].Index + 1)
         {
-            IReadOnlyList<Entry> batch = wal.Reader.Read(next, applied + 1, FileBytesMax);
+            IReadOnlyList<Entry> batch = wal.Reader.Read(next, applied + 1, (ulong)bytesMax);
             entries.AddRange(batch);
             if (batch.Any(IsRequest))
                 return entries;

@@ -17,6 +17,9 @@ public sealed partial record ArchiveFileName(BackupName Chain, ulong First, ulon
     /// <summary>A time, on the member's clock, before which all entries in the file were applied.</summary>
     public DateTimeOffset WrittenBy => Time.AddSeconds(1);
 
+    /// <summary>Identifies the file's <see cref="LogSpan"/>.</summary>
+    internal (BackupName Chain, long After) Span => (Chain, After);
+
     /// <summary>Parses a file name. Returns null if the file is not an archived log file.</summary>
     public static ArchiveFileName? Parse(string fileName)
     {
@@ -58,6 +61,11 @@ public sealed partial record ArchiveFileName(BackupName Chain, ulong First, ulon
     /// was written after the backup began.
     /// </summary>
     internal bool IsNeededBy(BackupName backup) => backup.Sequence >= Chain.Sequence && backup.Sequence <= After;
+
+    /// <summary>Orders the files of a chain by their last entry, and then by name.</summary>
+    internal static int Compare(ArchiveFileName one, ArchiveFileName other) => one.Last != other.Last
+        ? one.Last.CompareTo(other.Last)
+        : string.CompareOrdinal(one.ToString(), other.ToString());
 
     /// <summary>Formats the file name.</summary>
     public override string ToString() =>

@@ -12,7 +12,8 @@ namespace EtcdNet.Server.Backups;
 /// N + 1 is used only after backup N was verified; otherwise that number is skipped. If backup N + 1 exists, backup N
 /// therefore counts toward the retention without being read again.
 /// </remarks>
-internal sealed class BackupCatalog(BackupOwner owner, IBackupTarget target, TimeProvider time, ILogger log)
+internal sealed class BackupCatalog(
+    BackupPlan plan, BackupOwner owner, IBackupTarget target, TimeProvider time, ILogger log)
 {
     private readonly Dictionary<BackupName, State> _backups = [];
     private readonly HashSet<ulong> _otherClusters = [];
@@ -45,7 +46,7 @@ internal sealed class BackupCatalog(BackupOwner owner, IBackupTarget target, Tim
         Discarded,
     }
 
-    /// <summary>The last successful listing.</summary>
+    /// <summary>The <see cref="ListingSummary"/> of the last successful listing. It lacks most log files.</summary>
     public IReadOnlyList<string> Files { get; private set; } = [];
 
     /// <summary>The verified backup with the highest number, or null.</summary>
@@ -75,7 +76,7 @@ internal sealed class BackupCatalog(BackupOwner owner, IBackupTarget target, Tim
     {
         try
         {
-            Files = await target.ListAsync(cancellation).ConfigureAwait(false);
+            Files = (await SummarizeAsync(cancellation).ConfigureAwait(false)).Names();
         }
         catch (Exception error) when (_hasListed && !cancellation.IsCancellationRequested)
         {
@@ -158,6 +159,21 @@ internal sealed class BackupCatalog(BackupOwner owner, IBackupTarget target, Tim
 
     /// <summary>Marks a backup for deletion. It no longer counts, even if the deletion fails.</summary>
     public void Discard(BackupName backup) => _backups[backup] = State.Discarded;
+
+    /// <summary>
+    /// Lists the files that this member may prune, and one file of each other cluster that uses its name. The other
+    /// current members prune their own files.
+    /// </summary>
+    private Task<ListingSummary> SummarizeAsync(CancellationToken cancellation)
+    {
+        HashSet<string> members = [.. (plan.ClusterMembers?.Invoke() ?? []).Select(BackupName.Clean)];
+        HashSet<ulong> clusters = [];
+        return ListingSummary.ReadAsync(target, Includes, time, cancellation);
+
+        bool Includes(BackupName name) => name.Cluster == owner.Cluster
+            ? owner.Owns(name) || name.History != owner.History || !members.Contains(name.Member)
+            : name.Member == owner.Member && clusters.Add(name.Cluster);
+    }
 
     private BackupName[] In(params State[] states) =>
     [

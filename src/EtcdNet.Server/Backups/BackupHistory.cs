@@ -78,9 +78,7 @@ public sealed record BackupHistory(ulong Cluster, int Number, IReadOnlyList<Rest
     private static ArchiveFileName[] Sorted(IEnumerable<ArchiveFileName> chain)
     {
         ArchiveFileName[] files = [.. chain];
-        Array.Sort(files, static (one, other) => one.Last != other.Last
-            ? one.Last.CompareTo(other.Last)
-            : string.CompareOrdinal(one.ToString(), other.ToString()));
+        Array.Sort(files, ArchiveFileName.Compare);
         return files;
     }
 

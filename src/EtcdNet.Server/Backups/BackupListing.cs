@@ -16,12 +16,12 @@ public sealed class BackupListing
     private readonly Lock _gate = new();
 
     // Callers share the listing that is in progress, so that a hung destination does not block a thread for each call.
-    private readonly Task<IReadOnlyList<string>>?[] _listings;
+    private readonly Task<BackupDestination>?[] _listings;
 
     internal BackupListing(IReadOnlyList<BackupSchedule> schedules, TimeProvider time, CancellationToken stopped)
     {
         (_schedules, _time, _stopped) = (schedules, time, stopped);
-        _listings = new Task<IReadOnlyList<string>>?[schedules.Count];
+        _listings = new Task<BackupDestination>?[schedules.Count];
     }
 
     /// <summary>Lists all destinations concurrently. It does not authorize the caller.</summary>
@@ -49,19 +49,9 @@ public sealed class BackupListing
         };
         try
         {
-            IReadOnlyList<string> files =
+            BackupDestination content =
                 await ListAsync(index).WaitAsync(ListTimeout, _time, cancellation).ConfigureAwait(false);
-            IReadOnlyList<BackupName> backups = schedule.Owner.BackupsIn(files);
-            AddRanges(destination, schedule.Owner, files);
-            for (int i = backups.Count - 1; i >= 0 && destination.Files.Count < FilesMax; i--)
-            {
-                BackupName backup = backups[i];
-                destination.Files.Add(new BackupFile
-                {
-                    Name = backup.ToString(), Time = backup.Time.ToUnixTimeSeconds(), Revision = backup.Revision,
-                    Compressed = backup.IsCompressed,
-                });
-            }
+            destination.MergeFrom(content);
         }
         catch (Exception error) when (!cancellation.IsCancellationRequested)
         {
@@ -74,29 +64,38 @@ public sealed class BackupListing
         return destination;
     }
 
-    private static void AddRanges(BackupDestination destination, BackupOwner owner, IReadOnlyList<string> files)
+    private async Task<BackupDestination> ReadAsync(BackupOwner owner, IBackupTarget target)
     {
         // Include the member's other histories, which can be restored too.
-        string[] own =
-        [
-            .. files.Where(file =>
-                BackupName.OfFile(file) is { } name && name.IsOf(owner.Member) && name.Cluster == owner.Cluster),
-        ];
-        foreach (BackupRange range in BackupRanges.In(own).Reverse())
+        ListingSummary summary = await ListingSummary
+            .ReadAsync(target, name => name.Member == owner.Member && name.Cluster == owner.Cluster, _time, _stopped)
+            .ConfigureAwait(false);
+        var destination = new BackupDestination();
+        foreach (BackupName backup in owner.BackupsIn(summary.Backups).Reverse().Take(FilesMax))
+        {
+            destination.Files.Add(new BackupFile
+            {
+                Name = backup.ToString(), Time = backup.Time.ToUnixTimeSeconds(), Revision = backup.Revision,
+                Compressed = backup.IsCompressed,
+            });
+        }
+        IReadOnlyList<BackupRange> ranges = await BackupRanges.OfAsync(summary, target, _stopped).ConfigureAwait(false);
+        foreach (BackupRange range in ranges.Reverse())
         {
             range.Backups.Clear();
             if (range.LogFiles > 0 && destination.Ranges.Count < FilesMax)
                 destination.Ranges.Add(range);
         }
+        return destination;
     }
 
-    private Task<IReadOnlyList<string>> ListAsync(int index)
+    private Task<BackupDestination> ListAsync(int index)
     {
         lock (_gate)
         {
             if (_listings[index] is { IsCompleted: false } running)
                 return running;
-            return _listings[index] = _schedules[index].Target.ListAsync(_stopped);
+            return _listings[index] = ReadAsync(_schedules[index].Owner, _schedules[index].Target);
         }
     }
 }

@@ -38,7 +38,7 @@ internal sealed class BackupPruner(
             .GroupBy(static file => BackupName.OfFile($"{file}")!.Writer))
         {
             if (await IsSurvivorIntactAsync(files, cancellation).ConfigureAwait(false))
-                await DeleteAllAsync(files, cancellation).ConfigureAwait(false);
+                await DeleteRetiredAsync(files, cancellation).ConfigureAwait(false);
         }
     }
 
@@ -107,7 +107,53 @@ internal sealed class BackupPruner(
             catalog.Discard(backup);
         // Oldest first: object locks expire in that order.
         int backups = await DeleteAllAsync(catalog.Discarded.Reverse(), cancellation).ConfigureAwait(false);
-        return backups + await DeleteAllAsync(UnneededLogFiles(), cancellation).ConfigureAwait(false) > 0;
+        IReadOnlyList<BackupName> kept = catalog.Kept;
+        long newest = catalog.Newest?.Sequence ?? 0;
+        IEnumerable<ArchiveFileName> unneeded = owner.SegmentsIn(catalog.Files).Where(IsUnneeded);
+        return backups + await DeleteSpansAsync(unneeded, IsUnneeded, cancellation).ConfigureAwait(false) > 0;
+
+        // Keep log files written since the newest verified backup began, even if no known backup needs them. The backup
+        // that needs them may be missing from the listing.
+        bool IsUnneeded(ArchiveFileName file) => archive?.IsAbandoned(file.Chain) == true
+            || (file.After < newest && !kept.Any(file.IsNeededBy) && archive?.IsNeededToResume(file) != true);
+    }
+
+    private async Task DeleteRetiredAsync(IEnumerable<object> files, CancellationToken cancellation)
+    {
+        BackupName[] backups = [.. files.OfType<BackupName>()];
+        // Backups that cannot be deleted may be locked, and then keep their log.
+        if (backups.Length - await DeleteAllAsync(backups, cancellation).ConfigureAwait(false) >= FailuresMax)
+            return;
+        ArchiveFileName[] samples = [.. files.OfType<ArchiveFileName>()];
+        // The writer may have returned since the listing.
+        DateTimeOffset latest = samples.Select(static file => file.Time).DefaultIfEmpty().Max();
+        await DeleteSpansAsync(samples, file => file.Time <= latest, cancellation).ConfigureAwait(false);
+    }
+
+    /// <summary>Deletes the matching log files that share a <see cref="LogSpan"/> with one of the samples.</summary>
+    private async Task<int> DeleteSpansAsync(
+        IEnumerable<ArchiveFileName> samples, Func<ArchiveFileName, bool> matches, CancellationToken cancellation)
+    {
+        HashSet<(BackupName, long)> spans = [.. samples.Select(static file => file.Span)];
+        if (spans.Count == 0)
+            return 0;
+        int deleted = 0, listed = 0;
+        try
+        {
+            await foreach (ArchiveFileName[] batch in target
+                .LogFilesAsync(file => spans.Contains(file.Span) && matches(file), cancellation).ConfigureAwait(false))
+            {
+                listed += batch.Length;
+                deleted += await DeleteAllAsync(batch, cancellation).ConfigureAwait(false);
+                if (listed - deleted >= FailuresMax)
+                    break;
+            }
+        }
+        catch (Exception error) when (!cancellation.IsCancellationRequested)
+        {
+            log.WithError(error).Warning("failed to remove old backups");
+        }
+        return deleted;
     }
 
     private async Task<int> DeleteAllAsync(IEnumerable<object> files, CancellationToken cancellation)
@@ -147,16 +193,5 @@ internal sealed class BackupPruner(
                 .ConfigureAwait(false);
             return GzipEncoder.IsForeign(head.AsSpan(0, read)) && _foreign.Add(backup);
         }
-    }
-
-    private IEnumerable<ArchiveFileName> UnneededLogFiles()
-    {
-        IReadOnlyList<BackupName> kept = catalog.Kept;
-        // Keep log files written since the newest verified backup began, even if no known backup needs them. The backup
-        // that needs them may be missing from the listing.
-        long newest = catalog.Newest?.Sequence ?? 0;
-        return owner.SegmentsIn(catalog.Files).Where(piece =>
-            archive?.IsAbandoned(piece.Chain) == true
-            || (piece.After < newest && !kept.Any(piece.IsNeededBy) && archive?.IsNeededToResume(piece) != true));
     }
 }

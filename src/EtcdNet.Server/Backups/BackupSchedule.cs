@@ -34,7 +34,7 @@ internal sealed class BackupSchedule
         (_interval, _owner, Target, Archive, _time) = (plan.Interval, owner, target, archive, time);
         _compress = plan.Compress;
         _log = log.ForContext<BackupSchedule>().ForContext("target", target.Location);
-        _catalog = new BackupCatalog(owner, target, time, _log);
+        _catalog = new BackupCatalog(plan, owner, target, time, _log);
         _pruner = new BackupPruner(plan, owner, target, _catalog, archive, time, _log);
     }
 
@@ -43,6 +43,9 @@ internal sealed class BackupSchedule
 
     /// <summary>Archives the log between backups; null without <c>--backup-log</c>.</summary>
     public LogArchive? Archive { get; }
+
+    /// <summary>Counts the buffers.</summary>
+    public BackupMemory Memory { get; init; } = BackupMemory.Unlimited;
 
     /// <summary>The time between backups.</summary>
     public TimeSpan Interval => _interval;
@@ -183,6 +186,8 @@ internal sealed class BackupSchedule
 
     private async Task<BackupName> SaveAsync(DatabaseSnapshots snapshots, CancellationToken cancellation)
     {
+        using IDisposable held =
+            await Memory.HoldAsync(snapshots.MemoryBytes + Target.WriteBufferBytes, cancellation).ConfigureAwait(false);
         long sequence = _catalog.NextSequence();
         Archive?.Announce(sequence);
         long started = _time.GetTimestamp();

@@ -23,8 +23,11 @@ internal sealed class CancellableTarget(IBackupTarget target, TimeProvider time)
     public string Kind => target.Kind;
 
     /// <inheritdoc/>
-    public Task<IReadOnlyList<string>> ListAsync(CancellationToken cancellation) =>
-        WaitAsync(Start(() => target.ListAsync(cancellation), cancellation), cancellation);
+    public int WriteBufferBytes => target.WriteBufferBytes;
+
+    /// <inheritdoc/>
+    public Task VisitAsync(Action<string> visit, CancellationToken cancellation) =>
+        WaitAsync(Start(() => WithResultAsync(target.VisitAsync(visit, cancellation)), cancellation), cancellation);
 
     /// <inheritdoc/>
     public async Task<IBackupFile> CreateAsync(string name, long bytes, CancellationToken cancellation)

@@ -1,19 +1,27 @@
+using EtcdNet.Memory;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Server.Calls;
 using EtcdNet.Server.Consensus.Apply;
 using EtcdNet.StateMachine;
 using EtcdNet.StateMachine.Errors;
+using EtcdNet.StateMachine.Mvcc;
 using Serilog;
 
 namespace EtcdNet.Server.Backups;
 
 /// <summary>
-/// Streams this member's state as an etcd database file. Any number of snapshots can be sent concurrently.
+/// Streams this member's state as an etcd database file. The memory budget limits the concurrent snapshots.
 /// </summary>
 internal sealed class DatabaseSnapshots(
     StateMachine.StateMachine machine, Func<Action, bool> runOnApplier, TimeProvider time, ILogger log,
     CancellationToken stopped = default)
 {
+    // The buffers grow to a few copies of the largest record, whose size is unknown.
+    private const long BufferBytesMin = 512 << 10;
+    private const long BufferBytesMax = 6 << 20;
+    private const long RecordCopies = 4;
+    private const long LeaseBytes = 128;
+
     private readonly ILogger _log = log.ForContext<DatabaseSnapshots>();
 
     /// <summary>
@@ -21,9 +29,20 @@ internal sealed class DatabaseSnapshots(
     /// </summary>
     public Action<TimeSpan> Sent { get; set; } = static _ => { };
 
-    /// <summary>Sends a snapshot.</summary>
+    /// <summary>The estimated memory of one snapshot of the current state.</summary>
+    public long MemoryBytes =>
+        Math.Min(BufferBytesMin + (RecordCopies * machine.Backend.SizeInUseInBytes), BufferBytesMax)
+        + PinnedHistory.WindowBytesFor(machine.Store.Footprint.Revisions) + (LeaseBytes * machine.Leases.Count);
+
+    /// <summary>Sends a snapshot to a client.</summary>
     /// <exception cref="EtcdException">Stopped; Compacted when the client is too slow.</exception>
-    public Task SendAsync(IResponseStream<SnapshotResponse> responses, CancellationToken cancellation) => SendAsync(_ => responses, cancellation);
+    /// <exception cref="MemoryBudgetException">The budget has no room.</exception>
+    public async Task SendAsync(IResponseStream<SnapshotResponse> responses, CallContext call)
+    {
+        using var memory = new MemoryReservation(call.Memory.Account);
+        await memory.ReserveAsync(MemoryBytes, call.Cancellation).ConfigureAwait(false);
+        await SendAsync(_ => new PacedStream(responses, memory), call.Cancellation).ConfigureAwait(false);
+    }
 
     /// <summary>Pins the state, passes it to <c>open</c>, and sends the snapshot to the returned stream.</summary>
     /// <exception cref="EtcdException">Stopped; Compacted when the client is too slow.</exception>
@@ -46,4 +65,22 @@ internal sealed class DatabaseSnapshots(
 
     private Task<PinnedState> PinAsync(CancellationToken cancellation) =>
         StageCall.RunAsync(runOnApplier, machine.Pin, static state => state.Dispose(), stopped, cancellation);
+
+    /// <summary>Attributes the time of writes to the client, but not the time for generating the file.</summary>
+    private sealed class PacedStream(IResponseStream<SnapshotResponse> inner, MemoryReservation memory)
+        : IResponseStream<SnapshotResponse>
+    {
+        public ValueTask WriteAsync(SnapshotResponse message, CancellationToken cancellation) =>
+            WaitAsync(inner.WriteAsync(message, cancellation));
+
+        public ValueTask WriteAsync(IReadOnlyList<SnapshotResponse> messages, CancellationToken cancellation) =>
+            WaitAsync(inner.WriteAsync(messages, cancellation));
+
+        private async ValueTask WaitAsync(ValueTask write)
+        {
+            memory.IsPacedByClient = true;
+            await write.ConfigureAwait(false);
+            memory.IsPacedByClient = false;
+        }
+    }
 }

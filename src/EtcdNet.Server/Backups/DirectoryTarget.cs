@@ -26,11 +26,17 @@ public sealed class DirectoryTarget(string directory, Func<IDisk> newDisk) : IBa
     public string Kind => "directory";
 
     /// <inheritdoc/>
-    public Task<IReadOnlyList<string>> ListAsync(CancellationToken cancellation)
+    public Task VisitAsync(Action<string> visit, CancellationToken cancellation)
     {
         IDisk disk = newDisk();
-        IReadOnlyList<string> names = disk.DirectoryExists(directory) ? disk.List(directory) : [];
-        return Task.FromResult<IReadOnlyList<string>>([.. names.Where(static name => !name.EndsWith(UnfinishedSuffix, StringComparison.Ordinal))]);
+        if (!disk.DirectoryExists(directory))
+            return Task.CompletedTask;
+        disk.Visit(directory, name =>
+        {
+            if (!name.EndsWith(UnfinishedSuffix, StringComparison.Ordinal))
+                visit(name);
+        });
+        return Task.CompletedTask;
     }
 
     /// <inheritdoc/>
@@ -93,7 +99,13 @@ public sealed class DirectoryTarget(string directory, Func<IDisk> newDisk) : IBa
         if (!disk.DirectoryExists(directory))
             disk.CreateDirectoryDurably(directory);
         // Remove partial files that a killed process left.
-        foreach (string unfinished in disk.List(directory).Where(file => IsUnfinished(file, name)))
+        List<string> partial = [];
+        disk.Visit(directory, file =>
+        {
+            if (IsUnfinished(file, name))
+                partial.Add(file);
+        });
+        foreach (string unfinished in partial)
             disk.Delete(Path.Combine(directory, unfinished));
         // The size of a compressed backup is unknown, so its space is checked while it grows.
         bool isCompressed = BackupName.Parse(name) is { IsCompressed: true };

@@ -11,8 +11,11 @@ public interface IBackupTarget : IDisposable
     /// <summary>The value of the <c>target</c> label in metrics.</summary>
     string Kind { get; }
 
-    /// <summary>Lists the names of all complete files.</summary>
-    Task<IReadOnlyList<string>> ListAsync(CancellationToken cancellation);
+    /// <summary>The most bytes that a file holds in memory while it is written.</summary>
+    int WriteBufferBytes => 0;
+
+    /// <summary>Reports the names of all complete files one at a time, in any order. A name may be repeated.</summary>
+    Task VisitAsync(Action<string> visit, CancellationToken cancellation);
 
     /// <summary>
     /// Creates a file of the given size. The file is not visible under its name until it is complete. For a compressed

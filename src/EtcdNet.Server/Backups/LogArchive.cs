@@ -53,6 +53,9 @@ internal sealed class LogArchive : IDisposable
         _hold = NewHold(0);
     }
 
+    /// <summary>Counts the buffers.</summary>
+    public BackupMemory Memory { get; init; } = BackupMemory.Unlimited;
+
     /// <summary>Whether the archive has determined, since startup, where the log at the destination ends.</summary>
     public bool IsResumed => Volatile.Read(ref _isResumed);
 
@@ -86,7 +89,7 @@ internal sealed class LogArchive : IDisposable
         while (true)
         {
             await Task.Delay(Backoff.Min(s_backlogCheck, interval), _time, cancellation).ConfigureAwait(false);
-            bool hasBacklog = _wal.WrittenBytes - copiedBytes >= ArchiveChain.FileBytesMax / 2;
+            bool hasBacklog = _wal.WrittenBytes - copiedBytes >= Memory.LogFileBytes / 2;
             if (_time.GetElapsedTime(copiedAt) < interval && (hasFailed || !hasBacklog))
                 continue;
             (copiedAt, copiedBytes) = (_time.GetTimestamp(), _wal.WrittenBytes);
@@ -100,8 +103,9 @@ internal sealed class LogArchive : IDisposable
     {
         if (!_isResumed)
         {
-            IReadOnlyList<string> files = await _target.ListAsync(cancellation).ConfigureAwait(false);
-            await ResumeAsync(files, cancellation).ConfigureAwait(false);
+            ListingSummary files =
+                await ListingSummary.ReadAsync(_target, _owner.Owns, _time, cancellation).ConfigureAwait(false);
+            await ResumeAsync(files.Names(), cancellation).ConfigureAwait(false);
         }
         DateTimeOffset began = _time.GetUtcNow();
         ulong applied = _status.Current.AppliedIndex;
@@ -236,6 +240,7 @@ internal sealed class LogArchive : IDisposable
     private async Task<ArchiveChain?> FindPositionAsync(
         IReadOnlyList<ArchiveFileName> pieces, CancellationToken cancellation)
     {
+        using IDisposable held = await Memory.HoldAsync(3L * Memory.LogFileBytes, cancellation).ConfigureAwait(false);
         IOException? failure = null;
         ArchiveChain? chain = null;
         foreach (ArchiveFileName piece in pieces.Reverse().TakeWhile(piece => piece.Last + 1 >= _wal.Reader.FirstIndex))
@@ -261,6 +266,9 @@ internal sealed class LogArchive : IDisposable
     {
         if (NextFile(applied) is not { } file)
             return false;
+        // The entries, the encoded file and the destination's copy.
+        long bytes = 3L * LogArchiveSegment.SizeOf(file.Entries);
+        using IDisposable held = await Memory.HoldAsync(bytes, cancellation).ConfigureAwait(false);
         await ArchiveFiles.WriteAsync(_target, file.Name, file.Entries, cancellation).ConfigureAwait(false);
         lock (_gate)
         {
@@ -285,7 +293,8 @@ internal sealed class LogArchive : IDisposable
         }
         try
         {
-            IReadOnlyList<Entry> entries = chain.ReadNextFile(_wal, Math.Min(applied, _wal.Reader.LastIndex));
+            IReadOnlyList<Entry> entries =
+                chain.ReadNextFile(_wal, Math.Min(applied, _wal.Reader.LastIndex), Memory.LogFileBytes);
             lock (_gate)
             {
                 if (entries.Count == 0 || _chain != chain)

@@ -1,3 +1,4 @@
+using System.Runtime.InteropServices;
 using System.Security.Cryptography;
 using EtcdNet.Raft;
 using Google.Protobuf;
@@ -12,20 +13,17 @@ public static class LogArchiveSegment
     /// <summary>Encodes entries as a file.</summary>
     public static byte[] Write(IReadOnlyList<Entry> entries)
     {
-        var bytes = new MemoryStream();
+        byte[] file = new byte[SizeOf(entries)];
+        using var output = new CodedOutputStream(file);
         foreach (Entry entry in entries)
-        {
-            new Protocol.Raftpb.Entry
-            {
-                Type = (Protocol.Raftpb.EntryType)entry.Type,
-                Term = entry.Term,
-                Index = entry.Index,
-                Data = UnsafeByteOperations.UnsafeWrap(entry.Data),
-            }.WriteDelimitedTo(bytes);
-        }
-        bytes.Write(SHA256.HashData(bytes.GetBuffer().AsSpan(0, (int)bytes.Length)));
-        return bytes.ToArray();
+            output.WriteMessage(MessageOf(entry));
+        SHA256.HashData(file.AsSpan(..^SHA256.HashSizeInBytes), file.AsSpan(^SHA256.HashSizeInBytes));
+        return file;
     }
+
+    /// <summary>Returns the size of the file with these entries.</summary>
+    public static int SizeOf(IReadOnlyList<Entry> entries) =>
+        entries.Sum(static entry => CodedOutputStream.ComputeMessageSize(MessageOf(entry))) + SHA256.HashSizeInBytes;
 
     /// <summary>Decodes the entries of a file.</summary>
     /// <exception cref="InvalidDataException">The checksum does not match.</exception>
@@ -35,7 +33,8 @@ public static class LogArchiveSegment
         if (length < 0 || !SHA256.HashData(file.Span[..length]).AsSpan().SequenceEqual(file.Span[length..]))
             throw new InvalidDataException("the file is corrupt: its checksum does not match");
         var entries = new List<Entry>();
-        using var bytes = new MemoryStream(file[..length].ToArray(), writable: false);
+        ArraySegment<byte> array = MemoryMarshal.TryGetArray(file, out var shared) ? shared : file.ToArray();
+        using var bytes = new MemoryStream(array.Array!, array.Offset, length, writable: false);
         while (bytes.Position < bytes.Length)
         {
             Protocol.Raftpb.Entry entry = Protocol.Raftpb.Entry.Parser.ParseDelimitedFrom(bytes);
@@ -43,4 +42,12 @@ public static class LogArchiveSegment
         }
         return entries;
     }
+
+    private static Protocol.Raftpb.Entry MessageOf(Entry entry) => new()
+    {
+        Type = (Protocol.Raftpb.EntryType)entry.Type,
+        Term = entry.Term,
+        Index = entry.Index,
+        Data = UnsafeByteOperations.UnsafeWrap(entry.Data),
+    };
 }

@@ -197,7 +197,7 @@ public sealed class MaintenanceService
     public async Task SnapshotAsync(SnapshotRequest request, IResponseStream<SnapshotResponse> responses, CallContext call)
     {
         await _guard.RequireAdminAsync(call).ConfigureAwait(false);
-        await _snapshots.SendAsync(responses, call.Cancellation).ConfigureAwait(false);
+        await _snapshots.SendAsync(responses, call).ConfigureAwait(false);
     }
 
     /// <summary>

@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
 using EtcdNet.StateMachine.Mvcc.Index;
 
@@ -45,9 +46,7 @@ public sealed class PinnedHistory : IDisposable
         _pin = store.Pins.Add();
         _view = store.View;
         _pin.Settle(Math.Max(0, _view.CompactRevision));
-        _windowRows = windowRows ?? (store.RecordCount <= SingleWindowRowsMax
-            ? SingleWindowRowsMax
-            : (int)Math.Clamp(store.RecordCount / WindowsMax, WindowRowsMin, Array.MaxLength / 4));
+        _windowRows = windowRows ?? WindowRowsFor(store.RecordCount);
         _windowCapacity = (int)Math.Min(store.RecordCount, 2L * _windowRows);
         _relay = new BatchRelay(this);
     }
@@ -60,6 +59,10 @@ public sealed class PinnedHistory : IDisposable
 
     /// <summary>The most recently read record, as a serialized KeyValue.</summary>
     public ReadOnlyMemory<byte> Record => _record.WrittenMemory;
+
+    /// <summary>Returns the memory of the window for a store with this many records.</summary>
+    public static long WindowBytesFor(long records) =>
+        Math.Min(records, 2L * WindowRowsFor(records)) * Unsafe.SizeOf<Row>();
 
     /// <summary>Releases the pin. Reading can continue until the next compaction. Thread-safe.</summary>
     public void Unpin() => _pin.Dispose();
@@ -150,6 +153,10 @@ public sealed class PinnedHistory : IDisposable
         ThrowIfGone();
         return true;
     }
+
+    private static int WindowRowsFor(long records) => records <= SingleWindowRowsMax
+        ? SingleWindowRowsMax
+        : (int)Math.Clamp(records / WindowsMax, WindowRowsMin, Array.MaxLength / 4);
 
     private void ThrowIfGone()
     {

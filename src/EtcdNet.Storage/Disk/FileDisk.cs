@@ -29,18 +29,27 @@ public abstract class FileDisk : IDisk
     public IReadOnlyList<string> List(string directory)
     {
         var names = new List<string>();
+        Visit(directory, names.Add);
+        names.Sort(StringComparer.Ordinal);
+        return names;
+    }
+
+    /// <inheritdoc/>
+    public void Visit(string directory, Action<string> visit)
+    {
         try
         {
             foreach (string path in Directory.EnumerateFileSystemEntries(directory))
-                names.Add(Path.GetFileName(path));
+            {
+                string name = Path.GetFileName(path);
+                if (!SystemFiles.Contains(name))
+                    visit(name);
+            }
         }
         catch (UnauthorizedAccessException error)
         {
             throw new UnauthorizedAccessException(WriteAccess.Denied(directory), error);
         }
-        names.RemoveAll(SystemFiles.Contains);
-        names.Sort(StringComparer.Ordinal);
-        return names;
     }
 
     /// <inheritdoc/>

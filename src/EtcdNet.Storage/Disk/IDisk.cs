@@ -32,6 +32,13 @@ public interface IDisk
     /// <summary>The names in a directory in ordinal order, except for <see cref="SystemFiles"/>.</summary>
     IReadOnlyList<string> List(string directory);
 
+    /// <summary>Reports the names of <see cref="List"/> in any order, for a directory that may be very large.</summary>
+    void Visit(string directory, Action<string> visit)
+    {
+        foreach (string name in List(directory))
+            visit(name);
+    }
+
     /// <summary>
     /// Renames a file and atomically replaces the target. The rename is durable after <see cref="SyncDirectory"/>.
     /// </summary>

@@ -3,7 +3,6 @@ using System.Net.Sockets;
 using System.Runtime.Versioning;
 using EtcdNet.Protocol;
 using EtcdNet.Protocol.Etcdserverpb;
-using EtcdNet.Testing;
 using EtcdNet.Testing.Clients;
 using EtcdNet.Testing.Processes;
 using Google.Protobuf;
@@ -27,7 +26,8 @@ public sealed class DescriptorTests
         Assert.InRange(Directory.GetFiles($"/proc/{server.Id}/fd").Length, 1, Limit - 50);
 
         await Deadline.UntilAsync(
-            () => server.Log.Contains("client-connections", StringComparison.Ordinal), "a warning about the limit");
+            () => Task.FromResult(server.Log.Contains("client-connections", StringComparison.Ordinal)),
+            TimeSpan.FromSeconds(60));
 
         // These writes create new WAL segments, a checkpoint and a store file.
         for (var i = 0; i < 80; i++)

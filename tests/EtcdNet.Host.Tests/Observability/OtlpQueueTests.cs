@@ -30,9 +30,9 @@ public sealed class OtlpQueueTests
         using var stop = new CancellationTokenSource();
         Counter.Child sent = new CollectorRegistry().Factory().CreateCounter("sent", "", ["signal"]).WithLabels("a");
         Task running = queue.RunAsync(client, sent, stop.Token, stop.Token);
-        using Socket connection = await collector.AcceptSocketAsync().WaitAsync(Deadline.Limit);
+        using Socket connection = await collector.AcceptSocketAsync().WaitAsync(TimeSpan.FromSeconds(60));
         queue.Complete();
         await stop.CancelAsync();
-        await running.WaitAsync(Deadline.Limit);
+        await running.WaitAsync(TimeSpan.FromSeconds(60));
     }
 }

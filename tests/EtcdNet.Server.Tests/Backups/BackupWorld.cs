@@ -36,6 +36,8 @@ internal sealed class BackupWorld : IAsyncDisposable
 
     public BackupRetention Retention { get; init; }
 
+    public BackupMemory Memory { get; init; } = BackupMemory.Unlimited;
+
     public bool WithLog { get; init; }
 
     /// <summary>Applies from the next start.</summary>
@@ -79,6 +81,7 @@ internal sealed class BackupWorld : IAsyncDisposable
         {
             Archive = new LogArchive(owner, Target, Wal, _state, Time, Log.Logger)
             {
+                Memory = Memory,
                 GapFound = _ => Gaps++,
                 Copied = _ => CopiedRevision = Revision,
             };
@@ -90,6 +93,7 @@ internal sealed class BackupWorld : IAsyncDisposable
         };
         var schedule = new BackupSchedule(plan, owner, Target, Archive, Time, Log.Logger)
         {
+            Memory = Memory,
             Finished = Results.Enqueue,
         };
         var snapshots = new DatabaseSnapshots(Machine, RunAfterAdvance, new ManualTimeProvider(), Logger.None);

@@ -60,14 +60,17 @@ internal sealed class FaultyTarget : IBackupTarget
 
     public void Damage(object name) => Files[$"{name}"] = Changed(Files[$"{name}"]);
 
-    public Task<IReadOnlyList<string>> ListAsync(CancellationToken cancellation)
+    public Task VisitAsync(Action<string> visit, CancellationToken cancellation)
     {
         ThrowIf(Fault.ListFails);
         IEnumerable<string> names = Has(Fault.ListHasDeletedFiles) ? Files.Keys.Union(_committed) : Files.Keys;
         if (Has(Fault.ListLacksNewest))
             names = names.Except(_committed.TakeLast(2));
         string[] listed = Has(Fault.ListIsEmpty) ? [] : [.. names.Order(StringComparer.Ordinal)];
-        return Task.FromResult<IReadOnlyList<string>>(listed);
+        // A directory is not listed in order.
+        new Random(listed.Length).Shuffle(listed);
+        Array.ForEach(listed, visit);
+        return Task.CompletedTask;
     }
 
     public Task<IBackupFile> CreateAsync(string name, long bytes, CancellationToken cancellation)

@@ -93,10 +93,10 @@ public sealed class SilentPlaceTests
 
         public void Answer() => _answer.TrySetResult();
 
-        public Task<IReadOnlyList<string>> ListAsync(CancellationToken cancellation)
+        public Task VisitAsync(Action<string> visit, CancellationToken cancellation)
         {
             Pass("list");
-            return _inner.ListAsync(cancellation);
+            return _inner.VisitAsync(visit, cancellation);
         }
 
         public async Task<IBackupFile> CreateAsync(string name, long bytes, CancellationToken cancellation)

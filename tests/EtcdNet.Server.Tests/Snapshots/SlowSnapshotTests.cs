@@ -1,5 +1,7 @@
+using EtcdNet.Memory;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Server.Backups;
+using EtcdNet.Server.Calls;
 using EtcdNet.StateMachine.Errors;
 using EtcdNet.Storage.Records;
 using EtcdNet.Testing;
@@ -81,6 +83,28 @@ public sealed class SlowSnapshotTests
         Assert.Equal(Keys, SavedSnapshot.Revisions(_saved.Read()).Length);
     }
 
+    [Fact]
+    public async Task A_client_that_stands_still_loses_its_connection_when_others_need_the_memory()
+    {
+        var clock = new ManualTimeProvider();
+        var budget = new MemoryBudget(16 << 20, clock);
+        using var closed = new CancellationTokenSource();
+        using MemoryAccount account = await budget.OpenAccountAsync(0, closed.Cancel, default);
+        _saved.CloseWindow();
+        Task saving = SaveAsync(new CallContext { Memory = new(account), Cancellation = closed.Token });
+        using var other = new MemoryReservation(budget.Internal);
+        Task waiting = other.WaitAsync(4 << 20, default).AsTask();
+        Assert.False(waiting.IsCompleted);
+        await Deadline.UntilAsync(() =>
+        {
+            clock.Advance(TimeSpan.FromSeconds(1));
+            return closed.IsCancellationRequested;
+        }, "the connection to be closed");
+        _saved.OpenWindow();
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => saving);
+        await waiting.WaitAsync(Deadline.Limit);
+    }
+
     private void Apply(InternalRaftRequest request) => Assert.Null(_machine.Apply(++_index, 1, request).Error);
 
     private void Compact(long revision) => Apply(new InternalRaftRequest { Compaction = new CompactionRequest { Revision = revision } });
@@ -88,11 +112,11 @@ public sealed class SlowSnapshotTests
     /// <summary>
     /// Starts the download, and returns once the file is sized and the server is waiting for the client.
     /// </summary>
-    private Task SaveAsync()
+    private Task SaveAsync(CallContext? call = null)
     {
         Logger log = new LoggerConfiguration().WriteTo.Sink(new Warnings(_warnings)).CreateLogger();
         var snapshots = new DatabaseSnapshots(_machine, static action => { action(); return true; }, _time, log);
-        Task saving = Task.Run(() => snapshots.SendAsync(_saved, CancellationToken.None));
+        Task saving = Task.Run(() => snapshots.SendAsync(_saved, call ?? new CallContext()));
         Assert.True(SpinWait.SpinUntil(() => _time.ActiveTimers > 0 || saving.IsCompleted, Deadline.Limit));
         return saving;
     }

@@ -1,4 +1,3 @@
-using System.Buffers;
 using System.Diagnostics.CodeAnalysis;
 using System.Security.Cryptography;
 using Amazon.S3.Model;
@@ -9,18 +8,19 @@ namespace EtcdNet.Hosting.Backups.S3;
 /// <summary>Uploads a file while it is being written, with one part in memory.</summary>
 internal sealed class MultipartUpload : IBackupFile
 {
-    // The part count that the part size is chosen for. It leaves a margin below S3's limit of 10,000 parts. S3 also
-    // requires each part but the last to have at least 5 MiB.
+    /// <summary>The size that S3 requires of each part but the last.</summary>
+    public const int MinPartBytes = 5 << 20;
+
+    // The part count that the part size is chosen for. It leaves a margin below S3's limit of 10,000 parts.
     private const long MaxParts = 9_000;
-    private const long MinPartBytes = 8 << 20;
 
     private readonly S3Connection _connection;
     private readonly StaleUploads _stale;
     private readonly string _key;
     private readonly string _id;
     private readonly int _partBytes;
-    private readonly byte[] _buffer;
     private readonly List<PartETag> _parts = [];
+    private byte[] _buffer;
     private int _length;
     private bool _isComplete;
 
@@ -31,7 +31,8 @@ internal sealed class MultipartUpload : IBackupFile
         _key = key;
         _id = id;
         _partBytes = (int)Math.Clamp(bytes / MaxParts, MinPartBytes, Array.MaxLength);
-        _buffer = ArrayPool<byte>.Shared.Rent(_partBytes);
+        // The shared pool would keep an array of this size for each thread.
+        _buffer = new byte[Math.Min(bytes, _partBytes)];
     }
 
     /// <summary>Starts the upload of a file of at most about the given size.</summary>
@@ -62,6 +63,9 @@ internal sealed class MultipartUpload : IBackupFile
         while (!bytes.IsEmpty)
         {
             int taken = Math.Min(bytes.Length, _partBytes - _length);
+            // Compression can enlarge a file.
+            if (_length + taken > _buffer.Length)
+                Array.Resize(ref _buffer, _partBytes);
             bytes[..taken].CopyTo(_buffer.AsMemory(_length));
             _length += taken;
             bytes = bytes[taken..];
@@ -91,7 +95,6 @@ internal sealed class MultipartUpload : IBackupFile
     /// <inheritdoc/>
     public async ValueTask DisposeAsync()
     {
-        ArrayPool<byte>.Shared.Return(_buffer);
         bool mayRemain = false;
         try
         {

@@ -8,12 +8,11 @@ internal static class ObjectListing
     // The size of a full page. If a store omits IsTruncated, more may follow such a page.
     private const int PageKeys = 1000;
 
-    /// <summary>Returns the keys without the prefix.</summary>
+    /// <summary>Reports the keys without the prefix, with one page in memory.</summary>
     /// <exception cref="IOException">A request failed, or the listing may be incomplete.</exception>
-    public static async Task<IReadOnlyList<string>> ReadAsync(S3Connection connection, CancellationToken cancellation)
+    public static async Task VisitAsync(S3Connection connection, Action<string> visit, CancellationToken cancellation)
     {
         string prefix = connection.Prefix;
-        var keys = new List<string>();
         var positions = new HashSet<string>();
         (string? token, string? marker) = (null, null);
         while (true)
@@ -22,11 +21,14 @@ internal static class ObjectListing
             // The SDK reads any well-formed XML, such as a proxy's login page, as an empty listing.
             if (page is { IsIdentified: false, IsTruncated: null, Objects.Count: 0 })
                 throw Failure("the response is not an S3 listing");
-            keys.AddRange(page.Objects.Select(static item => item.Key)
-                .Where(key => key?.StartsWith(prefix, StringComparison.Ordinal) == true));
+            foreach (S3Object item in page.Objects)
+            {
+                if (item.Key?.StartsWith(prefix, StringComparison.Ordinal) == true)
+                    visit(item.Key[prefix.Length..]);
+            }
             token = string.IsNullOrEmpty(page.Token) ? null : page.Token;
             if (!(page.IsTruncated ?? (token is not null || page.Objects.Count >= PageKeys)))
-                return [.. keys.Distinct().Select(key => key[prefix.Length..])];
+                return;
             // A store that knows only the first version of the call sends no token, and continues after a given key.
             marker = token is null ? page.Objects.LastOrDefault()?.Key : null;
             if (!positions.Add(token ?? marker ?? throw Failure("the listing is incomplete and cannot be continued")))

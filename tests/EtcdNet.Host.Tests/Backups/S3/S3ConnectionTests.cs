@@ -3,6 +3,7 @@ using System.Net.Sockets;
 using System.Xml.Linq;
 using Amazon.Runtime;
 using EtcdNet.Hosting.Backups;
+using EtcdNet.Server.Backups;
 using EtcdNet.Testing;
 using Microsoft.AspNetCore.Http;
 
