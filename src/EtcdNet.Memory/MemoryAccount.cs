@@ -19,6 +19,7 @@ public sealed class MemoryAccount : IDisposable
     private long _sessions;
     private int _essentialSessions;
     private long _buffered;
+    private long _shared;
     private long _transferred;
 
     internal MemoryAccount(MemoryBudget budget, long connectionBytes, Action? abort)
@@ -43,6 +44,9 @@ public sealed class MemoryAccount : IDisposable
     internal long SessionBytes => ConnectionBytes + InSteps(Volatile.Read(ref _sessions));
 
     internal long Buffered => InSteps(Volatile.Read(ref _buffered));
+
+    // The streams of a connection may all report the same bytes, so their sum can be far too high.
+    internal long Shared => Math.Min(Volatile.Read(ref _shared), Budget.DataBytes / 8);
 
     internal long Transferred => Volatile.Read(ref _transferred);
 
@@ -110,6 +114,12 @@ public sealed class MemoryAccount : IDisposable
         if (InSteps(total) - InSteps(total - bytes) is not 0 and var change)
             Budget.Data.AddBuffered(change);
     }
+
+    /// <summary>
+    /// Records bytes that wait for this client but are reserved elsewhere, such as the events of many watchers. They
+    /// count only in the choice of the slow clients to close. Negative when they no longer wait.
+    /// </summary>
+    public void AddShared(long bytes) => Interlocked.Add(ref _shared, bytes);
 
     /// <summary>Records traffic, which shows that the client is not slow. A lost update does no harm.</summary>
     public void AddTransferred(long bytes) => _transferred += bytes;

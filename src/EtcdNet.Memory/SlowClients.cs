@@ -45,5 +45,6 @@ internal static class SlowClients
         }
     }
 
-    private static long HeldBy(MemoryAccount account) => account.Buffered + account.PacedBytes - account.WaitingBytes;
+    private static long HeldBy(MemoryAccount account) =>
+        account.Buffered + account.Shared + account.PacedBytes - account.WaitingBytes;
 }

@@ -75,7 +75,7 @@ internal sealed class MemberComponents : IDisposable
             IsReclaimPending = () =>
                 !machine.Alarms.HasNoSpace && (WalRetention.Reclaim() || Housekeeping.IsReclaimingSpace),
         };
-        WatchHub = new WatchHub(machine.Store, options.ForWatches());
+        WatchHub = new WatchHub(machine.Store, options.ForWatches(), Memory, time);
         machine.Store.WatchSink = WatchHub;
         WatchHub.SubscribeToAuthChanges(machine.Auth);
         machine.Store.ResponseBytesMax = options.ResponseBytesMax;

@@ -1,3 +1,5 @@
+using EtcdNet.Memory;
+
 namespace EtcdNet.Server.Calls;
 
 /// <summary>
@@ -16,6 +18,8 @@ internal sealed class InnerCall(CallContext outer, CancellationToken cancellatio
     public override bool RequireLeader => outer.RequireLeader;
 
     public override string ClientApiVersion => outer.ClientApiVersion;
+
+    public override MemoryReservation Memory => outer.Memory;
 
     public override string Remote => outer.Remote;
 

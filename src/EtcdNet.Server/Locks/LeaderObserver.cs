@@ -16,41 +16,45 @@ internal sealed class LeaderObserver(LockQueue queue, IResponseStream<LeaderResp
     /// <summary>Runs until the call is cancelled or an underlying call fails.</summary>
     public async Task RunAsync(ByteString name)
     {
+        using var session = new WaiterSession(call, name);
         while (true)
         {
-            RangeResponse first = await queue.FirstAsync(name, call).ConfigureAwait(false);
-            (ResponseHeader header, KeyValue? leader) = (first.Header, first.Kvs is [{ } found] ? found : null);
-            if (leader is null)
-            {
-                (header, leader) = await FirstPutAsync(name, header).ConfigureAwait(false);
-                if (leader is null)
-                    continue;
-            }
-            await SendLeaderAsync(header, leader).ConfigureAwait(false);
-            await FollowAsync(leader.Key, header.Revision + 1).ConfigureAwait(false);
+            (ByteString? key, long revision) = await SendCurrentAsync(name).ConfigureAwait(false);
+            if (key is null)
+                (key, revision) = await SendFirstPutAsync(name, revision).ConfigureAwait(false);
+            if (key is not null)
+                await FollowAsync(key, revision + 1).ConfigureAwait(false);
         }
     }
 
-    /// <summary>
-    /// Waits for the first candidate of an empty election. Returns no leader if a compaction cancels the watch.
-    /// </summary>
-    private async ValueTask<(ResponseHeader Header, KeyValue? Leader)> FirstPutAsync(ByteString name, ResponseHeader empty)
+    /// <summary>Sends the current leader, if any. Returns only its key, so that the value is not retained.</summary>
+    private async ValueTask<(ByteString? Key, long Revision)> SendCurrentAsync(ByteString name)
     {
-        LocalWatch watch = queue.WatchAll(name, empty.Revision + 1, call);
+        RangeResponse first = await queue.FirstAsync(name, call).ConfigureAwait(false);
+        if (first.Kvs is not [{ } leader])
+            return (null, first.Header.Revision);
+        call.Memory.IsPacedByClient = true;
+        await SendLeaderAsync(first.Header, leader).ConfigureAwait(false);
+        call.Memory.IsPacedByClient = false;
+        return (leader.Key, first.Header.Revision);
+    }
+
+    /// <summary>
+    /// Waits for the first candidate of an empty election and sends it. Returns no key if a compaction cancels the
+    /// watch.
+    /// </summary>
+    private async ValueTask<(ByteString? Key, long Revision)> SendFirstPutAsync(ByteString name, long emptyAt)
+    {
+        LocalWatch watch = queue.WatchAll(name, emptyAt + 1, call);
         await using (watch.ConfigureAwait(false))
         {
-            while (await watch.NextAsync(call.Cancellation).ConfigureAwait(false) is { } response)
-            {
-                foreach (Event change in response.Events)
-                {
-                    if (change.Type != Event.Types.EventType.Put)
-                        continue;
-                    // Report the revision of this event, because the watch response may also cover later events.
-                    response.Header.Revision = change.Kv.ModRevision;
-                    return (response.Header, change.Kv);
-                }
-            }
-            return (empty, null);
+            if (await watch.NextAsync(call.Cancellation).ConfigureAwait(false) is not { } response)
+                return (null, emptyAt);
+            KeyValue leader = response.Events[0].Kv;
+            // Report the revision of this event, because the watch response may also cover later events.
+            response.Header.Revision = leader.ModRevision;
+            await SendLeaderAsync(response.Header, leader).ConfigureAwait(false);
+            return (leader.Key, leader.ModRevision);
         }
     }
 

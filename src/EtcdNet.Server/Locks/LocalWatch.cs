@@ -9,18 +9,23 @@ namespace EtcdNet.Server.Locks;
 
 /// <summary>
 /// An in-process Watch call with the permissions of the original caller. It supports one reader. Unread events are not
-/// buffered: if the reader is slow, the watchers fall behind and catch up from the history.
+/// buffered: if the reader is slow, the watchers fall behind and catch up from the history. A write completes only
+/// when the reader asks for the next response, so the events count in the memory budget while it uses them.
 /// </summary>
 internal sealed class LocalWatch : IRequestStream<WatchRequest>, IResponseStream<WatchResponse>, IAsyncDisposable
 {
     private readonly Channel<WatchResponse> _arrived = Channel.CreateBounded<WatchResponse>(1);
+    private readonly SemaphoreSlim _consumed = new(0);
     private readonly Queue<WatchRequest> _creates;
     private readonly CancellationTokenSource _end;
     private readonly Task _running;
+    private WatchResponse? _current;
 
     /// <summary>Opens the call and creates its watchers. The caller needs read permission for all of them.</summary>
     public LocalWatch(WatchService watch, CallContext call, params ReadOnlySpan<WatchCreateRequest> creates)
     {
+        // The wait has no time limit, so it must not hold data. What the call retains is part of its WaiterSession.
+        call.Memory.Release(call.Memory.Bytes);
         _creates = new Queue<WatchRequest>(creates.Length);
         foreach (WatchCreateRequest create in creates)
             _creates.Enqueue(new WatchRequest { CreateRequest = create });
@@ -35,10 +40,16 @@ internal sealed class LocalWatch : IRequestStream<WatchRequest>, IResponseStream
     {
         while (true)
         {
+            if (_current is not null)
+            {
+                _current.Events.Clear();
+                _current = null;
+                _consumed.Release();
+            }
             WatchResponse response;
             try
             {
-                response = await _arrived.Reader.ReadAsync(cancellation).ConfigureAwait(false);
+                _current = response = await _arrived.Reader.ReadAsync(cancellation).ConfigureAwait(false);
             }
             catch (ChannelClosedException)
             {
@@ -61,13 +72,17 @@ internal sealed class LocalWatch : IRequestStream<WatchRequest>, IResponseStream
         await _end.CancelAsync().ConfigureAwait(false);
         await _running.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         _end.Dispose();
+        _consumed.Dispose();
     }
 
     ValueTask<WatchRequest?> IRequestStream<WatchRequest>.ReadAsync(CancellationToken cancellation) =>
         new(_creates.TryDequeue(out WatchRequest? create) ? create : null);
 
-    ValueTask IResponseStream<WatchResponse>.WriteAsync(WatchResponse message, CancellationToken cancellation) =>
-        _arrived.Writer.WriteAsync(message, cancellation);
+    async ValueTask IResponseStream<WatchResponse>.WriteAsync(WatchResponse message, CancellationToken cancellation)
+    {
+        await _arrived.Writer.WriteAsync(message, cancellation).ConfigureAwait(false);
+        await _consumed.WaitAsync(cancellation).ConfigureAwait(false);
+    }
 
     private async Task RunAsync(WatchService watch, CallContext call)
     {

@@ -53,6 +53,7 @@ internal sealed class LockQueue(KvService kv, WatchService watch, LeaseService l
     /// <exception cref="OperationCanceledException">The call was cancelled or timed out.</exception>
     public async ValueTask<QueueEntry?> AcquireAsync(ByteString name, long lease, ByteString? value, CallContext call)
     {
+        using var session = new WaiterSession(call, name, value);
         lease = await LeaseAsync(lease, call).ConfigureAwait(false);
         ByteString key = ByteString.CopyFrom([.. name.Span, (byte)'/', .. System.Text.Encoding.ASCII.GetBytes(Hex(lease))]);
         _waiters.Enter(key);
@@ -64,6 +65,7 @@ internal sealed class LockQueue(KvService kv, WatchService watch, LeaseService l
                 entry = await WriteAsync(key, call, caller => JoinAsync(name, key, lease, value, caller))
                     .ConfigureAwait(false);
                 ByteString? changed = value == entry.Value ? null : value;
+                entry = entry with { Value = ByteString.Empty }; // the session does not count the stored value
                 if (changed is not null || !_waiters.IsProtected(entry))
                     entry = await TakeOverAsync(name, entry, changed, call).ConfigureAwait(false);
             }
@@ -84,16 +86,19 @@ internal sealed class LockQueue(KvService kv, WatchService watch, LeaseService l
     }
 
     /// <summary>Reads the first key of a queue.</summary>
-    public ValueTask<RangeResponse> FirstAsync(ByteString name, CallContext call) => kv.RangeAsync(First(name), call);
+    public ValueTask<RangeResponse> FirstAsync(ByteString name, CallContext call) =>
+        kv.RangeAsync(First(name, keysOnly: false), call);
 
     /// <summary>Watches a key, starting at a revision.</summary>
     public LocalWatch Watch(ByteString key, long revision, CallContext call) => new(watch, call, Deletes(key, revision, alsoPuts: true));
 
-    /// <summary>Watches all keys of a queue, starting at a revision.</summary>
+    /// <summary>Watches the puts to all keys of a queue, starting at a revision.</summary>
     public LocalWatch WatchAll(ByteString name, long revision, CallContext call)
     {
         RangeRequest keys = KeysOf(name);
-        return new LocalWatch(watch, call, new WatchCreateRequest { Key = keys.Key, RangeEnd = keys.RangeEnd, StartRevision = revision });
+        var create = new WatchCreateRequest { Key = keys.Key, RangeEnd = keys.RangeEnd, StartRevision = revision };
+        create.Filters.Add(WatchCreateRequest.Types.FilterType.Nodelete);
+        return new LocalWatch(watch, call, create);
     }
 
     /// <summary>Runs an operation if a key still has the given create revision.</summary>
@@ -120,6 +125,7 @@ internal sealed class LockQueue(KvService kv, WatchService watch, LeaseService l
         RangeRequest before = KeysOf(name);
         before.SortOrder = RangeRequest.Types.SortOrder.Descend;
         before.MaxCreateRevision = entry.Revision - 1;
+        before.KeysOnly = true;
         while (true)
         {
             RangeResponse answer = await kv.RangeAsync(before, call).ConfigureAwait(false);
@@ -245,7 +251,8 @@ internal sealed class LockQueue(KvService kv, WatchService watch, LeaseService l
 
     private async ValueTask<QueueEntry?> FindEntryAsync(QueueEntry entry, CallContext call)
     {
-        RangeResponse own = await kv.RangeAsync(new RangeRequest { Key = entry.Key }, call).ConfigureAwait(false);
+        var request = new RangeRequest { Key = entry.Key, KeysOnly = true };
+        RangeResponse own = await kv.RangeAsync(request, call).ConfigureAwait(false);
         return own.Kvs is [{ } found] && found.CreateRevision == entry.Revision
             ? entry with { ModRevision = found.ModRevision, ReadRevision = own.Header.Revision }
             : null;
@@ -290,9 +297,10 @@ internal sealed class LockQueue(KvService kv, WatchService watch, LeaseService l
     private static bool IsFirst(long revision, TxnResponse answer) =>
         answer.Responses[1].ResponseRange.Kvs is not [var front, ..] || front.CreateRevision == revision;
 
-    private static RangeRequest First(ByteString name)
+    private static RangeRequest First(ByteString name, bool keysOnly = true)
     {
         RangeRequest keys = KeysOf(name);
+        keys.KeysOnly = keysOnly;
         keys.SortOrder = RangeRequest.Types.SortOrder.Ascend;
         return keys;
     }

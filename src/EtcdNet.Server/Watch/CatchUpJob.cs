@@ -8,16 +8,13 @@ namespace EtcdNet.Server.Watch;
 /// </summary>
 internal sealed class CatchUpJob : IDisposable
 {
-    /// <summary>The number of events in the first read, when their size is still unknown.</summary>
-    private const int FirstRead = 16;
-
     private readonly SharedHistoryCache _past;
 
     /// <summary>Starts catching up from a revision.</summary>
-    public CatchUpJob(WatchRange range, long next, SharedHistoryCache past, WatchOptions options)
+    public CatchUpJob(WatchRange range, long next, SharedHistoryCache past, HistoryResponse response)
     {
         (Range, Next, _past) = (range, next, past);
-        Response = new HistoryResponse(past, options);
+        Response = response;
         past.Enter();
     }
 
@@ -36,22 +33,14 @@ internal sealed class CatchUpJob : IDisposable
     /// <summary>The revision for response headers: the store's revision at the last read. Never decreases.</summary>
     public long HeaderRevision { get; set; }
 
-    /// <summary>
-    /// The number of events in the next read, adjusted so that a read stays near the target size in bytes.
-    /// </summary>
-    public int ReadSize { get; private set; } = FirstRead;
+    /// <summary>Whether any of the watchers has requested prev_kv.</summary>
+    public bool WantsPrevious { get; init; }
 
-    /// <summary>
-    /// Sets ReadSize to the number of events that fit in CatchUpBytesMax, judging by the average event size in the
-    /// chunk that was just read.
-    /// </summary>
-    public void Adapt(HistoryChunk piece, WatchOptions options)
-    {
-        if (piece.Count == 0)
-            return;
-        long fitting = options.CatchUpBytesMax / Math.Max(1, piece.Bytes / piece.Count);
-        ReadSize = (int)Math.Clamp(fitting, 1, options.CatchUpEventsMax);
-    }
+    /// <summary>Whether the last read reached the revision that was current when its cursor was opened.</summary>
+    public bool IsAtEnd { get; set; }
+
+    /// <summary>The memory to reserve before the next read. It is 0 while there may be little to read.</summary>
+    public long NeededBytes { get; set; }
 
     /// <summary>
     /// Releases the history chunks of the unsent response and unregisters the job from the shared cache. Call it only

@@ -5,7 +5,7 @@ namespace EtcdNet.Server.Watch;
 /// revisions are all cached gets them and becomes synced atomically, so it catches up however fast new writes arrive.
 /// It also reuses the serialized events. Guarded by the hub's lock.
 /// </summary>
-internal sealed class RecentBatches(int revisionsMax, long bytesMax)
+internal sealed class RecentBatches(int revisionsMax, WatchMemory memory)
 {
     // A smaller limit on cached revisions, used while no watcher is behind. Only new watchers use the cache then, and a
     // large cache costs GC time because the cached events survive gen0 collections.
@@ -17,30 +17,42 @@ internal sealed class RecentBatches(int revisionsMax, long bytesMax)
     /// <summary>Number of revisions.</summary>
     public int Count => _batches.Count;
 
-    /// <summary>Adds the next revision and evicts the oldest ones as needed. The newest is never evicted.</summary>
+    /// <summary>Adds the next revision and evicts the oldest ones as needed.</summary>
     public void Add(EventBatch batch, bool isAnyoneBehind)
     {
         int countMax = isAnyoneBehind ? revisionsMax : Math.Min(revisionsMax, RevisionsMaxWhileSynced);
+        batch.Hold();
         _batches.Enqueue(batch);
         _bytes += batch.ApproximateSize;
-        while (_batches.Count > 1 && (_batches.Count > countMax || _bytes > bytesMax))
-            _bytes -= _batches.Dequeue().ApproximateSize;
+        // Leave room for the streams' queues.
+        while (_batches.Count > 0 && (_batches.Count > countMax || _bytes > Math.Min(memory.BufferBytes, memory.Room)))
+            Evict();
     }
 
-    /// <summary>Empties the cache. Called when revisions are skipped or there are no watchers.</summary>
+    /// <summary>Empties the cache. Called when it is idle or revisions are skipped.</summary>
     public void Clear()
     {
-        _batches.Clear();
-        _bytes = 0;
+        while (_batches.Count > 0)
+            Evict();
     }
 
     /// <summary>Returns whether every revision from <paramref name="from"/> to the newest is cached.</summary>
     public bool Covers(long from) => _batches.TryPeek(out EventBatch? oldest) && oldest.Revision <= from;
 
-    /// <summary>Returns the cached revisions, starting at <paramref name="from"/>.</summary>
+    /// <summary>Returns the cached revisions, starting at <paramref name="from"/>, for the caller to release.</summary>
     public EventBatch[] From(long from)
     {
         int skip = checked((int)(from - _batches.Peek().Revision));
-        return [.. _batches.Skip(skip)];
+        EventBatch[] batches = [.. _batches.Skip(skip)];
+        foreach (EventBatch batch in batches)
+            batch.Hold();
+        return batches;
+    }
+
+    private void Evict()
+    {
+        EventBatch oldest = _batches.Dequeue();
+        _bytes -= oldest.ApproximateSize;
+        oldest.Release();
     }
 }

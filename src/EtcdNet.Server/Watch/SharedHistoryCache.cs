@@ -1,4 +1,5 @@
 using System.Diagnostics.CodeAnalysis;
+using EtcdNet.Memory;
 using EtcdNet.Server.Auth;
 using EtcdNet.StateMachine.Mvcc;
 
@@ -10,10 +11,10 @@ namespace EtcdNet.Server.Watch;
 /// are limited, each chunk is read by only one caller, and waiting holds no thread. Thread-safe.
 /// </summary>
 [SuppressMessage("Design", "CA1001", Justification = "A SemaphoreSlim whose wait handle is never asked for holds nothing.")]
-internal sealed class SharedHistoryCache(IHistory history, WatchOptions options)
+internal sealed class SharedHistoryCache(IHistory history, WatchOptions options, WatchMemory limits, TimeProvider time)
 {
     /// <summary>The maximum number of idle cursors kept for reuse. Each can hold several megabytes.</summary>
-    private const int IdleCursorsMax = 4;
+    public const int IdleCursorsMax = 4;
 
     private readonly Lock _gate = new();
     private readonly SemaphoreSlim _readers = new(options.HistoryReadersMax);
@@ -21,13 +22,13 @@ internal sealed class SharedHistoryCache(IHistory history, WatchOptions options)
     private readonly List<WatchHistoryCursor> _resting = []; // most recently used last
     private readonly Dictionary<(WatchRange Range, long Next), TaskCompletionSource> _reading = [];
     private long _bytes;
-    private long _heldBytes;
+    private IdleTimer? _idle;
     private int _users;
     private int _generation;
 
     /// <summary>
     /// Registers a catch-up job. Chunks are added to the cache only while several jobs are registered. The cache is
-    /// emptied when the last job calls <see cref="Leave"/>.
+    /// emptied when the last job calls <see cref="Leave"/>, and when no job reads any more.
     /// </summary>
     public void Enter()
     {
@@ -45,28 +46,6 @@ internal sealed class SharedHistoryCache(IHistory history, WatchOptions options)
         }
     }
 
-    /// <summary>
-    /// Whether the history held by unsent responses has reached the memory limit. Streams should then send the events
-    /// that they have collected instead of reading more.
-    /// </summary>
-    public bool IsAtMemoryLimit => Volatile.Read(ref _heldBytes) >= options.GatheredBytesMax;
-
-    /// <summary>
-    /// Counts a chunk as held by a pending response. Its memory counts once, however many responses hold it.
-    /// </summary>
-    public void Hold(HistoryChunk piece)
-    {
-        if (piece.Hold())
-            Interlocked.Add(ref _heldBytes, piece.OwnBytes);
-    }
-
-    /// <summary>Releases a chunk after its response was written or discarded.</summary>
-    public void Release(HistoryChunk piece)
-    {
-        if (piece.Release())
-            Interlocked.Add(ref _heldBytes, -piece.OwnBytes);
-    }
-
     /// <summary>Empties the cache after the history was replaced.</summary>
     public void Clear()
     {
@@ -74,17 +53,18 @@ internal sealed class SharedHistoryCache(IHistory history, WatchOptions options)
             ClearUnderLock();
     }
 
-    /// <summary>Returns a chunk of a range's history that covers a revision.</summary>
-    /// <param name="range">The key range.</param>
-    /// <param name="next">The revision, which must not be in the future.</param>
-    /// <param name="events">The approximate number of events to read on a cache miss.</param>
-    /// <param name="cancellation">Cancels the wait.</param>
+    /// <summary>Returns the next chunk of a job, which the caller must release. It never waits for memory.</summary>
+    /// <param name="job">The job. Its next revision must not be in the future.</param>
+    /// <param name="memory">A reservation, which may be empty. A newly read chunk takes it over.</param>
+    /// <param name="cancellation">Cancels the wait for other reads.</param>
+    /// <returns>Null if the caller must first reserve <see cref="CatchUpJob.NeededBytes"/>.</returns>
     /// <exception cref="StateMachine.Errors.EtcdException">Compacted.</exception>
-    public async ValueTask<HistoryChunk> GetAsync(WatchRange range, long next, int events, CancellationToken cancellation)
+    public async ValueTask<HistoryChunk?> GetAsync(
+        CatchUpJob job, MemoryReservation memory, CancellationToken cancellation)
     {
         while (true)
         {
-            if (!TryBegin(range, next, out HistoryChunk? piece, out TaskCompletionSource reading))
+            if (!TryBegin(job, out HistoryChunk? piece, out TaskCompletionSource reading))
             {
                 await reading.Task.WaitAsync(cancellation);
                 continue;
@@ -96,7 +76,7 @@ internal sealed class SharedHistoryCache(IHistory history, WatchOptions options)
                 await _readers.WaitAsync(cancellation);
                 try
                 {
-                    return Read(range, next, events);
+                    return TryGrow(memory, job.NeededBytes) ? Read(job, memory) : null;
                 }
                 finally
                 {
@@ -106,7 +86,7 @@ internal sealed class SharedHistoryCache(IHistory history, WatchOptions options)
             finally
             {
                 lock (_gate)
-                    _reading.Remove((range, next));
+                    _reading.Remove((job.Range, job.Next));
                 reading.SetResult();
             }
         }
@@ -116,47 +96,65 @@ internal sealed class SharedHistoryCache(IHistory history, WatchOptions options)
     /// Looks up a chunk. Returns false if another caller is reading it; <paramref name="reading"/> completes when that
     /// read ends. Otherwise <paramref name="piece"/> is the cached chunk, or null if this caller must read it.
     /// </summary>
-    private bool TryBegin(WatchRange range, long next, out HistoryChunk? piece, out TaskCompletionSource reading)
+    private bool TryBegin(CatchUpJob job, out HistoryChunk? piece, out TaskCompletionSource reading)
     {
         lock (_gate)
         {
-            piece = FindUnderLock(range, next);
+            piece = FindUnderLock(job);
             if (piece is not null)
             {
                 reading = null!;
                 return true;
             }
-            if (_reading.TryGetValue((range, next), out reading!))
+            if (_reading.TryGetValue((job.Range, job.Next), out reading!))
                 return false;
             reading = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
-            _reading.Add((range, next), reading);
+            _reading.Add((job.Range, job.Next), reading);
             return true;
         }
     }
 
-    private HistoryChunk? FindUnderLock(WatchRange range, long next)
+    private HistoryChunk? FindUnderLock(CatchUpJob job)
     {
         for (LinkedListNode<HistoryChunk>? node = _pieces.First; node is not null; node = node.Next)
         {
-            if (!node.Value.Serves(range, next))
+            if (!node.Value.Serves(job))
                 continue;
             _pieces.Remove(node);
             _pieces.AddFirst(node);
+            node.Value.Hold();
             return node.Value;
         }
         return null;
     }
 
-    private HistoryChunk Read(WatchRange range, long next, int events)
+    private static bool TryGrow(MemoryReservation memory, long bytes) =>
+        bytes <= memory.Bytes || memory.TryReserve(bytes - memory.Bytes);
+
+    private HistoryChunk? Read(CatchUpJob job, MemoryReservation memory)
     {
-        WatchHistoryCursor cursor = TakeCursor(range, next, out int generation);
+        WatchHistoryCursor cursor = TakeCursor(job.Range, job.Next, out int generation);
         bool keepCursor = false;
         try
         {
-            HistoryChunk piece = cursor.Read(events);
-            keepCursor = !cursor.IsAtEnd;
+            // The index does not know the size of large values, so a read can turn out not to fit.
+            HistoryChunk piece = cursor.Read(options, job.WantsPrevious);
+            if (piece.Bytes > WatchMemory.GuaranteedBytes && !TryGrow(memory, piece.Bytes))
+            {
+                // Leave room for the revisions that arrive during the wait.
+                job.NeededBytes = piece.Bytes + Math.Min(piece.Bytes, options.CatchUpBytesMax);
+                return null;
+            }
+            memory.Charge(piece.Bytes - memory.Bytes);
+            piece.Memory = memory;
+            keepCursor = cursor.CanContinue;
+            if (keepCursor)
+                cursor.Charge(memory.Account.Budget);
             lock (_gate)
             {
+                // Small reads continue during a shortage, and must not keep a large cache alive.
+                if (piece.Bytes > WatchMemory.GuaranteedBytes || (_pieces.Count == 0 && _resting.Count == 0))
+                    (_idle ??= new IdleTimer(time, _gate, EvictAllUnderLock)).Touch();
                 keepCursor &= generation == _generation && _users > 0;
                 // With a single job, a cached chunk would never be reused, and would only survive into an older GC
                 // generation.
@@ -187,7 +185,7 @@ internal sealed class SharedHistoryCache(IHistory history, WatchOptions options)
                 return found;
             }
         }
-        return new WatchHistoryCursor(history, range, next);
+        return new WatchHistoryCursor(history, range, next, limits.ReadBytesMax);
     }
 
     private void RestUnderLock(WatchHistoryCursor cursor)
@@ -201,11 +199,13 @@ internal sealed class SharedHistoryCache(IHistory history, WatchOptions options)
 
     private void KeepUnderLock(HistoryChunk piece)
     {
+        piece.Hold();
         _pieces.AddFirst(piece);
         _bytes += piece.Bytes;
-        while (_pieces.Count > 1 && (_bytes > options.HistoryCacheBytesMax || _pieces.Count > options.HistoryChunksMax))
+        while (_pieces.Count > 1 && (_bytes > limits.BufferBytes || _pieces.Count > options.HistoryChunksMax))
         {
             _bytes -= _pieces.Last!.Value.Bytes;
+            _pieces.Last.Value.Release();
             _pieces.RemoveLast();
         }
     }
@@ -213,6 +213,13 @@ internal sealed class SharedHistoryCache(IHistory history, WatchOptions options)
     private void ClearUnderLock()
     {
         _generation++;
+        EvictAllUnderLock();
+    }
+
+    private void EvictAllUnderLock()
+    {
+        foreach (HistoryChunk piece in _pieces)
+            piece.Release();
         _pieces.Clear();
         _bytes = 0;
         foreach (WatchHistoryCursor cursor in _resting)

@@ -1,3 +1,4 @@
+using EtcdNet.Memory;
 using EtcdNet.Protocol;
 using EtcdNet.Server.Auth;
 using EtcdNet.StateMachine.Errors;
@@ -16,27 +17,31 @@ internal enum CatchUpOutcome
 
     /// <summary>The required revisions were compacted.</summary>
     Compacted,
+
+    /// <summary>The step must be repeated with <see cref="CatchUpJob.NeededBytes"/> of memory.</summary>
+    NeedsMemory,
 }
 
 /// <summary>
 /// Brings unsynced watchers up to date in bounded steps, off the applier thread. Each stream's writer drives its own
 /// steps, so a client that does not read causes no history reads.
 /// </summary>
-internal sealed class WatchDispatcher(WatchHub hub, IHistory history, WatchOptions options)
+internal sealed class WatchDispatcher(WatchHub hub, IHistory history, SharedHistoryCache past)
 {
     /// <summary>The history cache that all streams share.</summary>
-    public SharedHistoryCache Past { get; } = new(history, options);
+    public SharedHistoryCache Past { get; } = past;
 
     /// <summary>Limits how many streams read and send historical events at the same time.</summary>
-    public CatchUpLimiter Turns { get; } = new(options.ConcurrentCatchUpsMax);
+    public CatchUpLimiter Turns { get; } = new(hub.Options.ConcurrentCatchUpsMax);
 
     /// <summary>
     /// Runs one catch-up step: takes the job's remaining events from memory and marks its watchers as synced if
     /// possible, and otherwise reads one chunk of history. The returned chunk applies to every watcher of the job,
-    /// starting at the job's previous <c>Next</c> revision, and is null if that revision was compacted. If the watchers
+    /// starting at the job's previous <c>Next</c> revision, and the caller must release it. If the watchers
     /// became synced, the chunk must be written before anything in the stream's queue.
     /// </summary>
-    public async ValueTask<(CatchUpOutcome Outcome, HistoryChunk? Piece)> StepAsync(CatchUpJob job, CancellationToken cancellation)
+    public async ValueTask<(CatchUpOutcome Outcome, HistoryChunk? Piece)> StepAsync(
+        CatchUpJob job, MemoryReservation memory, CancellationToken cancellation)
     {
         if (job.Next < history.CompactRevision)
             return (CatchUpOutcome.Compacted, null);
@@ -44,8 +49,10 @@ internal sealed class WatchDispatcher(WatchHub hub, IHistory history, WatchOptio
             return (CatchUpOutcome.Joined, Last(job, missing, revision));
         try
         {
-            HistoryChunk piece = await Past.GetAsync(job.Range, job.Next, job.ReadSize, cancellation);
-            job.Adapt(piece, options);
+            if (await Past.GetAsync(job, memory, cancellation) is not { } piece)
+                return (CatchUpOutcome.NeedsMemory, null);
+            job.IsAtEnd = piece.To == piece.HeaderRevision;
+            job.NeededBytes = job.IsAtEnd ? 0 : piece.Bytes + Math.Min(piece.Bytes, hub.Options.CatchUpBytesMax);
             job.HeaderRevision = Math.Max(job.HeaderRevision, piece.HeaderRevision);
             job.Next = piece.To + 1;
             hub.Advance(job.Watchers, job.Next);
@@ -60,9 +67,22 @@ internal sealed class WatchDispatcher(WatchHub hub, IHistory history, WatchOptio
     private static HistoryChunk Last(CatchUpJob job, EventBatch[] missing, long revision)
     {
         var events = new List<WatchEvent>();
+        var held = new List<EventBatch>();
         foreach (EventBatch batch in missing)
-            AddMatching(job.Range, batch.All.Events, events);
-        var piece = new HistoryChunk(job.Range, job.Next, revision, revision, [.. events], isOwner: false);
+        {
+            int before = events.Count;
+            AddMatching(job.Range, batch.Events, events);
+            if (events.Count > before)
+                held.Add(batch);
+            else
+                batch.Release();
+        }
+        if (held.Count > 0)
+            held[0].Grow((long)events.Capacity * IntPtr.Size);
+        var piece = new HistoryChunk(job.Range, job.Next, revision, events)
+        {
+            HeaderRevision = revision, Bytes = held.Sum(static batch => batch.ApproximateSize), Batches = held,
+        };
         job.HeaderRevision = revision;
         job.Next = revision + 1;
         return piece;

@@ -10,12 +10,12 @@ namespace EtcdNet.Server.Watch;
 /// Wraps a <see cref="StoreEvent"/> for delivery to watchers. It is serialized on first use, separately with and
 /// without prev_kv, and all watchers share the bytes. Thread-safe.
 /// </summary>
-public sealed class WatchEvent(StoreEvent source)
+/// <param name="source">The event.</param>
+/// <param name="batch">The batch of a live event; null for an event from the history.</param>
+internal sealed class WatchEvent(StoreEvent source, EventBatch? batch = null)
 {
     private byte[]? _plain;
     private byte[]? _withPrevious;
-    private Event? _plainMessage;
-    private Event? _withPreviousMessage;
 
     /// <summary>The underlying store event.</summary>
     public StoreEvent Source { get; } = source;
@@ -23,8 +23,26 @@ public sealed class WatchEvent(StoreEvent source)
     /// <summary>Main revision of the event.</summary>
     public long Revision => Source.Revision.Main;
 
-    /// <summary>The approximate memory that the event retains, in bytes.</summary>
-    public int ApproximateSize => Source.KeyValue.Key.Length + Source.KeyValue.Value.Length + 96;
+    /// <summary>Returns whether a watcher with these filters receives the event.</summary>
+    public bool Passes(WatchFilters filters) =>
+        (filters & (Source.Type == Event.Types.EventType.Put ? WatchFilters.NoPut : WatchFilters.NoDelete)) == 0;
+
+    /// <summary>
+    /// Serializes a live event with its prev_kv, and counts the bytes in its batch. Returns false if they do not fit.
+    /// </summary>
+    public bool TryLoadPrevious(IHistory history)
+    {
+        if (batch is null || Source.Previous is null || Volatile.Read(ref _withPrevious) is not null)
+            return true;
+        Event message = NewMessage(history);
+        int size = message.CalculateSize();
+        // A small prev_kv at most doubles the event's memory, and must not wait during a shortage.
+        if (size > Math.Min(Source.Footprint, WatchMemory.GuaranteedBytes) && !batch.CanGrow(size))
+            return false;
+        if (Interlocked.CompareExchange(ref _withPrevious, Marshal(message), null) is null)
+            batch.Grow(size);
+        return true;
+    }
 
     /// <summary>
     /// Serializes the event as a field of a WatchResponse, including tag and length. If <paramref name="previousFrom"/>
@@ -38,19 +56,8 @@ public sealed class WatchEvent(StoreEvent source)
             return bytes;
         // Two threads may race here, and the first result wins. A lock is avoided because it would be held while
         // prev_kv is read from the store.
-        bytes = Marshal(ToMessage(previousFrom));
+        bytes = Marshal(NewMessage(previousFrom));
         return Interlocked.CompareExchange(ref cached, bytes, null) ?? bytes;
-    }
-
-    /// <summary>Returns the event as a shared message that must not be modified. See <see cref="Encode"/>.</summary>
-    public Event ToMessage(IHistory? previousFrom)
-    {
-        ref Event? cached = ref previousFrom is null || Source.Previous is null ? ref _plainMessage : ref _withPreviousMessage;
-        Event? message = Volatile.Read(ref cached);
-        if (message is not null)
-            return message;
-        message = NewMessage(previousFrom);
-        return Interlocked.CompareExchange(ref cached, message, null) ?? message;
     }
 
     /// <summary>Returns the event as a new message that is not cached.</summary>
@@ -60,24 +67,6 @@ public sealed class WatchEvent(StoreEvent source)
         if (previousFrom is not null && Source.Previous is { } previous)
             message.PrevKv = previousFrom.Read(previous);
         return message;
-    }
-
-    /// <summary>Returns the number of bytes that <see cref="EncodeTo"/> writes.</summary>
-    public int EncodedSize(IHistory? previousFrom)
-    {
-        int size = ToMessage(previousFrom).CalculateSize();
-        return NestedField.PrefixSize(size) + size;
-    }
-
-    /// <summary>Writes the same bytes as <see cref="Encode"/> without caching them.</summary>
-    /// <returns>The number of bytes written.</returns>
-    public int EncodeTo(Span<byte> destination, IHistory? previousFrom)
-    {
-        byte[]? cached = Volatile.Read(ref previousFrom is null || Source.Previous is null ? ref _plain : ref _withPrevious);
-        if (cached is null)
-            return Marshal(ToMessage(previousFrom), destination);
-        cached.CopyTo(destination);
-        return cached.Length;
     }
 
     private static byte[] Marshal(Event message)

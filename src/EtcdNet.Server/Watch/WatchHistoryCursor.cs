@@ -1,3 +1,4 @@
+using EtcdNet.Memory;
 using EtcdNet.Server.Auth;
 using EtcdNet.StateMachine.Mvcc;
 
@@ -9,17 +10,23 @@ namespace EtcdNet.Server.Watch;
 /// </summary>
 internal sealed class WatchHistoryCursor : IDisposable
 {
+    private const long CursorBytesMax = 8 << 20;
+
+    private readonly IHistory _history;
     private readonly IHistoryCursor _cursor;
+    private readonly long _bytesMax;
     private readonly long _end;
+    private MemoryReservation? _memory;
 
     /// <exception cref="InvalidOperationException">The revision is in the future.</exception>
     /// <exception cref="StateMachine.Errors.EtcdException">Compacted.</exception>
-    public WatchHistoryCursor(IHistory history, WatchRange range, long next)
+    public WatchHistoryCursor(IHistory history, WatchRange range, long next, long bytesMax)
     {
+        (_history, _bytesMax) = (history, bytesMax);
         (Range, Next, _end) = (range, next, history.CurrentRevision);
         if (_end < next)
             throw new InvalidOperationException($"revision {next} was reported but the history ends at {_end}");
-        _cursor = history.Open(range.Key, range.RangeEnd, next, _end);
+        _cursor = history.Open(range.Key, range.RangeEnd, next, _end, Math.Min(bytesMax, CursorBytesMax));
     }
 
     /// <summary>The key range.</summary>
@@ -28,29 +35,73 @@ internal sealed class WatchHistoryCursor : IDisposable
     /// <summary>First revision that was not read.</summary>
     public long Next { get; private set; }
 
-    /// <summary>Whether all revisions were read.</summary>
-    public bool IsAtEnd => Next > _end;
+    /// <summary>Whether the cursor has stopped between two revisions, before its end.</summary>
+    public bool CanContinue { get; private set; }
 
-    /// <summary>Reads the next complete revisions, with approximately the given number of events.</summary>
-    /// <exception cref="StateMachine.Errors.EtcdException">Compacted, when compaction overtook the cursor.</exception>
-    public HistoryChunk Read(int events)
+    /// <summary>Reads the events of one revision one at a time, again for each enumeration.</summary>
+    /// <exception cref="StateMachine.Errors.EtcdException">Compacted.</exception>
+    public static IEnumerable<StoreEvent> Enumerate(IHistory history, WatchRange range, long revision, long bytesMax)
     {
-        var read = new List<StoreEvent>();
-        long last = _cursor.ReadNext(read, events);
-        if (last < Next || last > _end)
-            throw new InvalidOperationException($"a read from revision {Next} ended at {last}");
-        var shared = new WatchEvent[read.Count];
-        for (int i = 0; i < shared.Length; i++)
+        using IHistoryCursor cursor = history.Open(range.Key, range.RangeEnd, revision, revision, bytesMax);
+        var read = new List<StoreEvent>(1);
+        for (long done = 0; done < revision; read.Clear())
         {
-            if (read[i].Revision.Main < Next || read[i].Revision.Main > last)
-                throw new InvalidOperationException($"reading revisions {Next}-{last} returned {read[i].Revision}");
-            shared[i] = new WatchEvent(read[i]);
+            done = cursor.ReadNext(read, 1, canSplit: true);
+            if (read.Count > 0)
+                yield return read[0];
         }
-        var piece = new HistoryChunk(Range, Next, last, _end, shared, isOwner: true);
-        Next = last + 1;
+    }
+
+    /// <summary>Reads the next complete revisions, and stops before one that is too large for memory.</summary>
+    /// <exception cref="StateMachine.Errors.EtcdException">Compacted, when compaction overtook the cursor.</exception>
+    public HistoryChunk Read(WatchOptions options, bool withPrevious)
+    {
+        var events = new List<WatchEvent>();
+        var read = new List<StoreEvent>(1);
+        long bytes = Range.Key.Length + Range.RangeEnd.Length;
+        (int Count, long Bytes) complete = (0, bytes);
+        long last;
+        do
+        {
+            read.Clear();
+            last = _cursor.ReadNext(read, 1, canSplit: true);
+            if (read is not [var source])
+                break;
+            if (source.Revision.Main < Next || source.Revision.Main > _end)
+                throw new InvalidOperationException($"reading revisions {Next}-{_end} returned {source.Revision}");
+            events.Add(new WatchEvent(source));
+            bytes += source.Footprint;
+            if (withPrevious && source.Previous is not null)
+                bytes += events[^1].Encode(_history).Length;
+            if (last >= source.Revision.Main)
+                complete = (events.Count, bytes);
+        }
+        while (complete.Count < events.Count
+            ? bytes - complete.Bytes <= _bytesMax
+            : last < _end && bytes < options.CatchUpBytesMax && events.Count < options.CatchUpEventsMax);
+        bool isSplit = events.Count > 0 && events[^1].Revision > last;
+        bool isOversized = isSplit && complete.Count == 0;
+        if (isSplit)
+            (events, bytes) = (events[..complete.Count], complete.Bytes);
+        var piece = new HistoryChunk(Range, Next, isOversized ? last + 1 : last, events)
+        {
+            HeaderRevision = _end, Bytes = bytes, HasPrevious = withPrevious, IsOversized = isOversized,
+        };
+        (Next, CanContinue) = (last + 1, !isSplit && last < _end);
         return piece;
     }
 
+    /// <summary>Counts the cursor's own memory, before it is kept for another read.</summary>
+    public void Charge(MemoryBudget budget)
+    {
+        _memory ??= new MemoryReservation(budget.Internal);
+        _memory.Charge(_cursor.Bytes - _memory.Bytes);
+    }
+
     /// <inheritdoc/>
-    public void Dispose() => _cursor.Dispose();
+    public void Dispose()
+    {
+        _cursor.Dispose();
+        _memory?.Dispose();
+    }
 }

@@ -1,6 +1,6 @@
+using EtcdNet.Memory;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Server.Auth;
-using EtcdNet.StateMachine.Auth;
 using EtcdNet.StateMachine.Errors;
 using EtcdNet.StateMachine.Mvcc;
 
@@ -24,6 +24,7 @@ public sealed partial class WatchHub : IWatchSink
     private readonly WatcherGroup<HubWatcher> _synced = new();
     private readonly List<WatcherBucket<HubWatcher>> _hits = [];
     private readonly RecentBatches _recent;
+    private readonly IdleTimer _recentIdle;
     private readonly HashSet<WatchStream> _streams = [];
     private readonly WatchInbox _inbox;
     private List<EventBatch> _arrived = [];
@@ -32,21 +33,22 @@ public sealed partial class WatchHub : IWatchSink
     private int _watchers;
     private int _scheduled;
     private long _eventsSent;
-    private AuthStore? _auth;
-    private AuthView _lastCheckedAuth = AuthView.Initial;
 
     /// <summary>
     /// Creates a hub at the history's current revision. The applier must report every later revision through OnEvents
     /// or OnSkipped.
     /// </summary>
-    public WatchHub(IHistory history, WatchOptions options)
+    public WatchHub(IHistory history, WatchOptions options, MemoryBudget budget, TimeProvider time)
     {
         _history = history;
         Options = options;
-        _recent = new RecentBatches(options.RecentRevisionsMax, options.RecentBytesMax);
+        Memory = new WatchMemory(budget, options);
+        _recent = new RecentBatches(options.RecentRevisionsMax, Memory);
+        _recentIdle = new IdleTimer(time, _gate, _recent.Clear);
         _revision = history.CurrentRevision;
-        _inbox = new WatchInbox(_revision, options.InboxRevisionsMax, options.InboxBytesMax);
-        Dispatcher = new WatchDispatcher(this, history, options);
+        _inbox = new WatchInbox(_revision, options.InboxRevisionsMax, Memory);
+        var past = new SharedHistoryCache(history, options, Memory, time);
+        Dispatcher = new WatchDispatcher(this, history, past);
     }
 
     /// <summary>Receives the send durations of all streams. Null if the member has no metrics.</summary>
@@ -104,12 +106,18 @@ public sealed partial class WatchHub : IWatchSink
 
     internal WatchDispatcher Dispatcher { get; }
 
+    internal WatchMemory Memory { get; }
+
+    /// <inheritdoc/>
+    public long EventBytesMax => Memory.AppliedBytesMax;
+
     /// <inheritdoc/>
     public bool WantsEvents => Volatile.Read(ref _watchers) != 0;
 
     /// <inheritdoc/>
     /// <exception cref="InvalidOperationException">The revision was already reported.</exception>
-    public void OnEvents(long revision, IReadOnlyList<StoreEvent> events) => Publish(revision, WantsEvents ? new EventBatch(revision, events) : null);
+    public void OnEvents(long revision, IReadOnlyList<StoreEvent> events) =>
+        Publish(revision, WantsEvents ? new EventBatch(revision, events, Memory) : null);
 
     /// <inheritdoc/>
     /// <exception cref="InvalidOperationException">The revision was already reported.</exception>
@@ -121,7 +129,7 @@ public sealed partial class WatchHub : IWatchSink
         // inbox, so either Create finds this revision there or the check below sees the new watcher. If the revision
         // has no batch, the watcher reads its events from the history.
         _inbox.Add(revision, batch);
-        if (WantsEvents && Interlocked.Exchange(ref _scheduled, 1) == 0)
+        if ((batch is not null || WantsEvents) && Interlocked.Exchange(ref _scheduled, 1) == 0)
             ThreadPool.UnsafeQueueUserWorkItem(static hub => hub.Deliver(), this, preferLocal: false);
     }
 
@@ -141,24 +149,17 @@ public sealed partial class WatchHub : IWatchSink
         }
     }
 
-    /// <summary>
-    /// Subscribes to auth changes, to cancel watchers that lose their permission. Call it before any entry is applied.
-    /// </summary>
-    public void SubscribeToAuthChanges(AuthStore auth)
+    /// <exception cref="MemoryBudgetException">There is no room for another stream.</exception>
+    internal WatchStream OpenStream(StreamMemory memory, Func<long, long, EtcdException, WatchResponse> refused)
     {
-        (_auth, _lastCheckedAuth) = (auth, auth.View);
-        auth.Changed = OnAuthChanged;
-    }
-
-    internal WatchStream OpenStream(Func<long, long, EtcdException, WatchResponse>? refused = null)
-    {
-        var stream = new WatchStream(Options) { Refused = refused };
+        memory.AddSession(StreamMemory.StreamBytes);
+        var stream = new WatchStream(Options, Memory, memory) { Refused = refused };
         lock (_gate)
             _streams.Add(stream);
         return stream;
     }
 
-    /// <summary>Removes a stream with all its watchers.</summary>
+    /// <summary>Removes a stream with all its watchers, after its writer has stopped.</summary>
     internal void Close(WatchStream stream)
     {
         lock (_gate)
@@ -169,12 +170,13 @@ public sealed partial class WatchHub : IWatchSink
             stream.Watchers.Clear();
             _streams.Remove(stream);
         }
-        stream.Wake();
+        stream.Discard();
     }
 
     /// <summary>Creates a watcher and queues its response, which precedes all of its events.</summary>
     /// <returns>Null on success, or the reason for the rejection.</returns>
     /// <exception cref="EtcdException">The permission was revoked after the watcher was authorized.</exception>
+    /// <exception cref="MemoryBudgetException">There is no room for another watcher.</exception>
     internal string? Create(WatchStream stream, WatcherParameters requested, Func<HubWatcher, long, WatchResponse> answer, AuthorizationResult? admission = null)
     {
         lock (_gate)
@@ -186,6 +188,7 @@ public sealed partial class WatchHub : IWatchSink
             // watcher too.
             if (admission is { } by && _auth?.View is { } now && !ReferenceEquals(by.Auth, now) && WatchAuthorization.Refusal(by.Auth, now, by.Caller.Name, requested.Range) is { } refusal)
                 throw refusal;
+            stream.Memory.AddSession(StreamMemory.SizeOf(requested.Range));
             stream.User = admission?.Caller.Name;
             Interlocked.Increment(ref _watchers); // before draining the inbox; see Publish
             DeliverUnderLock();
@@ -200,6 +203,7 @@ public sealed partial class WatchHub : IWatchSink
             else if (stream.Watchers.ContainsKey(id) || stream.Ended.Contains(id))
             {
                 _watchers--;
+                stream.Memory.RemoveSession(StreamMemory.SizeOf(requested.Range));
                 return "mvcc: duplicate watch ID provided on the WatchStream";
             }
             long start = requested.StartRevision;
@@ -229,6 +233,7 @@ public sealed partial class WatchHub : IWatchSink
                 RetireUnderLock(watcher);
             else if (!stream.Ended.Remove(id))
                 return false;
+            stream.RemoveSessionLater(StreamMemory.IdBytes);
             stream.Enqueue(answer(Math.Max(_history.CurrentRevision, _revision)));
             return true;
         }
@@ -274,6 +279,8 @@ public sealed partial class WatchHub : IWatchSink
         lock (_gate)
         {
             DeliverUnderLock();
+            if (stream.HasControlBacklog)
+                return;
             foreach (HubWatcher watcher in stream.Watchers.Values)
             {
                 if (!watcher.ProgressNotify)
@@ -301,7 +308,7 @@ public sealed partial class WatchHub : IWatchSink
 
     /// <summary>
     /// Marks watchers that need revision <paramref name="next"/> as synced if their missing revisions are in memory.
-    /// The caller must write <paramref name="missing"/> to them before anything that is queued later.
+    /// The caller must write <paramref name="missing"/> to them before anything that is queued later, and release it.
     /// </summary>
     internal bool TryJoin(List<HubWatcher> watchers, long next, out EventBatch[] missing, out long revision)
     {
@@ -311,7 +318,7 @@ public sealed partial class WatchHub : IWatchSink
             revision = Math.Max(_revision, next - 1);
             if (next <= _revision)
             {
-                if (!_recent.Covers(next))
+                if (!_recent.Covers(next) || Memory.Room < 0)
                     return false;
                 missing = _recent.From(next);
             }
@@ -347,41 +354,6 @@ public sealed partial class WatchHub : IWatchSink
 
     internal void CountEvents(int sent) => Interlocked.Add(ref _eventsSent, sent);
 
-    /// <summary>
-    /// Cancels watchers that lost their permission. They still receive earlier writes, which were already reported to
-    /// the hub, but no later ones. This blocks the applier on the hub's lock, which is acceptable because auth changes
-    /// are rare.
-    /// </summary>
-    private void OnAuthChanged()
-    {
-        lock (_gate)
-            RecheckAuthUnderLock();
-    }
-
-    private void RecheckAuthUnderLock()
-    {
-        if (_auth?.View is not { } now || ReferenceEquals(now, _lastCheckedAuth))
-            return;
-        DeliverUnderLock();
-        foreach (WatchStream stream in _streams)
-        {
-            if (now.Enabled && stream.User is { } user && !now.IsSameFor(user, _lastCheckedAuth))
-                CancelUnauthorizedUnderLock(stream, user, now);
-        }
-        _lastCheckedAuth = now;
-    }
-
-    private void CancelUnauthorizedUnderLock(WatchStream stream, string user, AuthView now)
-    {
-        foreach (HubWatcher watcher in stream.Watchers.Values.ToArray())
-        {
-            if (WatchAuthorization.Refusal(_lastCheckedAuth, now, user, watcher.Range) is not { } refusal)
-                continue;
-            EndUnderLock(watcher);
-            stream.Enqueue(stream.Refused!(watcher.Id, _revision, refusal));
-        }
-    }
-
     /// <summary>Cancels a watcher on the server's initiative.</summary>
     private void EndUnderLock(HubWatcher watcher)
     {
@@ -408,40 +380,44 @@ public sealed partial class WatchHub : IWatchSink
         {
             if (batch.Revision != _revision + 1)
                 FallBehindUnderLock();
+            if (!_synced.Match(batch.Source, _hits, Memory.MatchesMax))
+                FallBehindUnderLock();
             _revision = batch.Revision;
-            if (_watchers == 0)
-            {
-                _recent.Clear();
-                continue;
-            }
             _recent.Add(batch, isAnyoneBehind: _unsynced > 0);
-            _hits.Clear();
-            _synced.Match(batch.Source, _hits);
+            _recentIdle.Touch();
             foreach (WatcherBucket<HubWatcher> bucket in _hits)
+            {
                 DeliverUnderLock(bucket, batch, isForOne: _hits.Count == 1 && bucket.Count == 1);
+                bucket.EndRound();
+            }
+            _hits.Clear();
+            batch.Release();
         }
         _arrived.Clear();
         if (told == _revision)
             return;
-        FallBehindUnderLock(); // revisions without a batch: there were no watchers, or the inbox overflowed
+        FallBehindUnderLock(); // revisions without a batch: there were no watchers, or there was no memory
         _revision = told;
     }
 
     private void DeliverUnderLock(WatcherBucket<HubWatcher> bucket, EventBatch batch, bool isForOne)
     {
         EventSlice slice = batch.Select(bucket.Matched, isForOne);
+        long room = Memory.Room;
         for (int i = bucket.Count - 1; i >= 0; i--)
         {
             HubWatcher watcher = bucket[i];
             if (watcher.NextRevision > batch.Revision)
                 continue;
             watcher.Active = true;
-            if (watcher.Stream.TryEnqueue(watcher, slice, batch))
+            if (watcher.Stream.TryEnqueue(watcher, slice, room))
                 continue;
             _synced.Remove(watcher);
             watcher.NextRevision = batch.Revision;
             MarkUnsyncedUnderLock(watcher);
         }
+        if (bucket.Count > 0 && slice.Events.Length < batch.Events.Length)
+            batch.Grow((long)slice.Events.Length * IntPtr.Size);
     }
 
     /// <summary>
@@ -477,6 +453,7 @@ public sealed partial class WatchHub : IWatchSink
         else
             _unsynced--;
         watcher.State = WatcherState.Closed;
+        watcher.Stream.RemoveSessionLater(StreamMemory.SizeOf(watcher.Range) - StreamMemory.IdBytes);
         watcher.Stream.Budget?.RemoveWatch();
         _watchers--;
     }

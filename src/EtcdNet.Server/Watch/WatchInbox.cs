@@ -5,7 +5,7 @@ namespace EtcdNet.Server.Watch;
 /// waits only for this lock, which is held just long enough to copy a reference. If the waiting batches reach the count
 /// or byte limit, they are dropped, and watchers read those revisions from the history.
 /// </summary>
-internal sealed class WatchInbox(long revision, int revisionsMax, long bytesMax)
+internal sealed class WatchInbox(long revision, int revisionsMax, WatchMemory memory)
 {
     private readonly Lock _gate = new();
     private List<EventBatch> _batches = [];
@@ -26,11 +26,8 @@ internal sealed class WatchInbox(long revision, int revisionsMax, long bytesMax)
             _reported = revision;
             if (batch is null)
                 return;
-            if (_batches.Count >= revisionsMax || _bytes >= bytesMax)
-            {
-                _batches.Clear();
-                _bytes = 0;
-            }
+            if (_batches.Count >= revisionsMax || _bytes + batch.ApproximateSize > 2 * memory.BufferBytes)
+                ClearUnderLock();
             _batches.Add(batch);
             _bytes += batch.ApproximateSize;
         }
@@ -38,7 +35,7 @@ internal sealed class WatchInbox(long revision, int revisionsMax, long bytesMax)
 
     /// <summary>
     /// Takes the queued events of all revisions, oldest first, by swapping lists. Revisions that were dropped or had no
-    /// watchers are missing. <paramref name="batches"/> must be empty.
+    /// watchers are missing. <paramref name="batches"/> must be empty, and the caller must release each batch.
     /// </summary>
     /// <returns>The latest reported revision.</returns>
     public long TakeAll(ref List<EventBatch> batches)
@@ -56,9 +53,16 @@ internal sealed class WatchInbox(long revision, int revisionsMax, long bytesMax)
     {
         lock (_gate)
         {
-            _batches.Clear();
-            _bytes = 0;
+            ClearUnderLock();
             _reported = revision;
         }
+    }
+
+    private void ClearUnderLock()
+    {
+        foreach (EventBatch batch in _batches)
+            batch.Release();
+        _batches.Clear();
+        _bytes = 0;
     }
 }

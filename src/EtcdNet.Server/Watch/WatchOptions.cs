@@ -36,11 +36,6 @@ public sealed class WatchOptions
     public int QueuedResponsesMax { get; init; } = 128;
 
     /// <summary>
-    /// The bytes of events that a stream can queue before its watchers become unsynced. Default 8 MiB.
-    /// </summary>
-    public long QueuedBytesMax { get; init; } = 8 * 1024 * 1024;
-
-    /// <summary>
     /// The number of create, cancel and progress responses that a stream can queue before it stops reading requests.
     /// Default 4096.
     /// </summary>
@@ -51,48 +46,26 @@ public sealed class WatchOptions
     /// </summary>
     public int RecentRevisionsMax { get; init; } = 1024;
 
-    /// <summary>Bytes of events kept in memory for watchers that are a little behind. Default 8 MiB.</summary>
-    public long RecentBytesMax { get; init; } = 8 * 1024 * 1024;
-
     /// <summary>
     /// The number of revisions that can wait in the hub's inbox for delivery. Above this limit, they are dropped and
     /// all watchers catch up from the history. Default 1024.
     /// </summary>
     public int InboxRevisionsMax { get; init; } = 1024;
 
-    /// <summary>
-    /// The bytes of events that can wait in the hub's inbox for delivery. Above this limit, they are dropped and all
-    /// watchers catch up from the history. Default 16 MiB.
-    /// </summary>
-    public long InboxBytesMax { get; init; } = 16 * 1024 * 1024;
-
     /// <summary>The maximum number of historical revisions per response. Default 1000, as in etcd.</summary>
     public int ResponseRevisionsMax { get; init; } = 1000;
-
-    /// <summary>
-    /// The total bytes of history that all streams can hold while they collect revisions for catch-up responses. At
-    /// this limit, each stream sends the revisions that it has collected instead of filling its response. Default 32
-    /// MiB.
-    /// </summary>
-    public long GatheredBytesMax { get; init; } = 32 * 1024 * 1024;
 
     /// <summary>The number of events per history read, exceeded only to complete a revision. Default 1000.</summary>
     public int CatchUpEventsMax { get; init; } = 1000;
 
     /// <summary>
-    /// The target size of a history read, in bytes. Larger reads occupy threads for longer and delay other requests
-    /// when many streams catch up. Default 64 KiB.
+    /// The target memory of a history read, in bytes. Larger reads occupy threads for longer and delay other requests
+    /// when many streams catch up. Default 128 KiB.
     /// </summary>
-    public int CatchUpBytesMax { get; init; } = 64 * 1024;
+    public int CatchUpBytesMax { get; init; } = 128 * 1024;
 
     /// <summary>
-    /// The maximum bytes of history that are cached while several groups of watchers catch up. The serialized copies of
-    /// the events are not counted. Default 8 MiB.
-    /// </summary>
-    public long HistoryCacheBytesMax { get; init; } = 8 * 1024 * 1024;
-
-    /// <summary>
-    /// The maximum number of cached history chunks, each from one read. Default 64, which is 4 MiB of small events.
+    /// The maximum number of cached history chunks, each from one read. Default 64, which is 8 MiB of small events.
     /// </summary>
     public int HistoryChunksMax { get; init; } = 64;
 

@@ -12,12 +12,16 @@ namespace EtcdNet.Server.Watch;
 /// Writes control responses and events to one stream. If the transport accepts raw bytes, only the short prefix before
 /// the events is serialized per watcher. Not thread-safe.
 /// </summary>
-internal sealed class WatchResponseWriter(
+internal sealed partial class WatchResponseWriter(
     IResponseStream<WatchResponse> output, IHeaderSource headers, IHistory history, WatchHub hub)
 {
+    // The shared pool would keep larger arrays, outside the memory budget.
+    private const int PooledBytesMax = 32 << 10;
+
     private readonly IRawResponseStream? _raw = output as IRawResponseStream;
     private readonly WatchResponse _head = new() { Header = new ResponseHeader() };
     private byte[] _buffer = new byte[128];
+    private long _events;
     private bool _dirty;
 
     /// <summary>Writes a control response.</summary>
@@ -26,47 +30,47 @@ internal sealed class WatchResponseWriter(
             ? output.WriteAsync(answer, cancellation)
             : _raw.WriteRawAsync(Marshal(answer), ReadOnlyMemory<byte>.Empty, cancellation);
 
-    /// <summary>Writes events for a watcher, in fragments when it asked for them and the response is too large.</summary>
-    public async ValueTask WriteEventsAsync(HubWatcher watcher, EventSlice slice, long revision, CancellationToken cancellation)
+    /// <summary>Returns the number of events that were written since the last call.</summary>
+    public long TakeEventCount()
     {
-        IHistory? previousFrom = watcher.PreviousPair ? history : null;
-        int limit = hub.Options.FragmentBytes;
-        if (watcher.Fragment && slice.Count > 1 && Size(slice, previousFrom) >= limit)
-        {
-            for (int first = 0; first < slice.Count;)
-            {
-                int count = CountFitting(slice, first, limit, previousFrom);
-                bool more = first + count < slice.Count;
-                await WriteResponseAsync(watcher.Id, slice.Part(first, count), revision, previousFrom, more, cancellation);
-                first += count;
-            }
-        }
-        else
-        {
-            await WriteResponseAsync(watcher.Id, slice, revision, previousFrom, fragment: false, cancellation);
-        }
-        hub.CountEvents(slice.Count);
+        (long events, _events) = (_events, 0);
+        return events;
     }
 
     /// <summary>
-    /// Writes historical events for a watcher as one response, which is serialized and sent in parts to limit memory.
-    /// Uses fragments instead if the watcher requested them.
+    /// Prepares events for a watcher that requested prev_kv. If it returns false, the previous values do not fit in
+    /// memory, and only <see cref="WriteUnsharedAsync"/> may write the events.
     /// </summary>
-    public async ValueTask WriteEventsAsync(HubWatcher watcher, IReadOnlyList<EventSlice> slices, long revision, CancellationToken cancellation)
+    public bool TryLoadPrevious(IEnumerable<WatchEvent> events)
     {
-        if (watcher.Fragment || _raw is null)
+        foreach (WatchEvent one in events)
         {
-            await WriteEventsAsync(watcher, EventSlice.Join(slices), revision, cancellation);
-            return;
+            if (!one.TryLoadPrevious(history))
+                return false;
         }
-        IHistory? previousFrom = watcher.PreviousPair ? history : null;
-        await _raw.BeginRawAsync(HeadOf(watcher.Id, revision, fragment: false), slices.Sum(slice => slice.EncodedSize(previousFrom)), cancellation);
-        foreach (EventSlice slice in slices)
-        {
-            foreach (ReadOnlyMemory<byte> part in slice.EncodeInParts(previousFrom))
-                await _raw.WritePartAsync(part, cancellation);
-            hub.CountEvents(slice.Count);
-        }
+        return true;
+    }
+
+    /// <summary>Writes the live events of one revision.</summary>
+    public ValueTask WriteEventsAsync(HubWatcher watcher, EventSlice slice, CancellationToken cancellation)
+    {
+        if (_raw is null || slice.Events is not [var one])
+            return WriteEventsAsync(watcher, slice.Events, slice.Batch.Revision, cancellation);
+        Count(1);
+        ReadOnlyMemory<byte> head = HeadOf(watcher.Id, one.Revision, fragment: false);
+        return slice.IsForOne && !watcher.PreviousPair && one.Source.Footprint <= PooledBytesMax
+            ? WriteOnceAsync(head, one.NewMessage(null), cancellation)
+            : _raw.WriteRawAsync(head, one.Encode(PreviousFrom(watcher)), cancellation);
+    }
+
+    /// <summary>Writes events as one response, or in fragments if the watcher requested them.</summary>
+    public ValueTask WriteEventsAsync(
+        HubWatcher watcher, IEnumerable<WatchEvent> events, long revision, CancellationToken cancellation)
+    {
+        var sizes = new List<long>(1);
+        foreach (WatchEvent one in events)
+            AddSize(sizes, watcher, one.Encode(PreviousFrom(watcher)).Length);
+        return WriteMessagesAsync(watcher, events, sizes, revision, cancellation);
     }
 
     /// <summary>Sends what was written.</summary>
@@ -78,43 +82,53 @@ internal sealed class WatchResponseWriter(
         return _raw!.FlushAsync(cancellation);
     }
 
-    private static long Size(EventSlice slice, IHistory? previousFrom)
+    private IHistory? PreviousFrom(HubWatcher watcher) => watcher.PreviousPair ? history : null;
+
+    private void Count(int events)
     {
-        long size = 0;
-        foreach (WatchEvent one in slice.Events)
-            size += one.Encode(previousFrom).Length;
-        return size;
+        _events += events;
+        hub.CountEvents(events);
     }
 
-    /// <summary>
-    /// Returns how many events, starting at <paramref name="first"/>, fit in one fragment of less than
-    /// <paramref name="limit"/> bytes. Returns at least 1.
-    /// </summary>
-    private static int CountFitting(EventSlice slice, int first, int limit, IHistory? previousFrom)
+    /// <summary>Adds an event to the size of the last message, or starts another fragment with it.</summary>
+    private void AddSize(List<long> sizes, HubWatcher watcher, int size)
     {
-        long size = 0;
-        int count = 0;
-        foreach (WatchEvent one in slice.Events[first..])
+        if (sizes.Count == 0 || (watcher.Fragment && sizes[^1] + size >= hub.Options.FragmentBytes))
+            sizes.Add(size);
+        else
+            sizes[^1] += size;
+    }
+
+    /// <summary>Writes messages of known sizes one event at a time, so that no message is copied as a whole.</summary>
+    private async ValueTask WriteMessagesAsync(
+        HubWatcher watcher, IEnumerable<WatchEvent> events, List<long> sizes, long revision,
+        CancellationToken cancellation)
+    {
+        using IEnumerator<WatchEvent> source = events.GetEnumerator();
+        for (int i = 0; i < sizes.Count; i++)
         {
-            size += one.Encode(previousFrom).Length;
-            if (count > 0 && size >= limit)
-                break;
-            count++;
+            bool more = i < sizes.Count - 1;
+            WatchResponse? response = null;
+            if (_raw is null)
+                response = new() { Header = headers.Header(revision), WatchId = watcher.Id, Fragment = more };
+            else
+                await _raw.BeginRawAsync(HeadOf(watcher.Id, revision, more), sizes[i], cancellation);
+            int count = 0;
+            for (long left = sizes[i]; left > 0; count++)
+            {
+                ReadOnlyMemory<byte> bytes = source.MoveNext() ? source.Current.Encode(PreviousFrom(watcher)) : default;
+                if (bytes.IsEmpty || bytes.Length > left)
+                    throw Overtaken();
+                left -= bytes.Length;
+                if (response is null)
+                    await _raw!.WritePartAsync(bytes, cancellation);
+                else
+                    response.Events.Add(source.Current.NewMessage(PreviousFrom(watcher)));
+            }
+            if (response is not null)
+                await output.WriteAsync(response, cancellation);
+            Count(count);
         }
-        return count;
-    }
-
-    private ValueTask WriteResponseAsync(
-        long id, EventSlice slice, long revision, IHistory? previousFrom, bool fragment, CancellationToken cancellation)
-    {
-        if (_raw is not null && slice is { IsForOne: true, Count: 1 })
-            return WriteOnceAsync(HeadOf(id, revision, fragment), slice.Events[0].NewMessage(previousFrom), cancellation);
-        if (_raw is not null)
-            return _raw.WriteRawAsync(HeadOf(id, revision, fragment), slice.Encode(previousFrom), cancellation);
-        var response = new WatchResponse { Header = headers.Header(revision), WatchId = id, Fragment = fragment };
-        foreach (WatchEvent one in slice.Events)
-            response.Events.Add(one.ToMessage(previousFrom));
-        return output.WriteAsync(response, cancellation);
     }
 
     /// <summary>Writes an event that only one watcher receives, without caching its bytes.</summary>

@@ -17,10 +17,13 @@ internal sealed class WatchSession(
     /// <summary>The watch ID of a response that does not belong to a watcher.</summary>
     private const long NoWatcher = -1;
 
-    private readonly WatchStream _stream = hub.OpenStream((id, revision, refusal) => new WatchResponse
-    {
-        Header = headers.Header(revision), WatchId = id, Canceled = true, CancelReason = ReasonOf(refusal),
-    });
+    // A lock or election call counts its watchers in advance, so that a shortage cannot cost it its position.
+    private readonly WatchStream _stream = hub.OpenStream(
+        new StreamMemory(context.Memory.Account, countsSessions: context is not InnerCall),
+        (id, revision, refusal) => new WatchResponse
+        {
+            Header = headers.Header(revision), WatchId = id, Canceled = true, CancelReason = ReasonOf(refusal),
+        });
     private readonly Lock _timerGate = new();
     private ITimer? _progressTimer;
     private Func<HubWatcher, long, WatchResponse>? _created;

@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using EtcdNet.Memory;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Server.Calls;
 
@@ -24,15 +25,17 @@ internal sealed class WatchSessionWriter(WatchHub hub, WatchStream stream, IHead
 
     private readonly Queue<CatchUpJob> _jobs = new();
 
+    // Whether a queued job may have an unsent response.
+    private bool _hasGathered;
+
     // What has been written since ReportBatch last updated the send metrics.
-    private long _events;
     private bool _hasControl;
     private bool _hasProgress;
 
     /// <summary>Runs until cancelled or until the client cannot be written to.</summary>
     public async Task RunAsync(CancellationToken cancellation)
     {
-        var queue = new ResponseQueue();
+        var queue = new ResponseQueue(stream.Memory);
         List<HubWatcher> behind = [];
         try
         {
@@ -48,13 +51,14 @@ internal sealed class WatchSessionWriter(WatchHub hub, WatchStream stream, IHead
                 await output.FlushAsync(cancellation);
                 ReportBatch(started);
                 for (int step = 0; step < StepsPerRound && _jobs.Count > 0; step++)
-                    await hub.Dispatcher.Turns.TakeAsync(() => StepAsync(_jobs.Dequeue(), cancellation), cancellation);
+                    await CatchUpAsync(cancellation);
                 if (_jobs.Count == 0)
                     await stream.WaitForWorkAsync();
             }
         }
         finally
         {
+            queue.Clear();
             foreach (CatchUpJob job in _jobs)
                 job.Dispose();
         }
@@ -73,8 +77,10 @@ internal sealed class WatchSessionWriter(WatchHub hub, WatchStream stream, IHead
     {
         if (queued.Slice is { } slice)
         {
-            _events += slice.Count;
-            return output.WriteEventsAsync((HubWatcher)queued.Target, slice, slice.Events[0].Revision, cancellation);
+            var watcher = (HubWatcher)queued.Target;
+            if (watcher.PreviousPair && !output.TryLoadPrevious(slice.Events))
+                return WriteUnsharedAsync(watcher, slice, cancellation);
+            return output.WriteEventsAsync(watcher, slice, cancellation);
         }
         var response = (WatchResponse)queued.Target;
         if (response.Created || response.Canceled)
@@ -84,19 +90,26 @@ internal sealed class WatchSessionWriter(WatchHub hub, WatchStream stream, IHead
         return output.WriteControlAsync(response, cancellation);
     }
 
+    private async ValueTask WriteUnsharedAsync(HubWatcher watcher, EventSlice slice, CancellationToken cancellation)
+    {
+        await WriteGatheredAsync(cancellation);
+        await output.WriteUnsharedAsync(watcher, slice.Events, slice.Batch.Revision, cancellation);
+    }
+
     private void ReportBatch(long started)
     {
-        if (hub.SendObserver is { } observer && (_events > 0 || _hasControl || _hasProgress))
+        long events = output.TakeEventCount();
+        if (hub.SendObserver is { } observer && (events > 0 || _hasControl || _hasProgress))
         {
             TimeSpan took = Stopwatch.GetElapsedTime(started);
-            if (_events > 0)
-                observer.EventsSent(_events, took);
+            if (events > 0)
+                observer.EventsSent(events, took);
             if (_hasControl)
                 observer.ControlSent(took);
             if (_hasProgress)
                 observer.ProgressSent(took);
         }
-        (_events, _hasControl, _hasProgress) = (0, false, false);
+        (_hasControl, _hasProgress) = (false, false);
     }
 
     private void AddJobs(List<HubWatcher> behind)
@@ -105,80 +118,160 @@ internal sealed class WatchSessionWriter(WatchHub hub, WatchStream stream, IHead
             return;
         foreach (var equal in behind.GroupBy(static watcher => (watcher.Range, watcher.NextRevision)))
         {
-            var job = new CatchUpJob(equal.Key.Range, equal.Key.NextRevision, hub.Dispatcher.Past, hub.Options);
+            var response = new HistoryResponse(stream.Memory, hub.Options);
+            var job = new CatchUpJob(equal.Key.Range, equal.Key.NextRevision, hub.Dispatcher.Past, response)
+            {
+                WantsPrevious = equal.Any(static watcher => watcher.PreviousPair),
+            };
             job.Watchers.AddRange(equal);
             _jobs.Enqueue(job);
         }
     }
 
-    private async ValueTask StepAsync(CatchUpJob job, CancellationToken cancellation)
+    /// <summary>Runs one step of the first job, and waits for memory if the step needs it.</summary>
+    private async ValueTask CatchUpAsync(CancellationToken cancellation)
     {
-        bool keep = false;
+        CatchUpJob job = _jobs.Peek();
+        hub.DropClosed(job.Watchers);
+        CatchUpOutcome outcome = CatchUpOutcome.Joined;
+        for (long bytes = 0; job.Watchers.Count > 0; bytes = job.NeededBytes)
+        {
+            outcome = await StepAsync(job, bytes, cancellation);
+            if (outcome != CatchUpOutcome.NeedsMemory)
+                break;
+            await WriteGatheredAsync(cancellation);
+        }
+        _jobs.Dequeue();
+        if (outcome == CatchUpOutcome.Behind)
+            _jobs.Enqueue(job);
+        else
+            job.Dispose();
+    }
+
+    private async ValueTask<CatchUpOutcome> StepAsync(CatchUpJob job, long bytes, CancellationToken cancellation)
+    {
+        var memory = new MemoryReservation(stream.Memory.Account);
+        CatchUpOutcome outcome = CatchUpOutcome.Behind;
+        bool ownsMemory = true;
         try
         {
-            hub.DropClosed(job.Watchers);
-            if (job.Watchers.Count == 0)
-                return;
-            long next = job.Next;
-            (CatchUpOutcome outcome, HistoryChunk? piece) = await hub.Dispatcher.StepAsync(job, cancellation);
+            stream.Memory.SetDelayed(true);
+            if (bytes > 0)
+                await memory.WaitAsync(bytes, cancellation);
+            await hub.Dispatcher.Turns.TakeAsync(ReadAndWriteAsync, cancellation);
+            return outcome;
+        }
+        finally
+        {
+            if (ownsMemory)
+                memory.Dispose();
+        }
+
+        async ValueTask ReadAndWriteAsync()
+        {
+            (long next, bool wasAtEnd) = (job.Next, job.IsAtEnd);
+            (outcome, HistoryChunk? piece) = await hub.Dispatcher.StepAsync(job, memory, cancellation);
+            ownsMemory = false;
+            if (piece?.Memory != memory && memory.Bytes > 0)
+                memory.Dispose();
+            stream.Memory.SetDelayed(false);
             long started = Stopwatch.GetTimestamp();
-            while (piece is not null && next <= piece.To)
+            if (piece is not null)
+                await GatherAsync(job, piece, next, cancellation);
+            // A job that reaches the end repeatedly without becoming synced must not hold its events back.
+            if (outcome != CatchUpOutcome.Behind || (wasAtEnd && job.IsAtEnd) || !hub.Memory.HasSpare
+                || stream.Memory.Held >= hub.Memory.GatheredBytesMax)
+                await WriteResponseAsync(job, cancellation);
+            if (outcome == CatchUpOutcome.Compacted)
+            {
+                foreach (HubWatcher watcher in job.Watchers)
+                    await CancelCompactedAsync(watcher, cancellation);
+            }
+            _hasGathered |= !job.Response.IsEmpty;
+            await output.FlushAsync(cancellation);
+            ReportBatch(started);
+        }
+    }
+
+    /// <summary>Adds a chunk to a job's response, writes the complete responses, and releases the chunk.</summary>
+    private async ValueTask GatherAsync(CatchUpJob job, HistoryChunk piece, long next, CancellationToken cancellation)
+    {
+        try
+        {
+            if (piece.IsOversized || (job.WantsPrevious && !output.TryLoadPrevious(piece.Events)))
+                await WriteGatheredAsync(cancellation);
+            if (piece.IsOversized)
+                await WriteOversizedAsync(job, piece.To, cancellation);
+            while (next <= piece.To)
             {
                 next = job.Response.Add(piece, next);
                 if (job.Response.IsComplete)
                     await WriteResponseAsync(job, cancellation);
             }
-            if (outcome != CatchUpOutcome.Behind)
-                await WriteResponseAsync(job, cancellation);
-            if (piece is null)
-                await CancelCompactedAsync(job, cancellation);
-            await output.FlushAsync(cancellation);
-            ReportBatch(started);
-            keep = outcome == CatchUpOutcome.Behind;
         }
         finally
         {
-            if (keep)
-                _jobs.Enqueue(job);
-            else
-                job.Dispose();
+            piece.Release();
         }
     }
 
-    private async ValueTask CancelCompactedAsync(CatchUpJob job, CancellationToken cancellation)
+    /// <summary>
+    /// Sends all collected history. Call it before waiting for memory, or streams could wait for each other forever.
+    /// </summary>
+    private async ValueTask WriteGatheredAsync(CancellationToken cancellation)
     {
+        if (_hasGathered)
+        {
+            foreach (CatchUpJob job in _jobs)
+                await WriteResponseAsync(job, cancellation);
+        }
+        _hasGathered = false;
+        await output.FlushAsync(cancellation);
+    }
+
+    private async ValueTask WriteOversizedAsync(CatchUpJob job, long revision, CancellationToken cancellation)
+    {
+        hub.DropClosed(job.Watchers);
         foreach (HubWatcher watcher in job.Watchers)
         {
-            if (!hub.Retire(watcher))
-                continue;
-            // When a compaction cancels a watcher, etcd leaves the header's revision and cancel_reason empty.
-            var answer = new WatchResponse
-            {
-                Header = headers.Header(0),
-                WatchId = watcher.Id,
-                Canceled = true,
-                CompactRevision = hub.CompactRevision,
-            };
-            _hasControl = true;
-            await output.WriteControlAsync(answer, cancellation);
+            if (await output.TryWriteRevisionAsync(watcher, revision, job.HeaderRevision, cancellation))
+                hub.MarkActive(watcher);
+            else
+                await CancelCompactedAsync(watcher, cancellation);
         }
+    }
+
+    private ValueTask CancelCompactedAsync(HubWatcher watcher, CancellationToken cancellation)
+    {
+        if (!hub.Retire(watcher))
+            return ValueTask.CompletedTask;
+        // When a compaction cancels a watcher, etcd leaves the header's revision and cancel_reason empty.
+        var answer = new WatchResponse
+        {
+            Header = headers.Header(0),
+            WatchId = watcher.Id,
+            Canceled = true,
+            CompactRevision = hub.CompactRevision,
+        };
+        _hasControl = true;
+        return output.WriteControlAsync(answer, cancellation);
     }
 
     private async ValueTask WriteResponseAsync(CatchUpJob job, CancellationToken cancellation)
     {
+        if (job.Response.IsEmpty)
+            return;
         hub.DropClosed(job.Watchers);
-        foreach (var equal in job.Watchers.GroupBy(static watcher => watcher.Filters))
+        foreach (HubWatcher watcher in job.Watchers)
         {
-            List<EventSlice> events = job.Response.Events(equal.Key);
-            if (events.Count == 0)
+            IEnumerable<WatchEvent> events = job.Response.Events(watcher.Filters);
+            if (!events.Any())
                 continue;
-            int count = events.Sum(static slice => slice.Count);
-            foreach (HubWatcher watcher in equal)
-            {
-                _events += count;
+            if (watcher.PreviousPair && !output.TryLoadPrevious(events))
+                await output.WriteUnsharedAsync(watcher, events, job.HeaderRevision, cancellation);
+            else
                 await output.WriteEventsAsync(watcher, events, job.HeaderRevision, cancellation);
-                hub.MarkActive(watcher);
-            }
+            hub.MarkActive(watcher);
         }
         job.Response.Clear();
     }

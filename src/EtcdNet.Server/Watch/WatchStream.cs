@@ -9,17 +9,22 @@ namespace EtcdNet.Server.Watch;
 /// The watchers of one client stream and its ordered queue of pending responses. The queue is bounded: if events do not
 /// fit, their watcher must catch up from the history. Lock order: the hub's lock first, then the stream's.
 /// </summary>
-internal sealed class WatchStream(WatchOptions options)
+internal sealed class WatchStream(WatchOptions options, WatchMemory limits, StreamMemory memory)
 {
+    // The control responses that are part of the stream's own memory.
+    private const int FreeControls = 4;
+
     private readonly Lock _gate = new();
     private readonly AsyncSignal _work = new();
     private readonly AsyncSignal _spaceAvailable = new();
-    private ResponseQueue _queue = new();
+    private ResponseQueue _queue = new(memory);
     private List<HubWatcher> _behind = [];
-    private EventBatch? _newest;
-    private long _bytes;
     private int _events;
     private int _controls;
+    private int _countedControls;
+
+    /// <summary>The stream's part of the memory budget.</summary>
+    public StreamMemory Memory { get; } = memory;
 
     /// <summary>The budget that counts the stream's watchers, or null.</summary>
     public IClientBudget? Budget { get; set; }
@@ -54,22 +59,23 @@ internal sealed class WatchStream(WatchOptions options)
     /// <summary>The number of queued event responses.</summary>
     public int PendingEvents => Volatile.Read(ref _events);
 
+    /// <summary>Whether periodic notifications would only pile up. Requires the hub's lock.</summary>
+    public bool HasControlBacklog => Volatile.Read(ref _controls) >= Watchers.Count + FreeControls;
+
     /// <summary>
-    /// Queues events for a synced watcher. Returns false if the queue is full. Called under the hub's lock.
+    /// Queues events for a synced watcher. Returns false if the queue is full. Called under the hub's lock. A stream
+    /// may hold only as much as the remaining <paramref name="room"/>, so slow streams leave some for the others.
     /// </summary>
-    public bool TryEnqueue(HubWatcher watcher, EventSlice slice, EventBatch batch)
+    public bool TryEnqueue(HubWatcher watcher, EventSlice slice, long room)
     {
         lock (_gate)
         {
             if (_events >= Math.Max(options.QueuedResponsesMax, 2 * Watchers.Count))
                 return false;
-            if (!ReferenceEquals(batch, _newest))
-            {
-                if (_bytes >= options.QueuedBytesMax)
-                    return false;
-                _newest = batch; // the watchers of a stream share its bytes, so they count once
-                _bytes += batch.ApproximateSize;
-            }
+            long held = Memory.Held + slice.Batch.ApproximateSize;
+            if (held > WatchMemory.GuaranteedBytes
+                && (_queue.EndsWith(slice.Batch) ? room < 0 : held > room || _queue.EventBytes >= limits.BufferBytes))
+                return false;
             _events++;
             _queue.Add(new QueuedResponse(watcher, slice));
         }
@@ -88,6 +94,22 @@ internal sealed class WatchStream(WatchOptions options)
             _queue.Add(new QueuedResponse(control, null));
         }
         _work.Set();
+    }
+
+    /// <summary>Releases a watcher's memory after the queued responses, which may still refer to it.</summary>
+    public void RemoveSessionLater(long bytes)
+    {
+        lock (_gate)
+            _queue.SessionBytes += bytes;
+        _work.Set();
+    }
+
+    /// <summary>Releases all memory of a closed stream.</summary>
+    public void Discard()
+    {
+        lock (_gate)
+            _queue.Clear();
+        Memory.Clear();
     }
 
     /// <summary>Adds a watcher that has to catch up. Called under the hub's lock.</summary>
@@ -109,8 +131,7 @@ internal sealed class WatchStream(WatchOptions options)
         {
             (queue, _queue) = (_queue, queue);
             (behind, _behind) = (_behind, behind);
-            _newest = null;
-            _bytes = 0;
+            _countedControls = 0;
             _events = 0;
             _controls = 0;
         }
@@ -128,7 +149,7 @@ internal sealed class WatchStream(WatchOptions options)
             cancellation.ThrowIfCancellationRequested();
             lock (_gate)
             {
-                if (_controls < options.QueuedControlMax)
+                if (_controls < options.QueuedControlMax && TryCountControlUnderLock())
                     return;
             }
             await _spaceAvailable.WaitAsync();
@@ -142,5 +163,16 @@ internal sealed class WatchStream(WatchOptions options)
     {
         _work.Set();
         _spaceAvailable.Set();
+    }
+
+    private bool TryCountControlUnderLock()
+    {
+        if (_controls < FreeControls + _countedControls)
+            return true;
+        if (!Memory.TryAddSession(StreamMemory.ControlBytes))
+            return false;
+        _countedControls++;
+        _queue.SessionBytes += StreamMemory.ControlBytes;
+        return true;
     }
 }

@@ -7,6 +7,8 @@ namespace EtcdNet.Server.Watch;
 public sealed class WatcherBucket<T>(WatchFilters filters)
     where T : Watcher
 {
+    private const int KeptMatchesMax = 16;
+
     // Most buckets have one watcher, and need no list for it.
     private T? _first;
     private List<T>? _others;
@@ -48,6 +50,14 @@ public sealed class WatcherBucket<T>(WatchFilters filters)
         _round = round;
         Matched.Clear();
         return true;
+    }
+
+    /// <summary>Frees a long list of matches after its use.</summary>
+    internal void EndRound()
+    {
+        Matched.Clear();
+        if (Matched.Capacity > KeptMatchesMax)
+            Matched.Capacity = 0;
     }
 
     internal void Add(T watcher)

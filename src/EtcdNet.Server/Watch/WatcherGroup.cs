@@ -18,6 +18,7 @@ public sealed class WatcherGroup<T>
     private readonly IntervalTree<WatcherBucket<T>> _ranges = new();
     private readonly List<WatcherBucket<T>> _stabbed = [];
     private long _round;
+    private long _matches;
 
     /// <summary>Number of watchers.</summary>
     public int Count { get; private set; }
@@ -54,13 +55,17 @@ public sealed class WatcherGroup<T>
     /// Appends each bucket that matches any event to <paramref name="hits"/> once, in no defined order. The indexes of
     /// its events are in <see cref="WatcherBucket{T}.Matched"/>.
     /// </summary>
-    public void Match(IReadOnlyList<StoreEvent> events, List<WatcherBucket<T>> hits)
+    /// <returns>False if it stopped because the buckets had more than <paramref name="matchesMax"/> indexes.</returns>
+    public bool Match(IReadOnlyList<StoreEvent> events, List<WatcherBucket<T>> hits, long matchesMax = long.MaxValue)
     {
         if (Count == 0)
-            return;
+            return true;
         _round++;
+        _matches = 0;
         for (int i = 0; i < events.Count; i++)
         {
+            if (_matches > matchesMax)
+                return false;
             ReadOnlyMemory<byte> key = events[i].KeyValue.Key.Memory;
             WatchFilters unwanted = events[i].Type == Event.Types.EventType.Put ? WatchFilters.NoPut : WatchFilters.NoDelete;
             if (_keys.TryGetValue(key, out WatcherBucket<T>? exact))
@@ -72,6 +77,7 @@ public sealed class WatcherGroup<T>
             foreach (WatcherBucket<T> chain in _stabbed)
                 Hit(chain, i, unwanted, hits);
         }
+        return true;
     }
 
     private WatcherBucket<T>? Find(WatchRange range) =>
@@ -95,6 +101,7 @@ public sealed class WatcherGroup<T>
             if (bucket.StartRound(_round))
                 hits.Add(bucket);
             bucket.Matched.Add(place);
+            _matches++;
         }
     }
 }

@@ -5,66 +5,57 @@ namespace EtcdNet.StateMachine.Mvcc;
 
 /// <summary>
 /// Iterates over the events of a key range in revision order. To bound memory use, it collects at most
-/// <paramref name="windowSize"/> revisions from the index at a time, oldest first.
+/// <paramref name="windowSize"/> changes from the index at a time, oldest first.
 /// </summary>
 internal sealed class HistoryCursor(
-    MvccStore store, RecordReader records, KeyRange range, long from, long to, int windowSize = HistoryCursor.DefaultWindowSize)
-    : IHistoryCursor
+    MvccStore store, RecordReader records, KeyRange range, long from, long to, int windowSize) : IHistoryCursor
 {
-    /// <summary>
-    /// The default size of the window, which holds the changes from one index scan. It takes about 5 MiB, and twice
-    /// that while it is being collected.
-    /// </summary>
-    public const int DefaultWindowSize = 65_536;
+    private const int ChangeBytes = 72;
 
     private List<Change> _window = [];
     private int _next;
-    private long _windowFrom = from;
-    private long _windowEnd = from - 1;
+    private Revision _afterWindow = new(from, 0);
 
     /// <inheritdoc/>
-    public long ReadNext(List<StoreEvent> events, int maxEvents)
+    public long Bytes => (long)_window.Capacity * ChangeBytes;
+
+    private long NextMain => _next < _window.Count ? _window[_next].Version.Main : _afterWindow.Main;
+
+    /// <summary>Returns the window size for a memory limit. A scan collects up to two windows.</summary>
+    public static int WindowOf(long bytes) => (int)Math.Clamp(bytes / (2 * ChangeBytes), 16, 1 << 20);
+
+    /// <inheritdoc/>
+    public long ReadNext(List<StoreEvent> events, int maxEvents, bool canSplit = false)
     {
         int start = events.Count;
-        long done = _windowFrom - 1;
-        while (events.Count - start < maxEvents)
+        long main = NextMain - 1;
+        while (NextMain <= to)
         {
+            if (events.Count - start >= maxEvents && (canSplit || NextMain > main))
+                return Math.Min(main, NextMain - 1);
             if (_next == _window.Count)
             {
-                done = _windowEnd;
-                if (done >= to)
-                    return to;
                 FillWindow();
                 continue;
             }
-            done = ReadRevision(events);
+            main = NextMain;
+            try
+            {
+                events.Add(Read(_window[_next]));
+            }
+            catch (RecordMissingException missing)
+            {
+                // At the compact revision itself, only the newest change of each key is retained. Pass main - 1, so
+                // that a record that is missing there counts as compacted rather than corrupted.
+                throw store.Explain(missing, main - 1);
+            }
+            _next++;
         }
-        return _next == _window.Count && _windowEnd >= to ? to : done;
+        return to;
     }
 
     /// <inheritdoc/>
     public void Dispose() => _window = [];
-
-    private long ReadRevision(List<StoreEvent> events)
-    {
-        long main = _window[_next].Version.Main;
-        int before = events.Count;
-        try
-        {
-            for (int i = _next; i < _window.Count && _window[i].Version.Main == main; i++)
-                events.Add(Read(_window[i]));
-        }
-        catch (RecordMissingException missing)
-        {
-            events.RemoveRange(before, events.Count - before);
-            // At the compact revision itself, only the newest change of each key is retained. Pass main - 1, so that a
-            // record that is missing there counts as compacted rather than corrupted.
-            throw store.Explain(missing, main - 1);
-        }
-        _next += events.Count - before;
-        _windowFrom = main + 1;
-        return main;
-    }
 
     private StoreEvent Read(in Change change)
     {
@@ -77,66 +68,55 @@ internal sealed class HistoryCursor(
         return new StoreEvent(version.Revision, Event.Types.EventType.Put, records.Read(change.Item, version), change.Previous);
     }
 
-    /// <summary>
-    /// Scans the index for the oldest unread changes and buffers them, without splitting a main revision.
-    /// </summary>
+    /// <summary>Scans the index for the oldest unread changes and buffers them.</summary>
     private void FillWindow()
     {
-        long first = _windowEnd + 1;
-        ReadView view = store.View;
-        var collector = new Collector(first, to, windowSize);
-        IndexReader.Visit(view.Root, range, ref collector);
-        store.ThrowIfCompacted(first);
-        _window = collector.Result(out long end);
-        _windowEnd = end;
-        _windowFrom = first;
-        _next = 0;
+        _window.Clear();
+        var collector = new Collector(_window, _afterWindow, to, windowSize);
+        IndexReader.Visit(store.View.Root, range, ref collector);
+        collector.Cut();
+        _next = _window.Count; // after a compaction, the window is incomplete and must not be read
+        store.ThrowIfCompacted(_afterWindow.Main);
+        (_afterWindow, _next) = (collector.End, 0);
     }
 
     private readonly record struct Change(KeyHistory Item, KeyVersion Version, Revision? Previous);
 
-    private struct Collector(long from, long to, int windowSize) : IKeyVisitor
+    private struct Collector(List<Change> changes, Revision from, long to, int windowSize) : IKeyVisitor
     {
-        private readonly List<Change> _changes = [];
-        private int _cutAt = 2 * windowSize;
-        private long _to = to;
+        /// <summary>The first position that is not collected.</summary>
+        public Revision End { get; private set; } = new(to + 1, 0);
 
         public bool Visit(KeyHistory item)
         {
             KeyHistory.VersionList versions = item.Versions;
-            int last = versions.LastAtOrBefore(_to);
-            for (int i = last; i >= 0; i--)
+            int last = versions.LastAtOrBefore(Math.Min(to, End.Main));
+            if (last < 0 || versions[last].Revision < from)
+                return true;
+            for (int i = versions.LastAtOrBefore(from.Main - 1) + 1; i <= last; i++)
             {
                 KeyVersion version = versions[i];
-                if (version.Main < from)
+                if (version.Revision >= End)
                     break;
-                if (!version.IsDropped)
-                    _changes.Add(new Change(item, version, versions.PairBefore(i)));
+                if (version.IsDropped || version.Revision < from)
+                    continue;
+                if (changes.Count == changes.Capacity)
+                    changes.Capacity = Math.Min(2 * windowSize, (2 * changes.Count) + 4);
+                changes.Add(new Change(item, version, versions.PairBefore(i)));
+                if (changes.Count == 2 * windowSize)
+                    Cut();
             }
-            if (_changes.Count >= _cutAt)
-                Cut();
             return true;
         }
 
-        public List<Change> Result(out long end)
+        /// <summary>Sorts the changes and drops the newest ones that do not fit in the window.</summary>
+        public void Cut()
         {
-            Cut();
-            end = _to;
-            return _changes;
-        }
-
-        /// <summary>Sorts the changes and drops the newest main revisions that do not fit in the window.</summary>
-        private void Cut()
-        {
-            _changes.Sort(static (left, right) => left.Version.Revision.CompareTo(right.Version.Revision));
-            if (_changes.Count <= windowSize)
+            changes.Sort(static (left, right) => left.Version.Revision.CompareTo(right.Version.Revision));
+            if (changes.Count <= windowSize)
                 return;
-            // A main revision is never split, even if it is larger than the window.
-            long end = _changes[windowSize - 1].Version.Main;
-            int keep = _changes.FindLastIndex(change => change.Version.Main <= end) + 1;
-            _changes.RemoveRange(keep, _changes.Count - keep);
-            _to = end;
-            _cutAt = Math.Max(_cutAt, 2 * _changes.Count);
+            End = changes[windowSize].Version.Revision;
+            changes.RemoveRange(windowSize, changes.Count - windowSize);
         }
     }
 }

@@ -15,12 +15,14 @@ public interface IHistory
 
     /// <summary>
     /// Opens a cursor over the events for keys in [key, rangeEnd) with main revisions in [from, to], in revision order.
-    /// An empty rangeEnd means the single key, and one zero byte means no upper bound.
+    /// An empty rangeEnd means the single key, and one zero byte means no upper bound. The cursor uses at most about
+    /// <paramref name="bytesMax"/> bytes; with less memory, it scans the index more often.
     /// </summary>
     /// <exception cref="Errors.EtcdException">
     /// Compacted: <paramref name="from"/> is below <see cref="CompactRevision"/>.
     /// </exception>
-    IHistoryCursor Open(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> rangeEnd, long from, long to);
+    IHistoryCursor Open(
+        ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> rangeEnd, long from, long to, long bytesMax = 8 << 20);
 
     /// <summary>
     /// Reads the key-value pair stored at a revision, for prev_kv. Returns null if it has been compacted.
@@ -31,11 +33,14 @@ public interface IHistory
 /// <summary>Iterates over past events. Not thread-safe.</summary>
 public interface IHistoryCursor : IDisposable
 {
+    /// <summary>The memory that the cursor holds between reads.</summary>
+    long Bytes { get; }
+
     /// <summary>
-    /// Appends events until at least <paramref name="maxEvents"/> have been added or the end is reached. It never
-    /// splits a main revision.
+    /// Appends events until at least <paramref name="maxEvents"/> have been added or the end is reached. It stops
+    /// within a main revision only if <paramref name="canSplit"/> is set.
     /// </summary>
     /// <returns>The last main revision that was read completely, or the cursor's <c>to</c> at the end.</returns>
     /// <exception cref="Errors.EtcdException">Compacted, if a compaction has passed the cursor.</exception>
-    long ReadNext(List<StoreEvent> events, int maxEvents);
+    long ReadNext(List<StoreEvent> events, int maxEvents, bool canSplit = false);
 }

@@ -21,6 +21,12 @@ public interface IWatchSink
     bool WantsEvents => true;
 
     /// <summary>
+    /// The limit on the <see cref="StoreEvent.Footprint"/> of the events that the store has not reported yet. A
+    /// revision that would exceed it is skipped.
+    /// </summary>
+    long EventBytesMax => long.MaxValue;
+
+    /// <summary>
     /// Reports that no events were created for the revisions after the last reported one, up to this one; they are
     /// available only from the history. If a revision with events follows skipped ones, this call may be omitted, and
     /// the sink sees only a gap in the revisions passed to OnEvents.
@@ -36,4 +42,8 @@ public interface IWatchSink
 /// The revision of the key's value as of the previous main revision; null if the key did not exist then, or if this put
 /// created it.
 /// </param>
-public sealed record StoreEvent(Revision Revision, Event.Types.EventType Type, KeyValue KeyValue, Revision? Previous);
+public sealed record StoreEvent(Revision Revision, Event.Types.EventType Type, KeyValue KeyValue, Revision? Previous)
+{
+    /// <summary>The approximate memory of the event and of one serialized copy, in bytes.</summary>
+    public long Footprint => (2L * (KeyValue.Key.Length + KeyValue.Value.Length)) + 352;
+}

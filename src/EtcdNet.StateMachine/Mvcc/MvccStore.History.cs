@@ -4,13 +4,15 @@ namespace EtcdNet.StateMachine.Mvcc;
 public sealed partial class MvccStore
 {
     /// <inheritdoc/>
-    public IHistoryCursor Open(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> rangeEnd, long from, long to)
+    public IHistoryCursor Open(
+        ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> rangeEnd, long from, long to, long bytesMax = 8 << 20)
     {
         ReadView view = View;
         Invariant.Check(to <= view.CurrentRevision);
         ThrowIfCompacted(from);
-        return new HistoryCursor(this, _records, KeyRange.Of(key, rangeEnd), from, to);
+        return new HistoryCursor(this, _records, KeyRange.Of(key, rangeEnd), from, to, HistoryCursor.WindowOf(bytesMax));
     }
+
     /// <summary>
     /// Pins the history for reading all records in revision order. Call it on the applier thread, outside a batch.
     /// </summary>

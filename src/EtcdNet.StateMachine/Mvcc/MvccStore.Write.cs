@@ -13,10 +13,13 @@ public sealed partial class MvccStore
     // with TakeScheduled. If nothing does, the oldest compactions are dropped from the queue.
     private const int ScheduledMax = 10;
 
+    private const int SpareCapacityMax = 256;
+
     private readonly List<List<StoreEvent>> _pendingEvents = [];
     private readonly Queue<(long Revision, long Before)> _scheduled = new();
     private readonly Stack<List<StoreEvent>> _spareLists = new();
     private long _skipped; // the last revision, if it was skipped and not yet reported to the sink; otherwise 0
+    private long _pendingEventBytes;
     private bool _inBatch;
     private bool _dirty;
 
@@ -59,7 +62,8 @@ public sealed partial class MvccStore
     /// <summary>Starts a write transaction. Only one may be open at a time.</summary>
     internal WriteTxn BeginTxn()
     {
-        _txn.Start(WorkingRevision, WatchSink is { WantsEvents: true } ? SpareList() : null);
+        long room = WatchSink is { WantsEvents: true } sink ? sink.EventBytesMax - _pendingEventBytes : 0;
+        _txn.Start(WorkingRevision, room > 0 ? SpareList() : null, room);
         return _txn;
     }
 
@@ -82,14 +86,17 @@ public sealed partial class MvccStore
     }
 
     /// <summary>Ends a transaction that changed something.</summary>
-    internal void Commit(long revision, List<StoreEvent>? events)
+    internal void Commit(long revision, List<StoreEvent>? events, long eventBytes)
     {
         Invariant.Check(revision == WorkingRevision + 1);
         WorkingRevision = revision;
         _dirty = true;
         _skipped = events is null ? revision : 0;
         if (events is not null)
+        {
             _pendingEvents.Add(events);
+            _pendingEventBytes += eventBytes;
+        }
         if (!_inBatch)
             Publish();
     }
@@ -177,9 +184,11 @@ public sealed partial class MvccStore
         {
             WatchSink?.OnEvents(events[0].Revision.Main, events);
             events.Clear();
-            _spareLists.Push(events);
+            if (events.Capacity <= SpareCapacityMax)
+                _spareLists.Push(events);
         }
         _pendingEvents.Clear();
+        _pendingEventBytes = 0;
     }
 
     private List<StoreEvent> SpareList() => _spareLists.TryPop(out List<StoreEvent>? list) ? list : [];

@@ -16,6 +16,8 @@ internal sealed class WriteTxn(MvccStore store, IBackend backend)
 
     private readonly ArrayBufferWriter<byte> _record = new(1024);
     private List<StoreEvent>? _events;
+    private long _eventBytes;
+    private long _eventBytesMax;
     private long _begin;
     private int _changes;
     private int _operations;
@@ -31,12 +33,13 @@ internal sealed class WriteTxn(MvccStore store, IBackend backend)
     /// <summary>Starts a new transaction. The same object is reused for all transactions.</summary>
     /// <param name="revision">The store's revision before the transaction.</param>
     /// <param name="events">The list that receives the events, or null if they are not needed.</param>
-    public void Start(long revision, List<StoreEvent>? events)
+    /// <param name="eventBytesMax">The memory above which the events are discarded.</param>
+    public void Start(long revision, List<StoreEvent>? events, long eventBytesMax)
     {
         _begin = revision;
         _changes = 0;
         _operations = 0;
-        _events = events;
+        (_events, _eventBytes, _eventBytesMax) = (events, 0, eventBytesMax);
     }
 
     /// <summary>Counts a range read in the metrics.</summary>
@@ -80,6 +83,7 @@ internal sealed class WriteTxn(MvccStore store, IBackend backend)
             Key = isNew ? key : UnsafeByteOperations.UnsafeWrap(item.Key),
             CreateRevision = version.Create, ModRevision = main, Version = version.Version, Value = value, Lease = lease,
         }, item.PairBeforeLast));
+        CountLastEvent();
         _changes++;
         _operations++;
         store.PutTotal++;
@@ -123,7 +127,7 @@ internal sealed class WriteTxn(MvccStore store, IBackend backend)
         if (_operations > 1)
             store.TxnTotal++;
         if (_changes > 0)
-            store.Commit(_begin + 1, _events);
+            store.Commit(_begin + 1, _events, _eventBytes);
         else
             store.Abandon(_events);
     }
@@ -141,7 +145,14 @@ internal sealed class WriteTxn(MvccStore store, IBackend backend)
         _events?.Add(new StoreEvent(
             version.Revision, Event.Types.EventType.Delete,
             new KeyValue { Key = UnsafeByteOperations.UnsafeWrap(entry.Item.Key), ModRevision = version.Main }, entry.Item.PairBeforeLast));
+        CountLastEvent();
         _changes++;
+    }
+
+    private void CountLastEvent()
+    {
+        if (_events is not null && (_eventBytes += _events[^1].Footprint) > _eventBytesMax)
+            _events = null;
     }
 
     private KeyHistory Append(KeyHistory? item, ByteString key, in KeyVersion version, bool exists)

@@ -74,7 +74,7 @@ internal sealed class FakeStore : IHistory
             return [.. _revisions.SelectMany(static events => events).Where(one => one.Revision.Main >= from && wanted(one))];
     }
 
-    public IHistoryCursor Open(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> rangeEnd, long from, long to)
+    public IHistoryCursor Open(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> rangeEnd, long from, long to, long bytesMax)
     {
         Interlocked.Increment(ref _opened);
         Check(from);
@@ -119,22 +119,27 @@ internal sealed class FakeStore : IHistory
     private sealed class Cursor(FakeStore store, WatchRange range, long from, long to) : IHistoryCursor
     {
         private long _next = Math.Max(from, 2); // the first event has revision 2
+        private int _taken;
 
-        public long ReadNext(List<StoreEvent> events, int maxEvents)
+        public long Bytes => 0;
+
+        public long ReadNext(List<StoreEvent> events, int maxEvents, bool canSplit)
         {
             store.BeforeRead?.Invoke();
             lock (store._gate)
             {
                 store.Check(_next);
                 int start = events.Count;
-                while (_next <= to && events.Count - start < maxEvents)
+                for (; _next <= to && events.Count - start < maxEvents; _next++, _taken = 0)
                 {
-                    foreach (StoreEvent one in store._revisions[(int)_next - 2])
+                    for (StoreEvent[] all = store._revisions[(int)_next - 2]; _taken < all.Length; _taken++)
                     {
-                        if (range.Contains(one.KeyValue.Key.Span))
-                            events.Add(one);
+                        if (!range.Contains(all[_taken].KeyValue.Key.Span))
+                            continue;
+                        if (canSplit && events.Count - start == maxEvents)
+                            return _next - 1;
+                        events.Add(all[_taken]);
                     }
-                    _next++;
                 }
                 return Math.Min(_next - 1, to);
             }

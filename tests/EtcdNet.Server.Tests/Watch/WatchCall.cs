@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using System.Diagnostics.CodeAnalysis;
+using EtcdNet.Memory;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.Mvccpb;
 using EtcdNet.Server.Auth;
@@ -59,14 +60,21 @@ internal sealed class RawResponses : FakeResponses<WatchResponse>, IRawResponseS
 /// <summary>A watch service over a <see cref="FakeStore"/>.</summary>
 internal sealed class WatchWorld : IDisposable
 {
-    public WatchWorld(WatchOptions? options = null, IWatchGuard? guard = null, FakeStore? store = null)
+    public WatchWorld(
+        WatchOptions? options = null, IWatchGuard? guard = null, FakeStore? store = null, long dataBytes = 1L << 40)
     {
+        Budget = new MemoryBudget(2 * dataBytes, MemoryTime);
         Store = store ?? new FakeStore();
-        Hub = new WatchHub(Store, options ?? new WatchOptions());
+        Hub = new WatchHub(Store, options ?? new WatchOptions(), Budget, MemoryTime);
         Store.Sink = Hub;
         Monitor = new LeaderMonitor(Consensus, Time, TimeSpan.FromSeconds(1));
         Service = new WatchService(Hub, Store, Headers, Monitor, Time, guard, Stopping.Token);
     }
+
+    public MemoryBudget Budget { get; }
+
+    /// <summary>The clock of the budget and the caches.</summary>
+    public ManualTimeProvider MemoryTime { get; } = new();
 
     public FakeStore Store { get; }
 
@@ -86,6 +94,15 @@ internal sealed class WatchWorld : IDisposable
 
     public WatchCall Open(bool raw = true, bool requireLeader = false) => new(this, raw, requireLeader);
 
+    /// <summary>Advances the clock of the budget and the caches until a condition holds.</summary>
+    public Task TickUntilAsync(Func<bool> condition, string what) => Deadline.UntilAsync(
+        () =>
+        {
+            MemoryTime.Advance(TimeSpan.FromMilliseconds(500));
+            return condition();
+        },
+        what);
+
     public void Dispose()
     {
         Stopping.Cancel();
@@ -101,10 +118,15 @@ internal sealed class WatchCall
     private readonly FakeRequests<WatchRequest> _requests = new();
     private readonly CancellationTokenSource _cancel = new();
 
-    public WatchCall(WatchWorld world, bool raw, bool requireLeader)
+    public WatchCall(WatchWorld world, bool raw, bool requireLeader, MemoryAccount? account = null)
     {
         Responses = raw ? new RawResponses() : new FakeResponses<WatchResponse>();
-        var context = new CallContext { Cancellation = _cancel.Token, RequireLeader = requireLeader };
+        var context = new CallContext
+        {
+            Cancellation = _cancel.Token,
+            RequireLeader = requireLeader,
+            Memory = new MemoryReservation(account ?? world.Budget.Internal),
+        };
         Ended = world.Service.WatchAsync(_requests, Responses, context);
     }
 

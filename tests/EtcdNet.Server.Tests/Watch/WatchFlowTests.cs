@@ -44,14 +44,14 @@ public sealed class WatchFlowTests
     [Fact]
     public async Task Large_events_fill_the_queue_by_bytes_and_a_shared_event_counts_once()
     {
-        var options = new WatchOptions { QueuedBytesMax = 10_000, QueuedResponsesMax = 1_000_000 };
-        using var world = new WatchWorld(options);
+        var options = new WatchOptions { QueuedResponsesMax = 1_000_000 };
+        using var world = new WatchWorld(options, dataBytes: 8 * 220_000);
         WatchCall call = world.Open();
         for (int i = 0; i < 20; i++)
             await call.CreateAsync("k");
         await BlockAsync(world, call);
         for (int i = 0; i < 5; i++)
-            world.Store.Put("k", new string('v', 3000));
+            world.Store.Put("k", new string('v', 30_000));
         Assert.Equal(20, world.Hub.SlowWatcherTotal);
         Assert.Equal(80, world.Hub.PendingEventsTotal);
         call.Responses.OpenWindow();
@@ -75,12 +75,14 @@ public sealed class WatchFlowTests
         using var world = new WatchWorld();
         var responses = new RawResponses();
         var writer = new WatchResponseWriter(responses, world.Headers, world.Store, world.Hub);
-        var watcher = new HubWatcher(new WatchStream(new WatchOptions()), 1, new WatcherParameters(new WatchRange("k"u8.ToArray(), default)));
+        var memory = new StreamMemory(world.Budget.Internal, countsSessions: false);
+        var stream = new WatchStream(new WatchOptions(), world.Hub.Memory, memory);
+        var watcher = new HubWatcher(stream, 1, new WatcherParameters(new WatchRange("k"u8.ToArray(), default)));
         for (ulong term = 3; term < 6; term++)
         {
             world.Headers.Term = term;
             (long revision, StoreEvent[] events) = world.Store.Store(new Change("k", $"{term}"));
-            await writer.WriteEventsAsync(watcher, new EventBatch(revision, events).All, revision, CancellationToken.None);
+            await writer.WriteEventsAsync(watcher, [new WatchEvent(events[0])], revision, CancellationToken.None);
             Assert.Equal(world.Headers.Header(revision), (await responses.NextAsync()).Header);
         }
     }
@@ -121,7 +123,7 @@ public sealed class WatchFlowTests
     [Fact]
     public async Task Compaction_between_two_reads_of_the_past_cancels_the_watcher()
     {
-        using var world = new WatchWorld(new WatchOptions { RecentRevisionsMax = 1 });
+        using var world = new WatchWorld(new WatchOptions { RecentRevisionsMax = 1, CatchUpEventsMax = 1 });
         for (int i = 2; i <= 200; i++)
             world.Store.Put("k", $"{i}");
         int reads = 0;
@@ -181,15 +183,14 @@ public sealed class WatchFlowTests
             for (int j = 0; j < PerStream; j++)
                 Assert.Equal(2, (await call.EventsAsync()).Count);
             var raw = (RawResponses)call.Responses;
-            await Deadline.UntilAsync(() => raw.Bodies.Count == PerStream, "the bodies");
+            await Deadline.UntilAsync(() => raw.Bodies.Count == 2 * PerStream, "the bodies");
             foreach (ReadOnlyMemory<byte> body in raw.Bodies)
             {
                 Assert.True(MemoryMarshal.TryGetArray(body, out ArraySegment<byte> array));
                 bodies.Add(array.Array!);
             }
         }
-        // several threads may race to serialize the event first
-        Assert.InRange(bodies.Count, 1, Environment.ProcessorCount);
+        Assert.Equal(2, bodies.Count);
         await Deadline.UntilAsync(() => world.Hub.EventsTotal == 2 * Streams * PerStream, "the events to be counted");
     }
 

@@ -116,7 +116,8 @@ public sealed class WatchHistoryTests
     [Fact]
     public async Task Streams_that_hold_too_much_together_send_what_they_have_in_whole_revisions()
     {
-        using var world = new WatchWorld(new WatchOptions { RecentRevisionsMax = 1, CatchUpBytesMax = 4000, GatheredBytesMax = 40_000 });
+        var options = new WatchOptions { RecentRevisionsMax = 1, CatchUpBytesMax = 4000 };
+        using var world = new WatchWorld(options, dataBytes: 640_000);
         for (int i = 0; i < Past; i++)
             world.Store.Commit(new("ka", new string('v', 300)), new("kb", $"{i}"));
         WatchCall call = world.Open();

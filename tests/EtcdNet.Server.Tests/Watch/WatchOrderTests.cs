@@ -58,10 +58,10 @@ public sealed class WatchOrderTests(ITestOutputHelper output)
             InboxRevisionsMax = random.Next(1, 64),
             CatchUpEventsMax = random.Next(1, 50),
             ResponseRevisionsMax = random.Next(1, 100),
-            GatheredBytesMax = random.Next(20_000),
+            HistoryReadersMax = 64, // with a small budget, revisions of a few events are oversized
             FragmentBytes = 200,
         };
-        using var world = new WatchWorld(options);
+        using var world = new WatchWorld(options, dataBytes: seed % 2 == 0 ? 1L << 30 : 400_000);
         world.Store.Put("k0", "first");
         Client[] clients = [.. Enumerable.Range(0, 12).Select(i => new Client(world, new Random(seed + i)))];
         foreach (Client client in clients)
@@ -73,6 +73,7 @@ public sealed class WatchOrderTests(ITestOutputHelper output)
         Assert.True(clients.Sum(static client => client.Checked) > Writes, "the watchers must have seen something");
         await Deadline.UntilAsync(() => world.Hub.WatchStreamTotal == 0, "the streams to end");
         Assert.Equal((0, 0, 0L), (world.Hub.WatcherTotal, world.Hub.SlowWatcherTotal, world.Hub.PendingEventsTotal));
+        await world.TickUntilAsync(() => world.Budget is { Reserved: 0, UsedBySessions: 0 }, "all memory to be free");
     }
 
     private static void Write(WatchWorld world, Random random)

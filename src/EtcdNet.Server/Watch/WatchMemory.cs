@@ -1,0 +1,56 @@
+using System.Diagnostics.CodeAnalysis;
+using EtcdNet.Memory;
+
+namespace EtcdNet.Server.Watch;
+
+/// <summary>Counts live events in the memory budget, and derives all byte limits of watches. Thread-safe.</summary>
+[SuppressMessage("Design", "CA1001", Justification = "The reservation is empty when no events are held.")]
+internal sealed class WatchMemory(MemoryBudget budget, WatchOptions options)
+{
+    /// <summary>The events that a stream can always hold, so that small ones flow during a shortage.</summary>
+    public const int GuaranteedBytes = 4 << 10;
+
+    // The budget has a global lock, so live events reach it in whole steps.
+    private const long StepBytes = 64 << 10;
+
+    private readonly Lock _gate = new();
+    private readonly MemoryReservation _reservation = new(budget.Internal);
+    private long _live;
+
+    /// <summary>
+    /// How many more bytes of live events may be retained; negative if there are too many. They cannot wait for their
+    /// turn, so they may overdraw the budget slightly. They leave room for the largest reservation, because a stream
+    /// holds its queue while it waits for one.
+    /// </summary>
+    public long Room => Math.Min((budget.DataBytes / 3) - Volatile.Read(ref _live), Free + (budget.DataBytes / 16));
+
+    /// <summary>Whether there is enough memory to read ahead.</summary>
+    public bool HasSpare => Free >= budget.DataBytes / 2;
+
+    /// <summary>The limit on the events that the applier creates at a time.</summary>
+    public long AppliedBytesMax => budget.DataBytes / 4;
+
+    /// <summary>The size of a queue or cache. A larger one would not be faster.</summary>
+    public long BufferBytes => Math.Min(budget.DataBytes / 8, 16 << 20);
+
+    /// <summary>The most matches between one revision's events and distinct ranges. Each takes 16 bytes.</summary>
+    public long MatchesMax => budget.DataBytes / 8 / 16;
+
+    /// <summary>The history that a stream collects before it sends a response.</summary>
+    public long GatheredBytesMax => Math.Min(budget.DataBytes / 8, 64 << 20);
+
+    /// <summary>The limit on a history cursor, and on a revision that is read into memory as a whole.</summary>
+    public long ReadBytesMax => budget.DataBytes / 4 / (options.HistoryReadersMax + SharedHistoryCache.IdleCursorsMax);
+
+    private long Free => budget.DataBytes - budget.Reserved - budget.Buffered;
+
+    /// <summary>Counts memory that exists already or, if negative, was released.</summary>
+    public void Add(long bytes)
+    {
+        long total = Interlocked.Add(ref _live, bytes);
+        if (total / StepBytes == (total - bytes) / StepBytes)
+            return;
+        lock (_gate)
+            _reservation.Charge((Volatile.Read(ref _live) & -StepBytes) - _reservation.Bytes);
+    }
+}

@@ -1,0 +1,168 @@
+using EtcdNet.Memory;
+using EtcdNet.Protocol;
+using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Protocol.Mvccpb;
+using EtcdNet.Server.Calls;
+using EtcdNet.Server.Locks;
+using EtcdNet.StateMachine.Errors;
+using Google.Protobuf;
+
+namespace EtcdNet.Server.Tests.Watch;
+
+/// <summary>Tests that watches stay within the memory budget, and wait instead of failing.</summary>
+public sealed class WatchMemoryTests : IDisposable
+{
+    private const int DataBytes = 2 << 20;
+    private static readonly string s_large = new('v', 50_000);
+
+    private readonly WatchWorld _world = new(dataBytes: DataBytes);
+
+    public void Dispose() => _world.Dispose();
+
+    [Fact]
+    public async Task Large_events_wait_for_memory_while_small_ones_flow()
+    {
+        (WatchCall large, WatchCall small) = (_world.Open(), _world.Open());
+        await large.CreateAsync("large");
+        long past = _world.Store.Put("small", "past");
+        using var first = new MemoryReservation(_world.Budget.Internal);
+        using var second = new MemoryReservation(_world.Budget.Internal);
+        first.Charge(DataBytes);
+        second.Charge(DataBytes);
+        _world.Store.Put("large", s_large);
+        await Deadline.UntilAsync(() => _world.Budget.CountOf(Shortage.Waited) == 1, "the watcher to wait");
+        _world.MemoryTime.Advance(2 * MemoryBudget.WaitLimit);
+
+        await small.CreateAsync("small", set: request => (request.StartRevision, request.PrevKv) = (past, true));
+        Assert.Single(await small.EventsAsync());
+        _world.Store.Put("small", "live");
+        Assert.Equal("past", Assert.Single(await small.EventsAsync()).PrevKv.Value.ToStringUtf8());
+
+        first.Release(DataBytes);
+        Assert.Equal(s_large.Length, Assert.Single(await large.EventsAsync()).Kv.Value.Length);
+    }
+
+    [Fact]
+    public async Task Stuck_streams_hold_a_part_of_the_budget_and_idle_caches_hold_nothing()
+    {
+        WatchCall[] calls = [.. Enumerable.Range(0, 40).Select(_ => _world.Open())];
+        for (int i = 0; i < calls.Length; i++)
+        {
+            await calls[i].CreateAsync($"k{i}");
+            calls[i].Responses.CloseWindow();
+            for (int j = 0; j < 3; j++)
+                _world.Store.Put($"k{i}", s_large);
+        }
+        await Deadline.UntilAsync(() => _world.Budget.CountOf(Shortage.Waited) > 0, "a stream to wait");
+        Assert.InRange(_world.Hub.SlowWatcherTotal, 20, 40);
+        Assert.InRange(_world.Budget.Reserved, DataBytes / 2, DataBytes / 8 * 9);
+        foreach (WatchCall call in calls)
+            call.Responses.OpenWindow();
+        foreach (WatchCall call in calls)
+        {
+            for (int version = 0; version < 3;)
+                Assert.All(await call.EventsAsync(), one => Assert.Equal(++version, one.Kv.Version));
+        }
+        _world.Store.Put("k0", s_large);
+        await calls[0].EventsAsync();
+        await _world.TickUntilAsync(() => _world.Budget.Reserved == 0, "the caches to be emptied");
+    }
+
+    [Fact]
+    public async Task A_client_that_does_not_read_its_events_is_closed_when_others_wait()
+    {
+        var closed = new TaskCompletionSource();
+        using MemoryAccount account = await _world.Budget.OpenAccountAsync(0, closed.SetResult, default);
+        var call = new WatchCall(_world, raw: true, requireLeader: false, account);
+        await call.CreateAsync("k");
+        call.Responses.CloseWindow();
+        _world.Store.Put("k", s_large);
+        using var holder = new MemoryReservation(_world.Budget.Internal);
+        using var waiter = new MemoryReservation(_world.Budget.Internal);
+        holder.Charge(DataBytes / 2);
+        Task waiting = waiter.WaitAsync(DataBytes / 2, default).AsTask();
+        await _world.TickUntilAsync(() => closed.Task.IsCompleted, "the connection to be closed");
+        call.Leave();
+        await _world.TickUntilAsync(() => waiting.IsCompleted, "the memory to be free");
+    }
+
+    [Theory]
+    [InlineData(false, false)]
+    [InlineData(false, true)]
+    [InlineData(true, false)]
+    [InlineData(true, true)]
+    public async Task A_revision_larger_than_the_budget_is_sent_within_it(bool past, bool fragment)
+    {
+        Change[] deletions = Fill();
+        long revision = past ? _world.Store.Commit(deletions) : 0;
+        WatchCall call = _world.Open();
+        await call.CreateAsync("k", "l", request =>
+            (request.StartRevision, request.PrevKv, request.Fragment) = (revision, true, fragment));
+        if (!past)
+            _world.Store.Commit(deletions);
+        var events = new List<Event>();
+        for (int left = fragment ? 2 : 1; left > 0; left--)
+        {
+            WatchResponse response = await call.NextAsync();
+            Assert.Equal(left > 1, response.Fragment);
+            Assert.InRange(_world.Budget.Reserved, 0, DataBytes / 2);
+            events.AddRange(response.Events);
+        }
+        Assert.Equal(deletions.Select(static one => one.Key), events.Select(static one => one.Kv.Key.ToStringUtf8()));
+        Assert.All(events, static one => Assert.Equal(s_large.Length, one.PrevKv.Value.Length));
+        Assert.Equal(_world.Store.Put("k", "later"), Assert.Single(await call.EventsAsync()).Kv.ModRevision);
+    }
+
+    [Theory]
+    [InlineData(2)] // the cursor that measures
+    [InlineData(3)] // the cursor that sends
+    public async Task A_compaction_never_truncates_an_oversized_revision(int cursor)
+    {
+        long revision = _world.Store.Commit(Fill());
+        _world.Store.Put("other", "v");
+        _world.Store.BeforeRead = () => _world.Store.Compact(_world.Store.Opened == cursor ? revision + 1 : 0);
+        WatchCall call = _world.Open();
+        call.Send("k", "l", request => (request.StartRevision, request.PrevKv) = (revision, true));
+        Assert.True((await call.Responses.NextAsync()).Created);
+        if (cursor == 2)
+            Assert.Equal(revision + 1, (await call.NextAsync()).CompactRevision);
+        else
+            Assert.Equal(GrpcStatus.Unavailable, (await Assert.ThrowsAsync<EtcdException>(call.NextAsync)).Code);
+    }
+
+    [Fact]
+    public async Task Watchers_that_do_not_fit_end_the_stream_without_a_cancellation()
+    {
+        WatchCall call = _world.Open();
+        for (int id = 0; id < 100; id++)
+        {
+            await call.CreateAsync(s_large);
+            call.SendCancel(id);
+            Assert.True((await call.NextAsync()).Canceled);
+        }
+        await Assert.ThrowsAsync<MemoryBudgetException>(async () =>
+        {
+            for (int i = 0; i < 100; i++)
+                Assert.False((await call.CreateAsync(s_large)).Canceled);
+        });
+        Assert.Equal((0, 0), (_world.Budget.UsedBySessions, _world.Hub.WatcherTotal));
+    }
+
+    [Fact]
+    public async Task A_campaign_that_does_not_fit_is_rejected_before_it_uses_any_service()
+    {
+        var call = new CallContext { Memory = new MemoryReservation(_world.Budget.Internal) };
+        var queue = new LockQueue(kv: null!, _world.Service, leases: null!);
+        await Assert.ThrowsAsync<MemoryBudgetException>(
+            () => queue.AcquireAsync(ByteString.Empty, 0, ByteString.CopyFrom(new byte[DataBytes]), call).AsTask());
+    }
+
+    /// <summary>Writes 3 MB, and returns the changes that delete it.</summary>
+    private Change[] Fill()
+    {
+        Change[] deletions = [.. Enumerable.Range(0, 60).Select(static i => new Change($"k{i}", null))];
+        foreach (Change deletion in deletions)
+            _world.Store.Put(deletion.Key, s_large);
+        return deletions;
+    }
+}
