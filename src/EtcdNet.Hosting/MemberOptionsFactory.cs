@@ -42,6 +42,7 @@ internal static class MemberOptionsFactory
             DefragmentAtStartMegabytes = options.BootstrapDefragThresholdMegabytes,
             QuotaBytes = options.QuotaBackendBytes,
             MemoryQuotaBytes = options.MemoryQuotaBytes,
+            MemoryBudgetBytes = options.MemoryBudgetBytes,
             AutoRecovery = options.AutoRecovery,
             LeaseCheckpoints = options.FeatureGates.Enabled["LeaseCheckpoint"],
             Backups = BackupTargets.Plan(options.Name, options.Backups, log),

@@ -110,6 +110,7 @@ public static class OptionsReader
             GrpcKeepaliveTimeout = values.Duration("grpc-keepalive-timeout"),
             QuotaBackendBytes = values.Integer("quota-backend-bytes"),
             MemoryQuotaBytes = values.Integer("etcdnet-memory-quota-bytes"),
+            MemoryBudgetBytes = values.Integer("etcdnet-memory-budget-bytes"),
             AutoCompaction = CompactionRetention.Parse(values.Text("auto-compaction-mode"), values.Text("auto-compaction-retention")),
             CorruptCheckTime = values.Duration("corrupt-check-time"),
             LeaderPriority = (sbyte)values.Integer("etcdnet-leader-priority"),

@@ -1,3 +1,5 @@
+using EtcdNet.Memory;
+
 namespace EtcdNet.Hosting.Platform;
 
 /// <summary>The garbage collector's heap limit. Tests replace it.</summary>
@@ -16,6 +18,7 @@ internal class RuntimeHeap
     /// <summary>Changes the limit. Returns false if the runtime refuses, or the live objects would fill it.</summary>
     public virtual bool TrySetLimit(long bytes)
     {
+        BoundedArrayPool.HeapLimit = bytes;
         long usableBytes = bytes - (bytes / 4);
         if (bytes < Limit && Math.Max(GC.GetGCMemoryInfo().TotalCommittedBytes, GC.GetTotalMemory(false)) > usableBytes)
         {

@@ -1,4 +1,4 @@
-using System.Buffers;
+using EtcdNet.Memory;
 
 namespace EtcdNet.Http2.Protocol;
 
@@ -8,14 +8,14 @@ internal readonly struct ConnectionArrays(Action<long>? buffered)
 {
     public byte[] Rent(int bytes)
     {
-        byte[] array = ArrayPool<byte>.Shared.Rent(bytes);
+        byte[] array = BoundedArrayPool.Instance.Rent(bytes);
         Count(array.Length);
         return array;
     }
 
     public void Return(byte[] array)
     {
-        ArrayPool<byte>.Shared.Return(array);
+        BoundedArrayPool.Instance.Return(array);
         Count(-array.Length);
     }
 

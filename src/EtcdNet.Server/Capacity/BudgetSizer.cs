@@ -1,5 +1,6 @@
 using EtcdNet.Memory;
 using EtcdNet.Server.Consensus.Snapshots;
+using EtcdNet.Server.Options;
 
 namespace EtcdNet.Server.Capacity;
 
@@ -9,15 +10,17 @@ namespace EtcdNet.Server.Capacity;
 /// </summary>
 internal sealed class BudgetSizer : IDisposable
 {
+    private const long ConfiguredBytesMin = 8 << 20;
+
     private static readonly TimeSpan s_interval = TimeSpan.FromSeconds(1);
 
     private readonly ITimer _timer;
 
-    /// <param name="heapLimit">Returns the current heap limit.</param>
+    /// <param name="options">The heap limit, and the size that overrides it.</param>
     /// <param name="stateBytes">Returns the estimated memory of the stored state.</param>
     /// <param name="snapshots">Tells when a second state is in memory.</param>
     /// <param name="time">The clock.</param>
-    public BudgetSizer(Func<long> heapLimit, Func<long> stateBytes, IncomingSnapshots snapshots, TimeProvider time)
+    public BudgetSizer(MemberOptions options, Func<long> stateBytes, IncomingSnapshots snapshots, TimeProvider time)
     {
         Budget = new MemoryBudget(Size(), time);
         _timer = time.CreateTimer(_ => Budget.Resize(Size()), null, s_interval, s_interval);
@@ -25,7 +28,10 @@ internal sealed class BudgetSizer : IDisposable
 
         long Size()
         {
-            (long heap, long state) = (heapLimit(), stateBytes());
+            long unlimited = MemoryBudget.Unlimited.Bytes;
+            if (options.MemoryBudgetBytes is not 0 and var configured)
+                return configured < 0 ? unlimited : Math.Clamp(configured, ConfiguredBytesMin, unlimited);
+            (long heap, long state) = (options.HeapLimit(), stateBytes());
             // The size of an incoming state is unknown, and it can be much larger than that of an outdated member.
             return SizeOf(heap, snapshots.IsInProgress ? state + Math.Max(state, heap / 4) : state);
         }

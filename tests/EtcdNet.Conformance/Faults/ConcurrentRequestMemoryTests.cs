@@ -42,6 +42,41 @@ public sealed class ConcurrentRequestMemoryTests
         Assert.Equal(GrpcStatus.OK, (await client.PutAsync("k", "v")).Status);
     }
 
+    [Theory]
+    [InlineData(0, 47 << 20, 48 << 20)]
+    [InlineData(1000, 8 << 20, 8 << 20)]
+    [InlineData(-1, 1e15, 1e18)]
+    public async Task The_flag_overrides_the_derived_budget(long flag, double min, double max)
+    {
+        await using ServerProcess server = await StartAsync($"--etcdnet-memory-budget-bytes={flag}");
+        using var http = new HttpClient();
+        string line = (await http.GetStringAsync(new Uri(server.ClientUrl, "metrics"))).Split('\n')
+            .Single(static line => line.StartsWith("etcdnet_memory_budget_bytes ", StringComparison.Ordinal));
+        Assert.InRange(double.Parse(line.Split(' ')[1]), min, max);
+    }
+
+    [Fact]
+    public async Task The_error_for_an_anonymous_caller_does_not_depend_on_the_stored_data()
+    {
+        await using ServerProcess server = await StartAsync();
+        using var client = new EtcdClient(server.ClientUrl);
+        _ = (await client.PutAsync(new PutRequest { Key = Text("secret"), Value = s_value })).Answer;
+        await AuthAsync("UserAdd", new AuthUserAddRequest { Name = "root", Password = "pw" });
+        await AuthAsync("UserGrantRole", new AuthUserGrantRoleRequest { User = "root", Role = "root" });
+        await AuthAsync("AuthEnable", new AuthEnableRequest());
+        foreach (string key in (string[])["secret", "absent"])
+        {
+            var put = new PutRequest { Key = Text(key), Value = Text(new string('v', 1_600_000)), PrevKv = true };
+            var txn = new TxnRequest { Success = { new RequestOp { RequestPut = put } } };
+            Assert.Equal("etcdserver: request is too large", (await client.PutAsync(put)).Message);
+            Assert.Equal("etcdserver: request is too large", (await client.TxnAsync(txn)).Message);
+        }
+
+        // These responses consist of a header only, so one type can read them all.
+        async Task AuthAsync(string method, IMessage request) =>
+            _ = (await client.Grpc.CallAsync<AuthEnableResponse>("/etcdserverpb.Auth/" + method, request)).Answer;
+    }
+
     private static ByteString Text(string text) => ByteString.CopyFromUtf8(text);
 
     private static async Task BurstAsync<T>(Func<Task<GrpcReply<T>>> call, int values)
@@ -59,13 +94,13 @@ public sealed class ConcurrentRequestMemoryTests
         Assert.Contains(GrpcStatus.OK, results);
     }
 
-    private static async Task<ServerProcess> StartAsync()
+    private static async Task<ServerProcess> StartAsync(string flag = "--unsafe-no-fsync")
     {
         var place = ServerPlace.OnLoopback("default") with
         {
             Environment = new Dictionary<string, string> { ["DOTNET_GCHeapHardLimit"] = "6000000" },
         };
-        var server = ServerProcess.Create(ServerTarget.EtcdNet, place, null, "--unsafe-no-fsync");
+        var server = ServerProcess.Create(ServerTarget.EtcdNet, place, null, flag);
         await server.StartAsync();
         return server;
     }

@@ -73,7 +73,8 @@ public sealed class MemoryQuotaTests
     public void The_budget_makes_room_for_an_incoming_snapshot()
     {
         var (time, snapshots) = (new ManualTimeProvider(), new IncomingSnapshots());
-        using var sizer = new BudgetSizer(() => 400 * MiB, () => 100 * MiB, snapshots, time);
+        using var sizer = new BudgetSizer(
+            MemberYard.Options with { HeapLimit = () => 400 * MiB }, () => 100 * MiB, snapshots, time);
         long before = sizer.Budget.Bytes;
 
         Assert.True(snapshots.TryBegin());

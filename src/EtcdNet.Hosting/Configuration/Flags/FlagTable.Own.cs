@@ -25,6 +25,9 @@ public static partial class FlagTable
         new("etcdnet-memory-quota-bytes", FlagKind.Int, "0", FlagGroup.Member, FlagStatus.Built,
             "Estimated memory for keys, revisions and leases, in bytes, at which the NOSPACE alarm is raised "
             + "(0: derived from the memory limit of the process; negative: unlimited).") { Versions = "EtcdNet" },
+        new("etcdnet-memory-budget-bytes", FlagKind.Int, "0", FlagGroup.Member, FlagStatus.Built,
+            "Memory for connections and work in flight, in bytes; values below 8 MiB count as 8 MiB "
+            + "(0: derived from the memory limit of the process; negative: unlimited).") { Versions = "EtcdNet" },
         new("etcdnet-policy-file", FlagKind.Text, "", FlagGroup.Member, FlagStatus.Built,
             "Path to a YAML file with limits per client and quotas per key prefix. It is reloaded when it changes.")
             { Versions = "EtcdNet" },

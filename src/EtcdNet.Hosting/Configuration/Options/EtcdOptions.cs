@@ -169,6 +169,9 @@ public sealed record EtcdOptions
     /// </summary>
     public long MemoryQuotaBytes { get; init; }
 
+    /// <summary>The memory budget in bytes. 0 derives it from the heap limit, and a negative value lifts it.</summary>
+    public long MemoryBudgetBytes { get; init; }
+
     /// <summary>Automatic promotion and disarming; null if both are off.</summary>
     public Server.Options.AutoRecoveryOptions? AutoRecovery { get; init; }
 
