@@ -12,6 +12,7 @@ using EtcdNet.Hosting.Observability;
 using EtcdNet.Hosting.Platform;
 using EtcdNet.Hosting.Policies;
 using EtcdNet.Hosting.Rpc;
+using EtcdNet.Memory;
 using EtcdNet.Server;
 using EtcdNet.Server.Metrics;
 using EtcdNet.StateMachine.Errors;
@@ -168,6 +169,7 @@ internal sealed class Listeners : IAsyncDisposable
     private static GrpcServerOptions ClientOptions(EtcdOptions options, int maxConnections, CallObserver observer, ServerLog log) => new()
     {
         Transport = options.Transport,
+        TimeProvider = FailureScope.Clock,
         MaxReceiveMessageSize = checked((int)options.MaxRequestBytes) + ReceiveOverheadBytes,
         MaxConnections = maxConnections,
         ConnectionLimitReached = detail => log.Limits.Report(Limit.ClientConnections, detail),
@@ -211,6 +213,7 @@ internal sealed class Listeners : IAsyncDisposable
         new()
         {
             Transport = options.Transport,
+            TimeProvider = FailureScope.Clock,
             MaxConnections = connections / 8,
             ConnectionLimitReached = detail => log.Limits.Report(limit, detail),
             Http2LimitReached = detail => log.Limits.Report(Limit.Http2, detail),

@@ -9,8 +9,12 @@ internal sealed class UnstableLog(ulong offset, RaftTrace trace)
 {
     private const int MinCapacity = 64;
 
+    // Slots cannot be cleared, so the array keeps its stable entries alive. It is replaced at this much payload.
+    private const ulong StableBytesMax = 256 << 10;
+
     private Entry[] _buffer = [];
     private int _start;
+    private ulong _stableBytes;
 
     /// <summary>
     /// The end of the array slots that this log owns. <c>TruncateAndAppend</c> may take over the array of a
@@ -100,6 +104,7 @@ internal sealed class UnstableLog(ulong offset, RaftTrace trace)
         var stable = (int)(id.Index + 1 - Offset);
         Offset = id.Index + 1;
         OffsetInProgress = Math.Max(OffsetInProgress, Offset);
+        _stableBytes += EntrySize.Payload(_buffer.AsSpan(_start, stable));
         _start += stable;
         Count -= stable;
         Shrink();
@@ -178,17 +183,18 @@ internal sealed class UnstableLog(ulong offset, RaftTrace trace)
         var needed = keep + room;
         var moved = new Entry[Math.Max(MinCapacity, keep == 0 ? needed : 2 * needed)];
         _buffer.AsSpan(_start, keep).CopyTo(moved);
-        (_buffer, _start, _end, Count) = (moved, 0, moved.Length, keep);
+        (_buffer, _start, _end, Count, _stableBytes) = (moved, 0, moved.Length, keep, 0);
     }
 
-    private void Release() => (_buffer, _start, _end, Count) = ([], 0, 0, 0);
+    private void Release() => (_buffer, _start, _end, Count, _stableBytes) = ([], 0, 0, 0, 0);
 
-    /// <summary>Releases the payloads of stable entries, at amortized constant cost per entry.</summary>
+    /// <summary>Releases the payloads of stable entries, at amortized constant cost per entry or byte.</summary>
     private void Shrink()
     {
-        if (Count == 0 && 2 * _start >= _end)
+        var holdsMuch = _stableBytes >= StableBytesMax + (256 * (ulong)Count);
+        if (Count == 0 && (holdsMuch || 2 * _start >= _end))
             Release();
-        else if (Count > 0 && _start > MinCapacity && _start > 4 * Count)
+        else if (Count > 0 && (holdsMuch || (_start > MinCapacity && _start > 4 * Count)))
             Move(Count, 0);
     }
 }

@@ -130,7 +130,7 @@ public sealed partial class WatchHub : IWatchSink
         // has no batch, the watcher reads its events from the history.
         _inbox.Add(revision, batch);
         if ((batch is not null || WantsEvents) && Interlocked.Exchange(ref _scheduled, 1) == 0)
-            ThreadPool.UnsafeQueueUserWorkItem(static hub => hub.Deliver(), this, preferLocal: false);
+            FailureScope.Queue(FailureScope.Current, static hub => hub.Deliver(), this);
     }
 
     /// <summary>

@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using EtcdNet.Raft;
 using EtcdNet.Server.Consensus;
 using EtcdNet.Server.Consensus.Proposals;
@@ -82,6 +83,31 @@ public sealed class EntryLimitsTests
             _member.Settle();
         }
         Assert.Equal(first + 6 + 1 + 9, _member.Loop.Node.LastIndex);
+    }
+
+    [Fact]
+    public void Raft_does_not_keep_a_large_entry_alive_once_it_is_durable()
+    {
+        var member = new LoopOfThree();
+        WeakReference data = Write(member);
+        GC.Collect();
+        Assert.False(data.IsAlive);
+        GC.KeepAlive(member);
+
+        [MethodImpl(MethodImplOptions.NoInlining)]
+        static WeakReference Write(LoopOfThree member)
+        {
+            member.Lead();
+            byte[] data = new byte[500_000];
+            member.Loop.Propose(1, data);
+            member.Settle();
+            member.Loop.Propose(2, new byte[1]);
+            member.Settle();
+            member.Sent.Clear();
+            member.Committed.Clear();
+            member.TrimLog();
+            return new WeakReference(data);
+        }
     }
 
     [Fact]

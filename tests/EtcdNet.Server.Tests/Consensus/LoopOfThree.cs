@@ -50,6 +50,9 @@ internal sealed class LoopOfThree : IRaftLoopOutput
     /// <summary>Each new leader, with the ID up to which the loop had proposed requests at that moment.</summary>
     public List<(ulong Leader, ulong LastProposed)> LeaderChanges { get; } = [];
 
+    /// <summary>Drops all entries from the stable log.</summary>
+    public void TrimLog() => _log.Trim(_log.LastIndex, 0, 0);
+
     /// <summary>Runs the loop until it is idle.</summary>
     public void Settle()
     {
