@@ -18,8 +18,8 @@ internal sealed class DatabaseSnapshots(
 {
     // The buffers grow to a few copies of the largest record, whose size is unknown.
     private const long BufferBytesMin = 512 << 10;
-    private const long BufferBytesMax = 6 << 20;
-    private const long RecordCopies = 4;
+    private const long BufferBytesMax = 10 << 20;
+    private const long RecordCopies = 6;
     private const long LeaseBytes = 128;
 
     private readonly ILogger _log = log.ForContext<DatabaseSnapshots>();
