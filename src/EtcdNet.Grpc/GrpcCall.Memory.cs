@@ -51,10 +51,10 @@ public sealed partial class GrpcCall
     /// <summary>Counts the call as a session. Returns false if it was rejected instead.</summary>
     internal bool TryAdmit()
     {
-        const int Bytes = BufferSizes.CallBytes;
-        if (Method.IsEssential ? Account.TryAddEssentialSession(Bytes) : Account.TryAddSession(Bytes))
+        int bytes = _host.Buffers.CallBytes;
+        if (Method.IsEssential ? Account.TryAddEssentialSession(bytes) : Account.TryAddSession(bytes))
         {
-            _sessionBytes = Bytes;
+            _sessionBytes = bytes;
             return true;
         }
         _rejection = OverBudget();

@@ -45,4 +45,7 @@ public abstract class GrpcTransport
 
     /// <summary>Creates the part of the transport that belongs to one host.</summary>
     internal abstract ITransportServer CreateServer(HostState host);
+
+    /// <summary>The memory of an open call, without its messages.</summary>
+    internal abstract int CallBytes { get; }
 }

@@ -15,7 +15,7 @@ internal sealed partial class HostState : IDisposable
     public HostState(GrpcServerOptions options)
     {
         Options = options;
-        Buffers = new BufferSizes(options.Memory);
+        Buffers = new BufferSizes(options.Memory, options.Transport.CallBytes);
         Observer = options.Observer;
         Stopping = _stopping.Token;
         Closing = _closing.Token;

@@ -115,7 +115,7 @@ internal sealed class GrpcApplication(
 
         MemoryAccount account = context.Connection?.Account ?? MemoryBudget.Unlimited.Internal;
         // Any request may be a health check or a lease renewal.
-        if (account.TryAddEssentialSession(BufferSizes.CallBytes))
+        if (account.TryAddEssentialSession(buffers.HttpRequestBytes))
             return ServeAdmittedAsync(context.Http, account, fallback);
         HttpResponse response = context.Http.Response;
         (response.StatusCode, response.ContentType) = (StatusCodes.Status503ServiceUnavailable, "text/plain");
@@ -136,7 +136,7 @@ internal sealed class GrpcApplication(
         }
         finally
         {
-            account.RemoveEssentialSession(BufferSizes.CallBytes);
+            account.RemoveEssentialSession(buffers.HttpRequestBytes);
         }
     }
 

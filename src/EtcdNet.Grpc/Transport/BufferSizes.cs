@@ -6,15 +6,18 @@ namespace EtcdNet.Grpc.Transport;
 /// Fits the transports' buffers to the memory budget at startup. A client fills them without asking, so their size
 /// determines how many requests can wait. A large budget leaves them at sizes that do not limit throughput.
 /// </summary>
-internal sealed class BufferSizes(MemoryBudget? budget)
+internal sealed class BufferSizes(MemoryBudget? budget, int callBytes)
 {
-    /// <summary>The memory of an open call or HTTP request, without its messages.</summary>
-    public const int CallBytes = 7 << 10;
-
     /// <summary>The memory that TLS adds to a connection, mostly in OpenSSL.</summary>
     public const int TlsBytes = 56 << 10;
 
     private readonly long _budget = budget?.Bytes ?? long.MaxValue;
+
+    /// <summary>The memory of an open gRPC call, without its messages.</summary>
+    public int CallBytes => callBytes;
+
+    /// <summary>The memory of any other open request, with the first block of its body.</summary>
+    public int HttpRequestBytes => callBytes + (4 << 10);
 
     /// <summary>The most that a client can send on a stream before the handler reads. At least HTTP/2's 64 KiB.</summary>
     public int StreamWindow => Scale(1024, 64 << 10, 768 << 10);

@@ -1,5 +1,5 @@
-using System.Buffers;
 using System.Buffers.Binary;
+using EtcdNet.Memory;
 using EtcdNet.Server.Consensus.Entries;
 
 namespace EtcdNet.Peer.Wire;
@@ -20,7 +20,7 @@ internal sealed class PeerFrameReader(Stream stream, Action<bool>? waiting = nul
     // Large enough for the default request limit, so that such an entry is not copied.
     private const int FirstBlock = 1600 << 10;
 
-    private byte[] _buffer = ArrayPool<byte>.Shared.Rent(BufferSize);
+    private byte[] _buffer = BoundedArrayPool.Instance.Rent(BufferSize);
     private int _start;
     private int _end;
 
@@ -88,7 +88,7 @@ internal sealed class PeerFrameReader(Stream stream, Action<bool>? waiting = nul
     {
         var buffer = Interlocked.Exchange(ref _buffer, []);
         if (buffer.Length > 0)
-            ArrayPool<byte>.Shared.Return(buffer);
+            BoundedArrayPool.Instance.Return(buffer);
     }
 
     private async ValueTask<int> FillBlockAsync(Memory<byte> block, CancellationToken cancellation)

@@ -1,5 +1,6 @@
 using System.Buffers;
 using System.Buffers.Binary;
+using EtcdNet.Memory;
 using EtcdNet.Raft;
 
 namespace EtcdNet.Peer.Wire;
@@ -37,7 +38,7 @@ internal static class SnapshotFrame
 
         // Grow the buffer as bytes arrive, because the declared length is untrusted.
         using var message = new MemoryStream();
-        var chunk = ArrayPool<byte>.Shared.Rent(64 << 10);
+        var chunk = BoundedArrayPool.Instance.Rent(64 << 10);
         try
         {
             while ((ulong)message.Length < length)
@@ -50,7 +51,7 @@ internal static class SnapshotFrame
         }
         finally
         {
-            ArrayPool<byte>.Shared.Return(chunk);
+            BoundedArrayPool.Instance.Return(chunk);
         }
 
         return MessageCodec.Read(message.ToArray());

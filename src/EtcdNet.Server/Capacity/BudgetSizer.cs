@@ -5,11 +5,13 @@ using EtcdNet.Server.Options;
 namespace EtcdNet.Server.Capacity;
 
 /// <summary>
-/// Keeps the memory budget at half of the heap that the stored state leaves free. The other half is for Raft, the
-/// store's buffers and garbage.
+/// Keeps the memory budget at half of the heap that the stored state and the member's own buffers leave free. The other
+/// half is for Raft, pools, overdrafts and garbage.
 /// </summary>
 internal sealed class BudgetSizer : IDisposable
 {
+    // What even a small member needs: FASTER's pages and tables, the buffers of the WAL and the store, and metrics.
+    private const long FixedBytes = 40 << 20;
     private const long ConfiguredBytesMin = 8 << 20;
 
     private static readonly TimeSpan s_interval = TimeSpan.FromSeconds(1);
@@ -42,5 +44,5 @@ internal sealed class BudgetSizer : IDisposable
     public void Dispose() => _timer.Dispose();
 
     // The minimum lets clients delete keys from a member whose state exceeds the default quota.
-    private static long SizeOf(long heap, long state) => Math.Max(heap / 8, (heap - state) / 2);
+    private static long SizeOf(long heap, long state) => Math.Max(heap / 8, (heap - FixedBytes - state) / 2);
 }

@@ -1,4 +1,4 @@
-using System.Buffers;
+using EtcdNet.Memory;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.Mvccpb;
 using EtcdNet.Protocol.Wire;
@@ -134,14 +134,14 @@ internal sealed partial class WatchResponseWriter(
     /// <summary>Writes an event that only one watcher receives, without caching its bytes.</summary>
     private async ValueTask WriteOnceAsync(ReadOnlyMemory<byte> head, Event message, CancellationToken cancellation)
     {
-        byte[] bytes = ArrayPool<byte>.Shared.Rent(message.CalculateSize() + NestedField.PrefixBytesMax);
+        byte[] bytes = BoundedArrayPool.Instance.Rent(message.CalculateSize() + NestedField.PrefixBytesMax);
         try
         {
             await _raw!.WriteRawAsync(head, bytes.AsMemory(0, WatchEvent.Marshal(message, bytes)), cancellation);
         }
         finally
         {
-            ArrayPool<byte>.Shared.Return(bytes);
+            BoundedArrayPool.Instance.Return(bytes);
         }
     }
 

@@ -20,6 +20,8 @@ internal sealed class EpollTransport() : GrpcTransport("epoll")
 
     public override IOutgoingSockets CreateOutgoingSockets(string threadName) => new OutgoingSockets(threadName);
 
+    internal override int CallBytes => 7 << 10;
+
     internal override ITransportServer CreateServer(HostState host) => new Server(host);
 
     [SuppressMessage("Design", "CA1001", Justification = "A CancellationTokenSource without a timer holds nothing.")]

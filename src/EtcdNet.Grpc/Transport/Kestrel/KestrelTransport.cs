@@ -14,6 +14,8 @@ namespace EtcdNet.Grpc.Transport.Kestrel;
 /// </summary>
 internal sealed class KestrelTransport() : GrpcTransport("kestrel")
 {
+    internal override int CallBytes => 11 << 10;
+
     internal override ITransportServer CreateServer(HostState host) => new Server(host);
 
     private sealed class Server(HostState host) : ITransportServer

@@ -1,5 +1,6 @@
 using System.Buffers;
 using System.Buffers.Binary;
+using EtcdNet.Memory;
 using EtcdNet.StateMachine;
 using EtcdNet.StateMachine.Mvcc;
 using EtcdNet.Storage;
@@ -103,7 +104,7 @@ internal static class StateStream
     {
         long sinceCheck = BytesPerCheck;
         byte[] header = new byte[RecordHeaderBytes];
-        byte[] bytes = ArrayPool<byte>.Shared.Rent(4096);
+        byte[] bytes = BoundedArrayPool.Instance.Rent(4096);
         ulong count = 0;
         try
         {
@@ -119,8 +120,8 @@ internal static class StateStream
                     throw new InvalidDataException($"the state is damaged: record of revision {main} with {length} bytes");
                 if (length > bytes.Length)
                 {
-                    ArrayPool<byte>.Shared.Return(bytes);
-                    bytes = ArrayPool<byte>.Shared.Rent(length);
+                    BoundedArrayPool.Instance.Return(bytes);
+                    bytes = BoundedArrayPool.Instance.Rent(length);
                 }
                 stream.ReadExactly(bytes, 0, length);
                 var revision = new Revision(main, BinaryPrimitives.ReadInt32LittleEndian(header.AsSpan(8)));
@@ -138,7 +139,7 @@ internal static class StateStream
         }
         finally
         {
-            ArrayPool<byte>.Shared.Return(bytes);
+            BoundedArrayPool.Instance.Return(bytes);
         }
         if (BinaryPrimitives.ReadUInt64LittleEndian(header.AsSpan(8)) != count)
             throw new InvalidDataException("the state is damaged: the record count does not match");
