@@ -66,7 +66,8 @@ internal sealed class MemberComponents : IDisposable
         var size = new StoreQuota(machine, options.QuotaBytes);
         var memory = new MemoryQuota(() => machine.Store.Footprint, () => MemorySizing.QuotaOf(options), log);
         memory.WarnWhenNearlyFull();
-        _budget = new BudgetSizer(options, () => memory.UsedBytes, core.Loop.Incoming, time);
+        _budget = new BudgetSizer(
+            options, () => memory.UsedBytes + V2Sizing.MemoryOf(machine.V2), core.Loop.Incoming, time);
         Headroom = new Headroom(size, memory, storage.Space);
         Quota = new QuotaGuard(size, memory, storage.Space, () => core.Pending.Bytes, alarm.Raise, time)
         {

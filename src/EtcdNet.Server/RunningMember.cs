@@ -73,7 +73,7 @@ public sealed class RunningMember : IAsyncDisposable, ICoreOwner
         storage.WriteFailed = _threads.Fail;
         _parts = new MemberComponents(
             options, storage, _core, OnRemoved, result => Checkpointed?.Invoke(result), time, log, _stopping.Token);
-        V2 = new V2Service(storage.Machine, _core, _stopping.Token);
+        V2 = new V2Service(storage.Machine, _core, options, _stopping.Token);
     }
 
     /// <summary>The services that implement the client API.</summary>

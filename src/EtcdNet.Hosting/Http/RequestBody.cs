@@ -9,6 +9,7 @@ namespace EtcdNet.Hosting.Http;
 /// <remarks>
 /// A message reserves nothing until more than <see cref="HeadBytes"/> have arrived, so announcing a length has no
 /// effect. It then reserves all that it can need at once, because partial reservations would wait for each other.
+/// A message of unknown length takes one intermediate step of <see cref="MediumBytes"/>.
 /// </remarks>
 /// <param name="reader">The body.</param>
 /// <param name="length">The declared length of the body, if any.</param>
@@ -22,6 +23,7 @@ internal sealed class RequestBody(PipeReader reader, long? length, int bytesMax,
     // Messages up to this size need no reservation. It is also the most that is read beyond the end of a message.
     private const int SmallBytes = 4 << 10;
     private const int HeadBytes = 16 << 10;
+    private const int MediumBytes = 128 << 10;
 
     // What the transport can buffer during a wait. The host does not set it for a WebSocket.
     private readonly long _readAheadBytes = Math.Max(memory.UnreadBytes, 64 << 10);
@@ -83,7 +85,7 @@ internal sealed class RequestBody(PipeReader reader, long? length, int bytesMax,
             return true;
         if (_end == bytesMax)
             return false;
-        long expected = read.IsCompleted ? _end + arrived : length ?? bytesMax;
+        long expected = read.IsCompleted ? _end + arrived : length ?? (_end < MediumBytes ? MediumBytes : bytesMax);
         await GrowAsync(Math.Min(expected, bytesMax), cancellation).ConfigureAwait(false);
         return true;
     }
@@ -121,7 +123,13 @@ internal sealed class RequestBody(PipeReader reader, long? length, int bytesMax,
             return;
         }
         memory.UnreadBytes = Math.Min(expected - _end, _readAheadBytes);
-        await memory.GrowToAsync(Copies * expected, cancellation).ConfigureAwait(false);
+        if (!memory.TryGrowTo(Copies * expected))
+        {
+            // Only the buffer exists so far. Holding more during the wait would block other messages.
+            memory.SetPaced(false);
+            memory.Resize(Math.Min(memory.Bytes, _bytes.Length));
+            await memory.GrowToAsync(Copies * expected, cancellation).ConfigureAwait(false);
+        }
         memory.SetPaced(true);
         MoveTo((int)Math.Min(expected, 4L * _end));
     }

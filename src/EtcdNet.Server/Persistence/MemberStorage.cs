@@ -324,7 +324,10 @@ internal sealed class MemberStorage : IStateStore, IDisposable
     }
 
     private static StateMachine.StateMachine NewMachine(FasterBackend backend, MemberOptions options) =>
-        new(backend, options.LeaseTtlMin, options.MaxLearners);
+        new(backend, options.LeaseTtlMin, options.MaxLearners)
+        {
+            V2 = { Store = { HistoryLimit = () => V2Sizing.HistoryBytes(options) } },
+        };
 
     private static RaftEntryLog OpenLog(
         MemberFiles store, StateMachine.StateMachine machine, HistoryFile? history, MemberOptions options, ILogger log)

@@ -19,7 +19,7 @@ public static class V2Limits
     /// </summary>
     public const long StoreBytesMax = 32 << 20;
 
-    /// <summary>The space beyond <see cref="StoreBytesMax"/> that only users and roles may use.</summary>
+    /// <summary>The most space beyond the store's limit that only users and roles may use.</summary>
     public const long AuthReserveBytes = 1 << 20;
 
     /// <summary>The maximum number of v2 watches per member.</summary>

@@ -4,6 +4,7 @@ using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Server.Consensus;
 using EtcdNet.Server.Consensus.Peers;
 using EtcdNet.Server.Consensus.Proposals;
+using EtcdNet.Server.Options;
 using EtcdNet.StateMachine.Errors;
 using EtcdNet.StateMachine.V2;
 using Google.Protobuf;
@@ -16,11 +17,13 @@ public sealed class V2Service
     private readonly StateMachine.StateMachine _machine;
     private readonly MemberCore _core;
     private readonly V2Readiness _readiness;
+    private readonly MemberOptions _options;
     private long _reservedBytes;
 
-    internal V2Service(StateMachine.StateMachine machine, MemberCore core, CancellationToken stopping)
+    internal V2Service(
+        StateMachine.StateMachine machine, MemberCore core, MemberOptions options, CancellationToken stopping)
     {
-        (_machine, _core, Stopping) = (machine, core, stopping);
+        (_machine, _core, _options, Stopping) = (machine, core, options, stopping);
         _readiness = new V2Readiness(
             core.State.MemberId, machine.V2, machine.Members, core.Proposer, core.Reads, () => core.Client);
     }
@@ -44,8 +47,8 @@ public sealed class V2Service
         DoAsync(request, null, cancellation);
 
     /// <summary>
-    /// Runs a request for a client whose writes are batched. Once such a write is proposed, it ignores
-    /// <paramref name="cancellation"/>, and its continuation may run on a socket thread and must be short.
+    /// Runs a request for a client whose writes are batched. The continuation of such a write may run on a socket
+    /// thread and must be short. Once any write is proposed, it ignores <paramref name="cancellation"/>.
     /// </summary>
     /// <exception cref="V2RejectedException">The request exceeds a limit, or the cluster is not ready.</exception>
     /// <exception cref="EtcdException">There is no leader, the request timed out, or the member stops.</exception>
@@ -102,10 +105,12 @@ public sealed class V2Service
         try
         {
             if (growth > 0)
-                CheckSpace(reserved, isAuth: request.Path[1] == '2');
+                CheckSpace(request, reserved);
             var entry = new InternalRaftRequest { V2 = request };
+            // A proposal outlives its client, so its growth must stay reserved if the client disconnects.
+            cancellation.ThrowIfCancellationRequested();
             ValueTask<IMessage> proposal = client is null
-                ? _core.Proposer.ProposeAsync(entry, cancellation)
+                ? _core.Proposer.ProposeAsync(entry, CancellationToken.None)
                 : _core.Proposer.ProposeAsync(entry, client, CancellationToken.None);
             return await proposal.ConfigureAwait(false) as V2Result
                 ?? throw V2Readiness.Incomplete(_core.State.MemberId);
@@ -118,15 +123,31 @@ public sealed class V2Service
 
     // Changes to users and roles ignore the NOSPACE alarm and may use a reserve beyond the size limit, so that a client
     // that fills the store cannot prevent the revocation of its own permissions.
-    private void CheckSpace(long reserved, bool isAuth)
+    private void CheckSpace(Request request, long reserved)
     {
         const int Status = (int)HttpStatusCode.InsufficientStorage;
+        bool isAuth = request.Path[1] == '2';
+        long size = Store.SizeInBytes + reserved;
         if (_machine.Alarms.HasNoSpace && !isAuth)
             throw new V2RejectedException(Status, "the cluster has a NOSPACE alarm; free space and disarm it");
-        if (Store.SizeInBytes + reserved > V2Limits.StoreBytesMax + (isAuth ? V2Limits.AuthReserveBytes : 0))
+        if (size > V2Limits.StoreBytesMax + (isAuth ? V2Limits.AuthReserveBytes : 0))
             throw new V2RejectedException(
                 Status,
                 $"the v2 store would exceed its limit of {V2Limits.StoreBytesMax >> 20} MiB; delete keys first");
+        long limit = V2Sizing.StoreBytes(_options);
+        if (limit >= V2Limits.StoreBytesMax)
+            return;
+        // The other members admit writes at the same time, so each may use only its share of the free space.
+        long free = limit + (isAuth ? Math.Min(limit / 8, V2Limits.AuthReserveBytes) : 0) - (size - reserved);
+        long share = Math.Max(0, free) / Math.Max(1, _machine.Members.Members.Count);
+        // A store that was filled with a larger heap stays usable, because writes that do not enlarge it are allowed.
+        if (reserved > share && !(request.Method == "PUT" && Store.FitsInPlace(request.Path, request.Val)))
+        {
+            throw new V2RejectedException(
+                Status,
+                $"the v2 store is limited to {limit >> 10} KiB, and this member can add {share >> 10} KiB at a time; "
+                + "delete keys first, or raise the memory limit");
+        }
     }
 
     private void ThrowIfUnknown()

@@ -37,7 +37,13 @@ internal sealed class EventHistory(ulong index)
         _entries.Enqueue((change, size));
         _bytes += size;
         LastIndex++;
-        while (_entries.Count > Capacity || _bytes > BytesMax)
+        Trim(BytesMax);
+    }
+
+    /// <summary>Drops the oldest events until the rest fit in the capacity and the given size.</summary>
+    public void Trim(long bytesMax)
+    {
+        while (_entries.Count > Capacity || _bytes > bytesMax)
             _bytes -= _entries.Dequeue().Size;
     }
 

@@ -7,6 +7,8 @@ namespace EtcdNet.StateMachine.V2;
 /// <summary>Writes the v2 store in the JSON format of etcd's snapshots.</summary>
 internal static class StoreJsonWriter
 {
+    private const int SegmentChars = 1024;
+
     public static JsonWriterOptions Options => new() { MaxDepth = int.MaxValue };
 
     public static void Write(
@@ -85,7 +87,7 @@ internal static class StoreJsonWriter
         json.WriteNumber("CreatedIndex"u8, node.CreatedIndex);
         json.WriteNumber("ModifiedIndex"u8, node.ModifiedIndex);
         json.WriteString("ExpireTime"u8, StoreTime.Format(node.Expiration));
-        json.WriteString("Value"u8, node.Value);
+        WriteValue(json, "Value"u8, node.Value);
         // This EtcdNet-specific field preserves the order of nodes with equal expiration times. etcd ignores it.
         if (node.Expiration != 0)
             json.WriteNumber("ExpiryPosition"u8, node.HeapPosition);
@@ -93,6 +95,15 @@ internal static class StoreJsonWriter
             json.WriteStartObject("Children"u8);
         else
             json.WriteNull("Children"u8);
+    }
+
+    // To escape a string in one piece, the writer would take 12 bytes per character from a pool that then keeps them.
+    private static void WriteValue(Utf8JsonWriter json, ReadOnlySpan<byte> name, ReadOnlySpan<char> value)
+    {
+        json.WritePropertyName(name);
+        for (; value.Length > SegmentChars; value = value[SegmentChars..])
+            json.WriteStringValueSegment(value[..SegmentChars], isFinalSegment: false);
+        json.WriteStringValueSegment(value, isFinalSegment: true);
     }
 
     private static void EndNode(Utf8JsonWriter json, StoreNode node)
@@ -149,7 +160,7 @@ internal static class StoreJsonWriter
         json.WriteStartObject(name);
         json.WriteString("key"u8, node.Key);
         if (node.HasValue)
-            json.WriteString("value"u8, node.Value);
+            WriteValue(json, "value"u8, node.Value);
         if (node.Dir)
             json.WriteBoolean("dir"u8, true);
         if (node.Expiration != 0)

@@ -72,7 +72,7 @@ public sealed class V2State
     internal V2Image Capture() => _image ??= _isKnown
         ? new V2Image
         {
-            Store = UnsafeByteOperations.UnsafeWrap(Store.Save()),
+            Store = UnsafeByteOperations.UnsafeWrap(Store.SaveToBuffer()),
             Used = _isUsed,
             HasData = Store.HasUserData,
         }

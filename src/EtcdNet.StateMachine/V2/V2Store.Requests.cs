@@ -35,7 +35,7 @@ public sealed partial class V2Store
                 "SYNC" => Expire(r.Time),
                 _ => InternalError("etcdserver: unknown method"),
             };
-            PublishSize();
+            TrimAndPublishSize();
             return result;
         }
     }

@@ -13,6 +13,9 @@ public sealed partial class V2Store
 {
     private const string AuthSwitch = "/2/enabled";
 
+    // Room for the JSON around the nodes and events, and for the space that the writer requests in advance.
+    private const int SaveSlackBytes = 32 << 10;
+
     private readonly Lock _lock = new();
     private readonly WatchRegistry _watches = new();
 
@@ -38,11 +41,17 @@ public sealed partial class V2Store
         _tree = tree;
         _history = history;
         _statistics = statistics;
-        PublishSize();
+        TrimAndPublishSize();
     }
 
     /// <summary>Whether the TTL of a directory can be updated. etcd 3.4 allows that; 3.5 fails the request.</summary>
     public bool UpdatesDirectories { get; set; }
+
+    /// <summary>
+    /// Returns a further limit on the size of the event history in JSON. It may differ between members, because only
+    /// local watches read the history.
+    /// </summary>
+    public Func<long> HistoryLimit { get; set; } = static () => EventHistory.BytesMax;
 
     /// <summary>The index of the latest write.</summary>
     public ulong Index
@@ -145,12 +154,16 @@ public sealed partial class V2Store
     }
 
     /// <summary>Returns the store as etcd's snapshot JSON, without the membership.</summary>
-    public byte[] Save()
+    public byte[] Save() => SaveToBuffer().ToArray();
+
+    /// <summary>Like <see cref="Save()"/>, but allocates only one buffer, which can be larger than the JSON.</summary>
+    public ReadOnlyMemory<byte> SaveToBuffer()
     {
-        var buffer = new ArrayBufferWriter<byte>();
+        var buffer = new ArrayBufferWriter<byte>(
+            (int)Math.Min(SizeWithHistoryInBytes + SaveSlackBytes, Array.MaxLength));
         using (var json = new Utf8JsonWriter(buffer, StoreJsonWriter.Options))
             Save(json, null);
-        return buffer.WrittenSpan.ToArray();
+        return buffer.WrittenMemory;
     }
 
     /// <summary>Writes the store as etcd's snapshot JSON. The callback writes the node <c>/0</c>.</summary>
@@ -168,7 +181,7 @@ public sealed partial class V2Store
             _tree = other._tree;
             _history = other._history;
             _statistics = other._statistics;
-            PublishSize();
+            TrimAndPublishSize();
             _watches.CloseAll();
         }
     }
@@ -182,7 +195,7 @@ public sealed partial class V2Store
         lock (_lock)
         {
             _history.AddMembershipWrites(count);
-            PublishSize();
+            TrimAndPublishSize();
         }
     }
 
@@ -192,7 +205,7 @@ public sealed partial class V2Store
         lock (_lock)
         {
             _history = new EventHistory(index);
-            PublishSize();
+            TrimAndPublishSize();
             _watches.CloseAll();
         }
     }
@@ -211,6 +224,15 @@ public sealed partial class V2Store
         path = StorePath.Clean(path);
         lock (_lock)
             return _tree.FindClosest(path) is var node && node.Path == path ? node.Value.Length : 0;
+    }
+
+    /// <summary>Returns whether a key exists and the store would not grow if it had the given value.</summary>
+    public bool FitsInPlace(string path, string value)
+    {
+        path = StorePath.Clean(path);
+        long size = JsonSize.Of(value);
+        lock (_lock)
+            return _tree.FindClosest(path) is var node && node.Path == path && size <= JsonSize.Of(node.Value);
     }
 
     /// <summary>Waits for changes at or after an index. Index 0 stands for the next write.</summary>
@@ -293,5 +315,9 @@ public sealed partial class V2Store
     }
 
     // Must follow every change to the tree or the history, before the lock is released.
-    private void PublishSize() => Volatile.Write(ref _sizeWithHistory, _tree.SizeInBytes + _history.SizeInBytes);
+    private void TrimAndPublishSize()
+    {
+        _history.Trim(HistoryLimit());
+        Volatile.Write(ref _sizeWithHistory, _tree.SizeInBytes + _history.SizeInBytes);
+    }
 }

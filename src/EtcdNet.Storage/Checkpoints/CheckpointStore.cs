@@ -219,8 +219,22 @@ public sealed class CheckpointStore
         byte[] bytes = CheckpointManifest.Encode(checkpoint);
         string path = Path.Combine(_directory, CheckpointManifest.FileName(checkpoint.Sequence));
         _disk.Replace(path, bytes);
-        if (!_disk.ReadAll(path, CheckpointManifest.BytesMax).AsSpan().SequenceEqual(bytes))
+        if (bytes.Length > CheckpointManifest.BytesMax || !HasContents(path, bytes))
             throw new DiskFailedException("read back", path, "the manifest is not what was written");
+    }
+
+    // Compares in pieces, because a manifest contains the whole v2 store.
+    private bool HasContents(string path, ReadOnlySpan<byte> expected)
+    {
+        using IDiskFile file = _disk.Open(path, DiskOpenMode.Read);
+        byte[] buffer = new byte[Math.Min(expected.Length, 64 << 10)];
+        for (int at = 0; at < expected.Length; at += buffer.Length)
+        {
+            Span<byte> piece = buffer.AsSpan(0, Math.Min(buffer.Length, expected.Length - at));
+            if (file.Read(at, piece) != piece.Length || !expected[at..].StartsWith(piece))
+                return false;
+        }
+        return file.Length == expected.Length;
     }
 
     private void Remove(string directory)

@@ -13,6 +13,7 @@ namespace EtcdNet.Host.Tests.Http;
 public sealed class RequestBodyTests
 {
     private const int BytesMax = 200_000;
+    private const int MediumBytes = 128 << 10;
 
     private readonly MemoryBudget _budget = new TestBudget().Budget;
     private readonly Pipe _pipe = new(new PipeOptions(pauseWriterThreshold: 0));
@@ -28,11 +29,28 @@ public sealed class RequestBodyTests
             await ReceiveAsync(body, 16_000);
             Assert.Equal(0, memory.Bytes);
             await ReceiveAsync(body, 50_000);
-            Assert.Equal((5 * (length ?? BytesMax), true), (memory.Bytes, memory.IsPacedByClient));
+            Assert.Equal((5 * (length ?? MediumBytes), true), (memory.Bytes, memory.IsPacedByClient));
             await _pipe.Writer.CompleteAsync();
             Assert.True(await body.TryReadAllAsync(CancellationToken.None));
         }
         Assert.Equal((250_000, false, 0), (memory.Bytes, memory.IsPacedByClient, _budget.UsedBySessions));
+    }
+
+    [Fact]
+    public async Task A_body_that_outgrows_the_intermediate_size_holds_only_its_buffer_while_it_waits()
+    {
+        using var memory = new MemoryReservation(_budget.Internal);
+        using var other = new MemoryReservation(_budget.Internal);
+        using var body = new RequestBody(_pipe.Reader, null, 1 << 20, memory);
+        _budget.Resize(16 << 20);
+        other.Charge(_budget.DataBytes);
+        await ReceiveAsync(body, MediumBytes).WaitAsync(TimeSpan.FromSeconds(60));
+
+        Task receiving = ReceiveAsync(body, MediumBytes + 1);
+        Assert.Equal((MediumBytes, false), (memory.Bytes, memory.IsPacedByClient));
+        other.Release(other.Bytes);
+        await receiving;
+        Assert.Equal((5 << 20, true), (memory.Bytes, memory.IsPacedByClient));
     }
 
     [Fact]

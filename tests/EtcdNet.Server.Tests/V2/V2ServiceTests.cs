@@ -96,6 +96,7 @@ public sealed class V2ServiceTests
     public async Task Limits_reject_growth_and_waiting_clients_but_never_a_delete()
     {
         await using var world = new ClusterWorld(1);
+        world.Adjust = static options => options with { HeapLimit = static () => 2L << 30 };
         await world.StartAllAsync();
         RunningMember member = world[1];
         // Control characters take six bytes each in JSON.

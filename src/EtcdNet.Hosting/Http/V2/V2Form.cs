@@ -14,6 +14,9 @@ namespace EtcdNet.Hosting.Http.V2;
 /// </summary>
 internal sealed class V2Form
 {
+    // The body, its decoded bytes, the value in UTF-16 (2), and three copies for the proposal.
+    private const int BodyCopies = 7;
+
     private const string FormType = "application/x-www-form-urlencoded";
 
     private static readonly FrozenSet<string> s_names = FrozenSet.Create(
@@ -39,7 +42,7 @@ internal sealed class V2Form
         HttpRequest request = context.Request;
         if (request.Method is "PUT" or "POST" && IsForm(request.ContentType))
         {
-            using var body = new RequestBody(context, bodyBytesMax);
+            using var body = new RequestBody(context, bodyBytesMax) { Copies = BodyCopies };
             if (!await body.TryReadAllAsync(context.RequestAborted).ConfigureAwait(false))
                 throw V2Rejections.TooLarge();
             form.Add(body.Buffered.Span);

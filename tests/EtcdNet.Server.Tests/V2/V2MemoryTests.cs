@@ -1,0 +1,78 @@
+using System.Text;
+using System.Text.Json;
+using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Server.Tests.Cluster;
+using EtcdNet.Server.V2;
+using EtcdNet.StateMachine.V2;
+
+namespace EtcdNet.Server.Tests.V2;
+
+/// <summary>The v2 store and its copies fit in the heap.</summary>
+public sealed class V2MemoryTests
+{
+    private const long Heap = 64 << 20;
+
+    [Fact]
+    public async Task The_heap_limits_the_store_and_the_history_of_every_member()
+    {
+        await using var world = new ClusterWorld(3);
+        world.Adjust = static options => options with { HeapLimit = static () => Heap };
+        await world.StartAllAsync();
+        RunningMember leader = await world.LeaderAsync();
+        // Three such writes through different members would exceed the limit together.
+        await AssertFullAsync(WriteAsync(leader, "/1/large", 400_000));
+        for (int i = 0; i < 10; i++)
+            await WriteAsync(leader, $"/1/{i % 8}", 100_000);
+
+        await AssertFullAsync(WriteAsync(leader, "/1/more", 100_000));
+        await WriteAsync(leader, "/2/roles/guest", 100_000);
+        await world.AgreeAsync();
+        Assert.All(world.Running, static member => Assert.InRange(HistoryBytes(member), 1, Heap / 128));
+    }
+
+    [Fact]
+    public async Task A_store_from_a_larger_heap_opens_and_accepts_writes_that_do_not_enlarge_it()
+    {
+        await using var world = new ClusterWorld(1);
+        await world.StartAllAsync();
+        for (int i = 0; i < 4; i++)
+            await WriteAsync(world[1], $"/1/{i}", 400_000);
+        await world.StopAsync(1);
+        world.Adjust = static options => options with { HeapLimit = static () => Heap };
+        await world.StartAsync(1);
+
+        Assert.InRange(HistoryBytes(world[1]), 1, Heap / 128);
+        await WriteAsync(world[1], "/1/0", 400_000);
+        await AssertFullAsync(WriteAsync(world[1], "/1/0", 400_001));
+        await AssertFullAsync(WriteAsync(world[1], "/1/new", 0));
+        await AssertFullAsync(WriteAsync(world[1], "/1", 0, "POST"));
+        Assert.Equal(400_000, world[1].V2.Store.ValueLength("/1/3"));
+    }
+
+    [Fact]
+    public void A_save_allocates_one_copy_and_keeps_characters_that_span_segments()
+    {
+        string value = string.Concat(Enumerable.Repeat("\"\U0001F600" + new string('v', 98), 10_000));
+        var store = new V2Store();
+        store.Apply(new Request { Method = "PUT", Path = "/1/a", Val = value });
+
+        long before = GC.GetAllocatedBytesForCurrentThread();
+        ReadOnlyMemory<byte> json = store.SaveToBuffer();
+        Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - before, json.Length, json.Length * 5L / 4);
+        Assert.True(json.Span.IndexOf(Encoding.UTF8.GetBytes($"\"Value\":\"{JsonEncodedText.Encode(value)}\",")) > 0);
+        Assert.Equal(value, V2Store.Load(json).Get("/1/a", recursive: false).Event.Node.Value);
+    }
+
+    private static long HistoryBytes(RunningMember member) =>
+        member.V2.Store.SizeWithHistoryInBytes - member.V2.Store.SizeInBytes;
+
+    private static async Task AssertFullAsync(Task write) =>
+        Assert.Equal(507, (await Assert.ThrowsAsync<V2RejectedException>(() => write)).HttpStatus);
+
+    private static Task WriteAsync(RunningMember member, string path, int bytes, string method = "PUT") =>
+        ClusterWorld.RetryAsync(async () =>
+        {
+            var request = new Request { Method = method, Path = path, Val = new string('v', bytes) };
+            Assert.Null((await member.V2.DoAsync(request, CancellationToken.None)).Error);
+        });
+}
