@@ -54,6 +54,9 @@ internal sealed class HubWatcher(WatchStream stream, long id, WatcherParameters 
     /// </summary>
     public long NextRevision { get; set; }
 
+    /// <summary>The memory of the first event that an unsynced watcher has missed, or 0 if it is unknown.</summary>
+    public long MissedBytes { get; set; }
+
     /// <summary>Whether an event was queued or written since the last tick of the progress timer.</summary>
     public bool Active { get; set; }
 }

@@ -414,7 +414,7 @@ public sealed partial class WatchHub : IWatchSink
                 continue;
             _synced.Remove(watcher);
             watcher.NextRevision = batch.Revision;
-            MarkUnsyncedUnderLock(watcher);
+            MarkUnsyncedUnderLock(watcher, slice.Events[0].Source.Footprint);
         }
         if (bucket.Count > 0 && slice.Events.Length < batch.Events.Length)
             batch.Grow((long)slice.Events.Length * IntPtr.Size);
@@ -439,8 +439,9 @@ public sealed partial class WatchHub : IWatchSink
         }
     }
 
-    private void MarkUnsyncedUnderLock(HubWatcher watcher)
+    private void MarkUnsyncedUnderLock(HubWatcher watcher, long missedBytes = 0)
     {
+        watcher.MissedBytes = missedBytes;
         watcher.State = WatcherState.Unsynced;
         _unsynced++;
         watcher.Stream.AddBehind(watcher);

@@ -124,6 +124,9 @@ internal sealed class WatchSessionWriter(WatchHub hub, WatchStream stream, IHead
                 WantsPrevious = equal.Any(static watcher => watcher.PreviousPair),
             };
             job.Watchers.AddRange(equal);
+            // Otherwise every stream would read a large value only to learn that it must wait for memory.
+            if (job.Watchers[0].MissedBytes is var missed && missed > hub.Options.CatchUpBytesMax)
+                job.NeededBytes = missed + WatchMemory.GuaranteedBytes;
             _jobs.Enqueue(job);
         }
     }

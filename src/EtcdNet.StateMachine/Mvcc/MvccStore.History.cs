@@ -10,7 +10,8 @@ public sealed partial class MvccStore
         ReadView view = View;
         Invariant.Check(to <= view.CurrentRevision);
         ThrowIfCompacted(from);
-        return new HistoryCursor(this, _records, KeyRange.Of(key, rangeEnd), from, to, HistoryCursor.WindowOf(bytesMax));
+        int windowSize = HistoryCursor.WindowOf(bytesMax);
+        return new HistoryCursor(this, _records, KeyRange.Of(key, rangeEnd), from, to, windowSize);
     }
 
     /// <summary>

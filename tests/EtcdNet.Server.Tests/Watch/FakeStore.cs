@@ -74,7 +74,8 @@ internal sealed class FakeStore : IHistory
             return [.. _revisions.SelectMany(static events => events).Where(one => one.Revision.Main >= from && wanted(one))];
     }
 
-    public IHistoryCursor Open(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> rangeEnd, long from, long to, long bytesMax)
+    public IHistoryCursor Open(
+        ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> rangeEnd, long from, long to, long bytesMax)
     {
         Interlocked.Increment(ref _opened);
         Check(from);
