@@ -11,6 +11,7 @@ namespace EtcdNet.Memory;
 public sealed class BoundedArrayPool(Func<long> retainedMax) : ArrayPool<byte>
 {
     private const int SmallBytesMax = 16 << 10;
+    private const int LargeStepBytes = 256 << 10;
     private const int PooledBytesMax = 1 << 30;
 
     private readonly Lock _gate = new();
@@ -20,15 +21,17 @@ public sealed class BoundedArrayPool(Func<long> retainedMax) : ArrayPool<byte>
     /// <summary>The heap limit of the process, which must be updated when it changes.</summary>
     public static long HeapLimit { get; set; } = GC.GetGCMemoryInfo().TotalAvailableMemoryBytes;
 
-    /// <summary>The pool of the process. It retains 1/16 of the heap limit, and at most 64 MiB.</summary>
-    public static BoundedArrayPool Instance { get; } = new(static () => Math.Min(HeapLimit / 16, 64 << 20));
+    /// <summary>The pool of the process. It retains 1/32 of the heap limit, and at most 64 MiB.</summary>
+    public static BoundedArrayPool Instance { get; } = new(static () => Math.Min(HeapLimit / 32, 64 << 20));
 
     /// <inheritdoc/>
     public override byte[] Rent(int minimumLength)
     {
         if (minimumLength is <= SmallBytesMax or > PooledBytesMax)
             return Shared.Rent(minimumLength);
-        int length = (int)BitOperations.RoundUpToPowerOf2((uint)minimumLength);
+        // Finer steps than powers of two, or a record of just over 1 MiB would take 2 MiB.
+        int step = Math.Min((int)BitOperations.RoundUpToPowerOf2((uint)minimumLength), LargeStepBytes);
+        int length = (minimumLength + step - 1) & -step;
         lock (_gate)
         {
             for (int i = _free.Count - 1; i >= 0; i--)

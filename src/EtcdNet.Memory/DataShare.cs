@@ -7,12 +7,16 @@ internal sealed class DataShare(MemoryBudget budget)
     // even if they have traffic.
     private const int BlockedTicksMax = 30;
 
+    // If a long job such as a backup blocks the first waiter, others that fit may pass it for this many ticks.
+    private const int PassingTicks = 100;
+
     private readonly FairQueue _queue = new();
     private long _reserved;
     private long _anonymous;
     private long _buffered;
     private long _overdraftHandled;
     private int _blockedTicks;
+    private int _passingTicksLeft;
     private long _blockedBytes;
 
     public long Reserved => Volatile.Read(ref _reserved);
@@ -94,7 +98,7 @@ internal sealed class DataShare(MemoryBudget budget)
         Grant();
         if (_queue.Count == 0)
         {
-            _blockedTicks = 0;
+            _blockedTicks = _passingTicksLeft = 0;
             return;
         }
         budget.ScheduleTick();
@@ -103,10 +107,13 @@ internal sealed class DataShare(MemoryBudget budget)
         IEnumerable<MemoryAccount> holders = budget.Accounts.Where(account => next is not null || !account.IsTrusted);
         _blockedBytes = next?.Bytes ?? 0;
         SlowClients.CloseStalled(holders);
-        if (++_blockedTicks < BlockedTicksMax)
+        if (_passingTicksLeft > 0)
+            _passingTicksLeft--;
+        if (_passingTicksLeft > 0 || ++_blockedTicks < BlockedTicksMax)
             return;
         _blockedTicks = 0;
-        SlowClients.CloseLargest(holders, next is null ? 1 : Used + Growth(next) - budget.DataBytes);
+        if (!SlowClients.CloseLargest(holders, next is null ? 1 : Used + Growth(next) - budget.DataBytes))
+            _passingTicksLeft = PassingTicks;
 
         bool IsOverdue(Waiter waiter) =>
             waiter.Since is { } since && budget.Time.GetElapsedTime(since, now) >= MemoryBudget.WaitLimit;
@@ -164,7 +171,8 @@ internal sealed class DataShare(MemoryBudget budget)
 
     private void Grant()
     {
-        while (NextWaiter() is { } next && Used + Growth(next) <= budget.DataBytes)
+        while (NextWaiter() is { } first
+            && (Fits(first) ? first : _passingTicksLeft > 0 ? _queue.All.FirstOrDefault(Fits) : null) is { } next)
         {
             Add(next.Reservation, next.Bytes);
             _queue.Complete(next, isGranted: true);
@@ -172,6 +180,9 @@ internal sealed class DataShare(MemoryBudget budget)
                 _blockedTicks = 0;
         }
     }
+
+    private bool Fits(Waiter waiter) => Used + Growth(waiter) <= budget.DataBytes
+        && (!waiter.IsAnonymous || FitsAnonymous(waiter.Reservation, waiter.Bytes));
 
     private Waiter? NextWaiter()
     {

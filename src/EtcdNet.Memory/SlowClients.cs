@@ -28,12 +28,12 @@ internal static class SlowClients
     }
 
     /// <summary>Frees a number of bytes, starting with unauthenticated clients and with the largest holders.</summary>
-    public static void CloseLargest(IEnumerable<MemoryAccount> accounts, long bytes)
+    /// <returns>False if the memory is held elsewhere, so that closing connections would not help.</returns>
+    public static bool CloseLargest(IEnumerable<MemoryAccount> accounts, long bytes)
     {
         List<MemoryAccount> holders = [.. accounts.Where(static one => HeldBy(one) >= MemoryAccount.StepBytes)];
-        // Closing every connection would not help if the memory is held elsewhere.
         if (holders.Sum(HeldBy) < bytes / 2)
-            return;
+            return false;
         foreach (MemoryAccount account in holders
             .OrderBy(static account => account.IsClosing ? 0L : account.IsTrusted ? 2 : 1).ThenByDescending(HeldBy))
         {
@@ -43,6 +43,7 @@ internal static class SlowClients
             if (!account.IsClosing)
                 account.Close();
         }
+        return true;
     }
 
     private static long HeldBy(MemoryAccount account) =>

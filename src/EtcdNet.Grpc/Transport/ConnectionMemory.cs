@@ -24,9 +24,9 @@ internal sealed class ConnectionMemory(IMemoryPoolFactory<byte> small) : IMemory
     /// <summary>The maximum number of large blocks per host, whether rented or pooled: about 8 MiB.</summary>
     public const int LargeBlocksMax = 128;
 
-    // A small heap gives at most 1/64 of its size.
+    // A small heap gives at most 1/128 of its size.
     private readonly long _blocksMax =
-        Math.Min(LargeBlocksMax, BoundedArrayPool.HeapLimit / 64 / LargeBlockBytes);
+        Math.Min(LargeBlocksMax, BoundedArrayPool.HeapLimit / 128 / LargeBlockBytes);
 
     private readonly Lock _gate = new();
     private readonly Block[] _free = new Block[LargeBlocksMax];

@@ -82,8 +82,9 @@ internal sealed class ResponseStream<T>(GrpcOutput output) : IResponseStream<T>,
         finally
         {
             // Finish the message even on cancellation. A status can follow a complete message, but a partial one would
-            // reset the stream.
-            Write(part.Span);
+            // reset the stream. A large rest is dropped, because thousands of streams can be canceled at once.
+            if (part.Length <= UnflushedBytesMax)
+                Write(part.Span);
         }
     }
 

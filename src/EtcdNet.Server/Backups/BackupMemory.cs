@@ -22,7 +22,11 @@ internal sealed class BackupMemory(MemoryReservation reservation)
     /// <summary>Waits for the given bytes and a read buffer, and holds them until the result is disposed.</summary>
     public async Task<IDisposable> HoldAsync(long bytes, CancellationToken cancellation)
     {
-        await reservation.WaitAsync(bytes + ReadBytes, cancellation).ConfigureAwait(false);
+        // A job that holds memory must not queue behind work that waits for that memory.
+        if (reservation.Bytes > 0)
+            reservation.Charge(bytes + ReadBytes);
+        else
+            await reservation.WaitAsync(bytes + ReadBytes, cancellation).ConfigureAwait(false);
         return new Hold(reservation, bytes + ReadBytes);
     }
 

@@ -11,7 +11,7 @@ namespace EtcdNet.Server.Capacity;
 internal sealed class BudgetSizer : IDisposable
 {
     // What even a small member needs: FASTER's pages and tables, the buffers of the WAL and the store, and metrics.
-    private const long FixedBytes = 40 << 20;
+    private const long FixedBytes = 48 << 20;
     private const long ConfiguredBytesMin = 8 << 20;
 
     private static readonly TimeSpan s_interval = TimeSpan.FromSeconds(1);

@@ -238,7 +238,12 @@ public sealed partial class KvService
     /// <summary>Returns the memory of a large response. Estimating it sorts keys as the read itself does.</summary>
     private async ValueTask<long> EstimateAsync(TxnRequest request, CallContext call)
     {
-        await ResponseMemory.ReserveAsync(call, TxnSizes.OfOrdering(request, _store.View)).ConfigureAwait(false);
-        return _txns.EstimateResponseSize(request);
+        // Large records are read to find their sizes.
+        long record = Math.Max(0, RecordBytesMax - call.Memory.Bytes);
+        await ResponseMemory.ReserveAsync(call, record + TxnSizes.OfOrdering(request, _store.View))
+            .ConfigureAwait(false);
+        long bytes = _txns.EstimateResponseSize(request);
+        call.Memory.Release(Math.Max(0, record - (2 * bytes)));
+        return bytes;
     }
 }

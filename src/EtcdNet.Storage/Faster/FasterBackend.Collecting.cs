@@ -22,10 +22,11 @@ public sealed partial class FasterBackend
 {
     private const long WordBytes = 8;
     private static readonly byte[] s_filling = new byte[RecordCodec.PartBytesMax];
-    private readonly ArrayBufferWriter<byte> _collected = new();
+    // The buffers take megabytes for large values, so the garbage collector may free them between steps.
+    private readonly WeakReference<ArrayBufferWriter<byte>> _collected = new(new ArrayBufferWriter<byte>());
+    private readonly WeakReference<byte[]> _chunk = new([]);
     private (Revision Revision, bool Live)? _lastVerdict;
     private StoreVerifier? _verifier;
-    private byte[] _chunk = [];
 
     /// <summary>
     /// Collects at most one page from the start of the hybrid log: copies live records to the tail and advances the
@@ -119,10 +120,10 @@ public sealed partial class FasterBackend
     {
         long first = from & -StoreDevice.Sector;
         int length = (int)(((to + StoreDevice.Sector - 1) & -StoreDevice.Sector) - first);
-        if (_chunk.Length < length)
-            _chunk = GC.AllocateUninitializedArray<byte>(length);
-        _device.ReadVerified(first, _chunk.AsSpan(0, length));
-        return _chunk.AsSpan((int)(from - first), (int)(to - from));
+        if (!_chunk.TryGetTarget(out byte[]? chunk) || chunk.Length < length)
+            _chunk.SetTarget(chunk = GC.AllocateUninitializedArray<byte>(length));
+        _device.ReadVerified(first, chunk.AsSpan(0, length));
+        return chunk.AsSpan((int)(from - first), (int)(to - from));
     }
 
     private long MoveIfNeeded(RevisionKey key, ReadOnlySpan<byte> stored, RecordLiveness isLive)
@@ -148,9 +149,12 @@ public sealed partial class FasterBackend
             return isLive(key.Revision, stored[RecordCodec.HeaderBytes..]);
         if (_lastVerdict is not { } verdict || verdict.Revision != key.Revision)
         {
-            _collected.ResetWrittenCount();
+            if (!_collected.TryGetTarget(out ArrayBufferWriter<byte>? whole))
+                _collected.SetTarget(whole = new ArrayBufferWriter<byte>());
+            whole.ResetWrittenCount();
             // If a part is missing, an earlier CollectStep found the record dead. It never becomes live again.
-            bool live = TryReadParts(Writer, key.Revision, _collected, out _, out _) && isLive(key.Revision, _collected.WrittenSpan);
+            bool live = TryReadParts(Writer, key.Revision, whole, out _, out _)
+                && isLive(key.Revision, whole.WrittenSpan);
             verdict = (key.Revision, live);
             _lastVerdict = verdict;
         }

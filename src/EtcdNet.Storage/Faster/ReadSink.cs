@@ -1,4 +1,5 @@
 using System.Buffers;
+using EtcdNet.Memory;
 using EtcdNet.StateMachine;
 using EtcdNet.Storage.Records;
 
@@ -7,7 +8,10 @@ namespace EtcdNet.Storage.Faster;
 /// <summary>Receives the result of a read. Each reader session reuses one instance.</summary>
 internal sealed class ReadSink
 {
-    private byte[] _buffer = new byte[512];
+    private const int BytesMin = 512;
+    private const int KeptBytesMax = 64 << 10;
+
+    private byte[] _buffer = new byte[BytesMin];
     private int _length;
 
     internal bool Found { get; set; }
@@ -57,8 +61,13 @@ internal sealed class ReadSink
 
     private void Keep(ReadOnlySpan<byte> stored)
     {
-        if (_buffer.Length < stored.Length)
-            _buffer = new byte[Math.Max(stored.Length, _buffer.Length * 2)];
+        // Each reader has a sink, so it does not keep a large buffer for small records.
+        if (_buffer.Length < stored.Length || _buffer.Length > Math.Max(KeptBytesMax, 2 * stored.Length))
+        {
+            byte[] fitting = BoundedArrayPool.Instance.Rent(Math.Max(stored.Length, BytesMin));
+            BoundedArrayPool.Instance.Return(_buffer);
+            _buffer = fitting;
+        }
         stored.CopyTo(_buffer);
         _length = stored.Length;
         Found = true;

@@ -87,9 +87,9 @@ internal sealed class StoreVerifier
         if (WritesSummaries && _until == Math.Max(page, FirstAddress))
             _summary.Begin();
         long next = ReadChunk(Math.Min(tail, pageEnd), learn);
-        // No progress means that the next record is longer than the buffer, so double the buffer.
+        // No progress means that the next record is longer than the buffer, so enlarge the buffer.
         if (next == _until)
-            _chunk = new byte[2 * _chunk.Length];
+            _chunk = new byte[_chunk.Length + Math.Min(_chunk.Length, 4 * ChunkBytes)];
         _until = next;
         if (next == pageEnd && _summary.IsBuilding)
             _device.Summaries.Append(_summary.Finish(page, _checksums[^1]));

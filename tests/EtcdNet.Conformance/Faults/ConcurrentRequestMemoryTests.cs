@@ -43,7 +43,7 @@ public sealed class ConcurrentRequestMemoryTests
     }
 
     [Theory]
-    [InlineData(0, 27 << 20, 28 << 20)]
+    [InlineData(0, 23 << 20, 24 << 20)]
     [InlineData(1000, 8 << 20, 8 << 20)]
     [InlineData(-1, 1e15, 1e18)]
     public async Task The_flag_overrides_the_derived_budget(long flag, double min, double max)

@@ -70,6 +70,17 @@ public sealed class MemoryBudgetTests
     }
 
     [Fact]
+    public void Work_passes_a_waiter_that_a_long_job_blocks()
+    {
+        Reserve(_budget.Internal, 9 * MiB);
+        MemoryAccount client = Open();
+        MemoryReservation blocked = Reserve(client, 8 * MiB).Memory, behind = Reserve(client, MiB).Memory;
+        Assert.Equal(0, behind.Bytes);
+        Pass(4);
+        Assert.Equal((0, MiB), (blocked.Bytes, behind.Bytes));
+    }
+
+    [Fact]
     public void Unauthenticated_clients_leave_room_for_users()
     {
         _budget.RequiresVerification = static () => true;

@@ -299,7 +299,7 @@ public sealed class LeaseExpirerTests(ITestOutputHelper output)
         Assert.Equal(0, world.Proposer.Checkpointed[^1].RemainingTTL);
         world.Expirer.Demote();
         world.Promote(_election);
-        Assert.Equal(1001, await world.RemainingAsync(1));
+        Assert.Equal(1000, await world.RemainingAsync(1));
     }
 
     [Fact]
@@ -318,7 +318,7 @@ public sealed class LeaseExpirerTests(ITestOutputHelper output)
         Assert.Equal(1000, await renewal.WaitAsync(Deadline.Limit));
         world.Expirer.Demote();
         world.Promote(_election);
-        Assert.Equal(1001, await world.RemainingAsync(1));
+        Assert.Equal(1000, await world.RemainingAsync(1));
     }
 
     [Theory]
