@@ -45,6 +45,7 @@ using var heap = HeapLimitMonitor.Start(environment, log.Logger);
 var daemon = new Daemon(options, log)
 {
     HeapLimit = () => heap.Bytes,
+    SoftHeapLimit = () => heap.SoftBytes,
     ImportObserver = new ImportProgress(options, environment),
     Ready = () => ReadySummary.Print(options, log),
 };

@@ -47,6 +47,9 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
     /// <summary>Returns the current heap limit; null if it does not change.</summary>
     public Func<long>? HeapLimit { get; init; }
 
+    /// <inheritdoc cref="MemberOptions.SoftHeapLimit"/>
+    public Func<long>? SoftHeapLimit { get; init; }
+
     /// <summary>The cause of a nonzero exit code.</summary>
     public Exception? Failure { get; private set; }
 
@@ -278,6 +281,7 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
         settings = settings with
         {
             Progress = _progress, ImportObserver = ImportObserver, HeapLimit = HeapLimit ?? settings.HeapLimit,
+            SoftHeapLimit = SoftHeapLimit, ProposalDropped = serverLog.Limits.ReportDroppedProposal,
         };
         EtcdImporter.RunIfDue(settings, FileDisk.Create, TimeProvider.System, serverLog.Logger, owner.Token);
         return Open(settings, addresses, metrics);

@@ -226,6 +226,8 @@ public sealed partial class RaftNode
 
     private void HandleUnreachable(Progress member)
     {
+        // The log is not retained for a member that is down.
+        member.Inflights.WasThrottled = false;
         // Some of the in-flight messages were probably lost, so go back to probing.
         if (member.State == ProgressState.Replicate)
             member.BecomeProbe();

@@ -32,7 +32,11 @@ internal sealed class OtlpClient(string address, ILogger log) : IDisposable
         UseCookies = false,
         // Do not propagate trace context to the collector.
         ActivityHeadersPropagator = null,
-    });
+    })
+    {
+        // gRPC's default limit for a received message.
+        MaxResponseContentBufferSize = PrefixBytes + (4 << 20),
+    };
 
     private readonly ILogger _log = log.ForContext<OtlpClient>();
     private readonly ConcurrentDictionary<string, bool> _refused = new(StringComparer.Ordinal);

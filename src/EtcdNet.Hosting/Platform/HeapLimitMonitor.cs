@@ -5,8 +5,8 @@ namespace EtcdNet.Hosting.Platform;
 
 /// <summary>
 /// Keeps the heap limit at the configured value, or else at 75% of the container's limit. The runtime reads that limit
-/// only at startup, ignores <c>memory.high</c>, and in a native build ignores a setting that starts with <c>0x</c>. Not
-/// for embedded members, whose heap belongs to the application.
+/// only at startup, and in a native build ignores a setting that starts with <c>0x</c>. Not for embedded members, whose
+/// heap belongs to the application.
 /// </summary>
 internal sealed class HeapLimitMonitor : IDisposable
 {
@@ -28,6 +28,7 @@ internal sealed class HeapLimitMonitor : IDisposable
 
     private readonly RuntimeHeap _heap;
     private readonly Func<long?> _containerLimit;
+    private readonly Func<long?> _softLimit;
     private readonly long _machineBytes;
     private readonly ILogger _log;
     private readonly Lock _gate = new();
@@ -35,19 +36,22 @@ internal sealed class HeapLimitMonitor : IDisposable
     private long? _percent;
     private long? _container;
     private long _bytes;
+    private long _softBytes = long.MaxValue;
     private int _intervalsToRetry;
 
     /// <param name="environment">The environment variables.</param>
     /// <param name="heap">The heap to limit.</param>
     /// <param name="containerLimit">Returns the container's limit, or null if it is unknown.</param>
+    /// <param name="softLimit">Returns <c>memory.high</c>, or null if it is unknown.</param>
     /// <param name="machineBytes">The machine's memory, or 0 if it is unknown.</param>
     /// <param name="time">The clock.</param>
     /// <param name="log">The process log.</param>
     public HeapLimitMonitor(
         IReadOnlyDictionary<string, string> environment, RuntimeHeap heap, Func<long?> containerLimit,
-        long machineBytes, TimeProvider time, ILogger log)
+        Func<long?> softLimit, long machineBytes, TimeProvider time, ILogger log)
     {
         (_heap, _containerLimit, _machineBytes, _bytes) = (heap, containerLimit, machineBytes, heap.Limit);
+        _softLimit = softLimit;
         _log = log.ForContext<HeapLimitMonitor>();
         if (ApplySettings(environment) || machineBytes == 0)
             return;
@@ -55,13 +59,20 @@ internal sealed class HeapLimitMonitor : IDisposable
         _timer = time.CreateTimer(_ => Check(), null, Interval, Interval);
     }
 
-    /// <summary>The limit that the quota and the budget must fit in, even if the heap is still above it.</summary>
+    /// <summary>The limit that the quota must fit in, even if the heap is still above it.</summary>
     public long Bytes => Volatile.Read(ref _bytes);
 
+    /// <summary>The size that the budget and the buffers should fit in. Exceeding it is not an error.</summary>
+    public long SoftBytes => Math.Min(Bytes, Volatile.Read(ref _softBytes));
+
     /// <summary>Starts to monitor this process.</summary>
-    public static HeapLimitMonitor Start(IReadOnlyDictionary<string, string> environment, ILogger log) => new(
-        environment, new RuntimeHeap(), MemoryCgroup.OfProcess().ReadLimit, ProcFile.MachineMemoryBytes(),
-        TimeProvider.System, log);
+    public static HeapLimitMonitor Start(IReadOnlyDictionary<string, string> environment, ILogger log)
+    {
+        var group = MemoryCgroup.OfProcess();
+        return new(
+            environment, new RuntimeHeap(), group.ReadLimit, group.ReadSoftLimit, ProcFile.MachineMemoryBytes(),
+            TimeProvider.System, log);
+    }
 
     public void Dispose() => _timer?.Dispose();
 
@@ -117,6 +128,12 @@ internal sealed class HeapLimitMonitor : IDisposable
             {
                 _intervalsToRetry = IntervalsPerRetry;
             }
+            if (_softLimit() is { } soft)
+            {
+                long bytes = soft <= _machineBytes ? soft * (_percent ?? 75) / 100 : long.MaxValue;
+                Volatile.Write(ref _softBytes, Math.Max(HeapBytesMin, bytes));
+            }
+            _heap.SizePools(SoftBytes);
         }
     }
 
@@ -132,6 +149,7 @@ internal sealed class HeapLimitMonitor : IDisposable
         bool isSet = _heap.TrySetLimit(bytes);
         _intervalsToRetry = isSet ? 0 : IntervalsPerRetry;
         Volatile.Write(ref _bytes, Math.Min(bytes, _heap.Limit));
+        _heap.SizePools(SoftBytes);
         if (isSet)
             _log.Information("set the heap limit to {HeapLimit} bytes, following {Cause:l}", bytes, cause);
         else

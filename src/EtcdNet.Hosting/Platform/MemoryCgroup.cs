@@ -34,15 +34,20 @@ internal sealed class MemoryCgroup
         new(ProcFile.Lines("/proc/self/cgroup"), ProcFile.Lines("/proc/self/mountinfo"));
 
     /// <summary>
-    /// Returns the lowest limit of the group and its ancestors, which is huge if there is none. Returns null if it
-    /// cannot be read.
+    /// Returns the lowest hard limit of the group and its ancestors, which is huge if there is none. Returns null if
+    /// it cannot be read.
     /// </summary>
-    public long? ReadLimit()
+    public long? ReadLimit() => Read(isSoft: false);
+
+    /// <summary>Like <see cref="ReadLimit"/>, for the limit above which the kernel only slows the process.</summary>
+    public long? ReadSoftLimit() => Read(isSoft: true);
+
+    private long? Read(bool isSoft)
     {
         // Version 1 reports the limit of ancestors that a container cannot see in this line of memory.stat.
         const string Inherited = "hierarchical_memory_limit ";
         long lowest = long.MaxValue;
-        foreach (string file in _files)
+        foreach (string file in _files.Where(path => path.EndsWith(".high", StringComparison.Ordinal) == isSoft))
         {
             string[] lines = ProcFile.Lines(file);
             if (lines.Length == 0)

@@ -8,6 +8,9 @@ internal class RuntimeHeap
     /// <summary>The limit that the garbage collector enforces.</summary>
     public virtual long Limit => GC.GetGCMemoryInfo().TotalAvailableMemoryBytes;
 
+    /// <summary>Sizes the buffer pools for a heap of the given size.</summary>
+    public virtual void SizePools(long bytes) => BoundedArrayPool.HeapLimit = bytes;
+
     /// <summary>
     /// The highest usable limit. The runtime reserves its address space once, five times the initial limit, and needs
     /// at least twice the limit because it fills regions only partly.
@@ -18,7 +21,6 @@ internal class RuntimeHeap
     /// <summary>Changes the limit. Returns false if the runtime refuses, or the live objects would fill it.</summary>
     public virtual bool TrySetLimit(long bytes)
     {
-        BoundedArrayPool.HeapLimit = bytes;
         long usableBytes = bytes - (bytes / 4);
         if (bytes < Limit && Math.Max(GC.GetGCMemoryInfo().TotalCommittedBytes, GC.GetTotalMemory(false)) > usableBytes)
         {

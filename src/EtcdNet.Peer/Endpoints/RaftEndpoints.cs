@@ -1,3 +1,5 @@
+using System.Buffers;
+using EtcdNet.Memory;
 using EtcdNet.Peer.Transport;
 using EtcdNet.Peer.Wire;
 using EtcdNet.Raft;
@@ -275,19 +277,34 @@ internal sealed class RaftEndpoints(PeerTransport transport)
     {
         if (context.Features.Get<IHttpMaxRequestBodySizeFeature>() is { IsReadOnly: false } size)
             size.MaxRequestBodySize = (long)PeerFrameReader.MaxFrame;
-        if (context.Request.ContentLength > (long)PeerFrameReader.MaxFrame)
+        long? declared = context.Request.ContentLength;
+        if (declared > (long)PeerFrameReader.MaxFrame || HeapCapacity.IsExceededBy(2 * (declared ?? 0)))
             return null;
-        using var body = new MemoryStream();
+        byte[] body = [];
+        var length = 0;
         using var watch = new IdleWatchdog(_options, context.RequestAborted);
         while (true)
         {
             watch.Expect(_options.ReadTimeout);
             var read = await context.Request.BodyReader.ReadAsync(watch.Token).ConfigureAwait(false);
-            foreach (var segment in read.Buffer)
-                body.Write(segment.Span);
+            var needed = length + read.Buffer.Length;
+            var capacity = needed <= body.Length
+                ? body.Length
+                : Math.Max(needed, Math.Min(2L * body.Length, declared ?? (long)PeerFrameReader.MaxFrame));
+            // The body exists twice while it is resized.
+            var fits = !HeapCapacity.IsExceededBy(capacity + needed);
+            if (fits)
+            {
+                Array.Resize(ref body, (int)capacity);
+                read.Buffer.CopyTo(body.AsSpan(length));
+                length = (int)needed;
+            }
+
             context.Request.BodyReader.AdvanceTo(read.Buffer.End);
+            if (!fits)
+                return null;
             if (read.IsCompleted)
-                return body.ToArray();
+                return length == body.Length ? body : body[..length];
         }
     }
 }

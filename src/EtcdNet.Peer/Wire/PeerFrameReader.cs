@@ -48,12 +48,13 @@ internal sealed class PeerFrameReader(Stream stream, Action<bool>? waiting = nul
     }
 
     /// <summary>Reads a length-prefixed block into a new array.</summary>
-    /// <exception cref="InvalidDataException">The length is above <see cref="MaxFrame"/>.</exception>
+    /// <exception cref="InvalidDataException">The length is above <see cref="MaxFrame"/> or the heap.</exception>
     /// <exception cref="EndOfStreamException">The stream ended.</exception>
     public async ValueTask<byte[]> ReadBlockAsync(CancellationToken cancellation)
     {
         var length = await ReadUInt64Async(cancellation).ConfigureAwait(false);
-        if (length > MaxFrame)
+        // While the block grows for the last time, at least half of it exists twice.
+        if (length > MaxFrame || HeapCapacity.IsExceededBy((long)length * 3 / 2))
             throw new InvalidDataException($"a message of {length} bytes");
         var block = new byte[Math.Min((int)length, FirstBlock)];
         var done = 0;

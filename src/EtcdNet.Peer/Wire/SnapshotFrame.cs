@@ -33,7 +33,7 @@ internal static class SnapshotFrame
         var head = new byte[sizeof(ulong)];
         await body.ReadExactlyAsync(head, cancellation).ConfigureAwait(false);
         var length = BinaryPrimitives.ReadUInt64BigEndian(head);
-        if (length > MaxMessage)
+        if (length > MaxMessage || HeapCapacity.IsExceededBy(2 * (long)length))
             throw new InvalidDataException($"a snapshot message of {length} bytes");
 
         // Grow the buffer as bytes arrive, because the declared length is untrusted.

@@ -41,7 +41,7 @@ internal sealed class Inflights(int maxMessages, ulong maxBytes)
         }
     }
 
-    public void Clear() => (_start, Count, _bytes, WasThrottled) = (0, 0, 0, false);
+    public void Clear() => (_start, Count, _bytes) = (0, 0, 0);
 
     private void Grow()
     {

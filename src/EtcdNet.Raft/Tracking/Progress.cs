@@ -59,6 +59,7 @@ internal sealed class Progress(ulong id, ulong next, bool isLearner, Inflights i
     {
         ResetState(ProgressState.Probe);
         (Match, Next, IsActive, _sentCommit) = (match, next, false, 0);
+        Inflights.WasThrottled = false;
     }
 
     public void BecomeProbe()

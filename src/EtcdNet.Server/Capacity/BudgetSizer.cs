@@ -33,7 +33,7 @@ internal sealed class BudgetSizer : IDisposable
             long unlimited = MemoryBudget.Unlimited.Bytes;
             if (options.MemoryBudgetBytes is not 0 and var configured)
                 return configured < 0 ? unlimited : Math.Clamp(configured, ConfiguredBytesMin, unlimited);
-            (long heap, long state) = (options.HeapLimit(), stateBytes());
+            (long heap, long state) = (MemorySizing.SoftLimitOf(options), stateBytes());
             // The size of an incoming state is unknown, and it can be much larger than that of an outdated member.
             return SizeOf(heap, snapshots.IsInProgress ? state + Math.Max(state, heap / 4) : state);
         }

@@ -9,6 +9,9 @@ namespace EtcdNet.Server.Consensus;
 /// <param name="Bytes">The limit of a leader's unapplied entries, from which the others are derived.</param>
 public sealed record EntryLimits(long Bytes)
 {
+    /// <summary>The payload at which appends and forwarded proposals are split into messages.</summary>
+    internal const int MessageBytes = 1 << 20;
+
     /// <summary>Limits that are never reached, for a heap that is large enough for etcd's own limits.</summary>
     public static EntryLimits None { get; } = new(1L << 60) { SmallEntryBytes = int.MaxValue };
 
@@ -26,6 +29,15 @@ public sealed record EntryLimits(long Bytes)
 
     /// <summary>The number of unapplied writes without a waiting client at which new writes are rejected.</summary>
     public long AbandonedMax => Math.Max(1024, Bytes >> 10);
+
+    /// <summary>Returns whether a message carries only small proposals.</summary>
+    internal bool IsSmallProposal(Message message)
+    {
+        bool isSmall = message.Type == MessageType.Prop;
+        for (int i = 0; isSmall && i < message.Entries.Count; i++)
+            isSmall = message.Entries[i].Data.Length <= SmallEntryBytes;
+        return isSmall;
+    }
 
     /// <summary>Returns the data size of a message's entries.</summary>
     public static long PayloadOf(Message message)

@@ -29,7 +29,7 @@ internal sealed class MemberCore : IDisposable
     private readonly CancellationTokenSource _stopped = new();
     private long _leaderSince;
     private long _expired;
-    private volatile LeaderStart _leaderStart = new(0, 0);
+    private volatile LeaderStart _leaderStart = new(0, default);
 
     /// <param name="parts">The state that was recovered from disk.</param>
     /// <param name="settings">Timing settings and limits.</param>
@@ -61,6 +61,7 @@ internal sealed class MemberCore : IDisposable
         Loop = new RaftLoop(node, State, Pending, router, inlineThread, settings.TickInterval, limits, time, log)
         {
             Stopped = Stopped,
+            Forwarded = { ExpiryTicks = 2 * settings.ElectionTicks, Dropped = settings.ProposalDropped },
         };
         // Like request IDs, the numbers of ReadIndex rounds start at a random value, so that responses meant for a
         // previous process or another member are not mistaken for ours.
@@ -83,7 +84,6 @@ internal sealed class MemberCore : IDisposable
         Inbox = new PeerInbox(State, Loop, machine.Members, Loop.Incoming, parts.States)
         {
             IsBacklogFull = () => Writer.QueuedBytes >= limits.QueueBytes || backlog.IsFull(),
-            QueuedBytesMax = limits.QueueBytes,
         };
         Progress = new MemberProgress(State, settings.ProgressUnit, time, log) { FailWaitingCalls = FailWaitingCalls };
         Monitor = new ProgressMonitor(State, settings, Progress, time);
@@ -193,7 +193,7 @@ internal sealed class MemberCore : IDisposable
             Reads.LeaderChanged();
             _leaderSince = _time.GetTimestamp();
             if (_leaderStart.Term != change.Term)
-                _leaderStart = new LeaderStart(change.Term, Loop.LastProposed);
+                _leaderStart = new LeaderStart(change.Term, Loop.Queued.CaptureProposed());
         }
     }
 
@@ -205,8 +205,8 @@ internal sealed class MemberCore : IDisposable
     public void OnNewTermApplied(ulong term)
     {
         LeaderStart start = _leaderStart;
-        if (start.Term == term && start.LastProposed != 0)
-            Pending.FailUpTo(start.LastProposed, EtcdError.TimeoutDueToLeaderFail.ToException());
+        if (start.Term == term && start.Proposed is { Last: not 0 } lost)
+            Pending.FailUpTo(lost.Last, EtcdError.TimeoutDueToLeaderFail.ToException(), lost.Queued);
     }
 
     private byte CountLinks() => (byte)State.Configuration.Voters.Count(
@@ -223,9 +223,9 @@ internal sealed class MemberCore : IDisposable
         }
         // An election may only be slow, so writes keep waiting unless they went to the lost leader or can be retried.
         Loop.Queued.RejectRedirected(MemberProgress.NotExecuted);
-        ulong sent = Loop.LastProposed;
+        ProposedIds sent = Loop.Queued.CaptureProposed();
         _expired += Pending.ExpireEarly(
-            pending => pending.Id <= sent && pending.Client?.Redirected.IsCancellationRequested != false);
+            pending => sent.Contains(pending.Id) && pending.Client?.Redirected.IsCancellationRequested != false);
     }
 
     /// <summary>
@@ -255,7 +255,7 @@ internal sealed class MemberCore : IDisposable
         bool IsConnected(ulong id) => Client?.ActiveSince(id) is { } since && since <= then;
     }
 
-    private sealed record LeaderStart(ulong Term, ulong LastProposed);
+    private sealed record LeaderStart(ulong Term, ProposedIds Proposed);
 }
 
 /// <summary>The state that a member recovered from disk.</summary>
@@ -302,10 +302,13 @@ internal sealed record CoreSettings
 
     public ProposerLimits Proposals { get; init; } = new();
 
+    /// <summary>Called when a limit drops the proposals of another member.</summary>
+    public Action? ProposalDropped { get; init; }
+
     public TimeSpan SlowApply { get; init; } = TimeSpan.FromMilliseconds(100);
 
     /// <summary>The maximum size of an append message in bytes.</summary>
-    public ulong MessageBytesMax { get; init; } = 1 << 20;
+    public ulong MessageBytesMax { get; init; } = EntryLimits.MessageBytes;
 
     /// <summary>The maximum number of in-flight append messages per member.</summary>
     public int InflightMessagesMax { get; init; } = 512;

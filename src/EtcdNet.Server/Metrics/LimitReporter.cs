@@ -42,6 +42,9 @@ public sealed class LimitReporter(TimeProvider time, ILogger log)
             Warn(limit, detail, count);
     }
 
+    /// <summary>Records that a message with another member's proposals was dropped.</summary>
+    public void ReportDroppedProposal() => Report(Limit.ProposalBacklog, "dropped proposals of another member");
+
     // The caller may hold a lock, and the log of an embedded member runs the application's code.
     private void Warn(Limit limit, string? detail, long count) => _ = Task.Run(() =>
         (detail is null ? log : log.ForContext("detail", detail)).ForContext<LimitReporter>()

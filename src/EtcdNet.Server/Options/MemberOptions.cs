@@ -149,6 +149,12 @@ public sealed record MemberOptions
     /// <summary>Returns the current limit of the managed heap. Writes call it, so it must be fast.</summary>
     public Func<long> HeapLimit { get; init; } = static () => MemorySizing.InitialHeapLimit;
 
+    /// <summary>Returns a lower heap size for the budget and the buffers, but not for quotas; may be null.</summary>
+    public Func<long>? SoftHeapLimit { get; init; }
+
+    /// <summary>Called when a limit drops the proposals of another member. It must not block.</summary>
+    public Action? ProposalDropped { get; init; }
+
     /// <summary>
     /// Whether the leader periodically replicates remaining lease TTLs, so that a new leader does not reset them
     /// (feature gate LeaseCheckpoint). They are part of the state and survive restarts, regardless of
@@ -291,6 +297,7 @@ public sealed record MemberOptions
         Random = new Random(unchecked((int)(memberId ^ (ulong)time.GetTimestamp()))),
         RaftLogger = new RaftLogAdapter(log),
         Proposals = Proposals,
+        ProposalDropped = ProposalDropped,
         Entries = Entries ?? EntryLimits.None,
         SlowApply = SlowApply,
         // This limit counts all entries in memory, including up to CatchUpBytes of applied entries that are kept for

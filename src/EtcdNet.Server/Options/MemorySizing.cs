@@ -39,10 +39,13 @@ internal static class MemorySizing
         return heap - Math.Min(heap / 2, Math.Max(ReserveBytesMin, heap / ReserveShare));
     }
 
+    /// <summary>Returns the heap size that the budget and the buffers should fit in.</summary>
+    public static long SoftLimitOf(MemberOptions options) => (options.SoftHeapLimit ?? options.HeapLimit)();
+
     /// <summary>Returns the options with the buffers reduced where necessary.</summary>
     public static MemberOptions Fit(MemberOptions options)
     {
-        long heap = options.HeapLimit();
+        long heap = SoftLimitOf(options);
         long entryBytes = Math.Max(heap / EntryShare, (long)RequestsMin * options.Proposals.RequestBytesMax);
         return options with
         {

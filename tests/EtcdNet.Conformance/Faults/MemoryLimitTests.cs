@@ -1,3 +1,4 @@
+using System.Net;
 using EtcdNet.Protocol;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Testing.Clients;
@@ -90,6 +91,29 @@ public sealed class MemoryLimitTests
 
         Assert.NotEqual(0, await server.WaitForExitAsync());
         Assert.Contains("out of memory", server.Log, StringComparison.OrdinalIgnoreCase);
+    }
+
+    [Fact]
+    public async Task A_peer_message_above_the_heap_limit_is_rejected()
+    {
+        var place = ServerPlace.OnLoopback("default") with
+        {
+            Environment = new Dictionary<string, string> { ["DOTNET_GCHeapHardLimit"] = $"{HeapLimitBytes:X}" },
+        };
+        await using var server = ServerProcess.Create(ServerTarget.EtcdNet, place);
+        await server.StartAsync();
+        using var client = new EtcdClient(server.ClientUrl);
+        ulong cluster = (await client.PutAsync("k", "v")).Answer.Header.ClusterId;
+        using var http = new HttpClient(new SocketsHttpHandler { UseProxy = false });
+        http.DefaultRequestHeaders.ExpectContinue = true;
+        http.DefaultRequestHeaders.Add("X-Server-Version", "3.6.0");
+        http.DefaultRequestHeaders.Add("X-Etcd-Cluster-ID", $"{cluster:x}");
+        using var body = new ByteArrayContent(new byte[HeapLimitBytes]);
+
+        using HttpResponseMessage response = await http.PostAsync(new Uri($"{server.PeerUrl}/raft"), body);
+
+        Assert.Equal(HttpStatusCode.BadRequest, response.StatusCode);
+        Assert.Equal(GrpcStatus.OK, (await client.PutAsync("k", "v")).Status);
     }
 
     private static async Task<int> FillAsync(EtcdClient client, Func<int, PutRequest> put)

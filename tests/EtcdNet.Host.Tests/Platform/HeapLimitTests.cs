@@ -16,6 +16,7 @@ public sealed class HeapLimitTests : ILogEventSink
     private readonly FakeHeap _heap = new();
     private readonly List<string> _warnings = [];
     private long? _container = 400 * MiB;
+    private long _soft = long.MaxValue;
 
     [Theory]
     [InlineData("DOTNET_GCHeapHardLimit", "0xC000000", 192, 192, 0)]
@@ -32,6 +33,19 @@ public sealed class HeapLimitTests : ILogEventSink
         Resize(800);
         Assert.Equal(resized * MiB, monitor.Bytes);
         Assert.Equal(warnings, _warnings.Count(text => text.Contains(name, StringComparison.Ordinal)));
+    }
+
+    [Fact]
+    public void A_soft_limit_sizes_the_buffers_but_does_not_limit_the_heap()
+    {
+        _soft = 200 * MiB;
+        using HeapLimitMonitor monitor = Start([]);
+        Assert.Equal((300 * MiB, 300 * MiB), (monitor.Bytes, _heap.Limit));
+        Assert.Equal((150 * MiB, 150 * MiB), (monitor.SoftBytes, _heap.Pools));
+
+        _soft = long.MaxValue;
+        Resize(400);
+        Assert.Equal((300 * MiB, 300 * MiB), (monitor.SoftBytes, _heap.Pools));
     }
 
     [Fact]
@@ -66,16 +80,18 @@ public sealed class HeapLimitTests : ILogEventSink
         File.WriteAllText(mount.At("memory.max"), "500\n");
         File.WriteAllText(mount.At(file), text);
         var cgroup = new MemoryCgroup([group], [$"40 36 0:36 {root} {mount.Path} rw shared:1 - {type}"]);
-        Assert.Equal(100, cgroup.ReadLimit());
+        bool isSoft = file.EndsWith(".high", StringComparison.Ordinal);
+        Assert.Equal(isSoft ? 500 : 100, cgroup.ReadLimit());
+        Assert.Equal(isSoft ? 100 : long.MaxValue, cgroup.ReadSoftLimit());
 
         File.Delete(mount.At(file));
-        Assert.Null(cgroup.ReadLimit());
+        Assert.Null(isSoft ? cgroup.ReadSoftLimit() : cgroup.ReadLimit());
     }
 
     void ILogEventSink.Emit(LogEvent logEvent) => _warnings.Add(logEvent.RenderMessage());
 
     private HeapLimitMonitor Start(Dictionary<string, string> environment) => new(
-        environment, _heap, () => _container, 8000 * MiB, _time,
+        environment, _heap, () => _container, () => _soft, 8000 * MiB, _time,
         new LoggerConfiguration().MinimumLevel.Warning().WriteTo.Sink(this).CreateLogger());
 
     private void Resize(long? mebibytes)
@@ -90,9 +106,13 @@ public sealed class HeapLimitTests : ILogEventSink
 
         public long Used { get; set; }
 
+        public long Pools { get; private set; }
+
         public override long Limit => _limit;
 
         public override long LimitMax => 750 * MiB;
+
+        public override void SizePools(long bytes) => Pools = bytes;
 
         public override bool TrySetLimit(long bytes) => (_limit = bytes < Used ? _limit : bytes) == bytes;
     }

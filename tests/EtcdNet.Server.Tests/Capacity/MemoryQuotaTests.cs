@@ -54,6 +54,9 @@ public sealed class MemoryQuotaTests
             MemberYard.Options with { HeapLimit = () => heap * MiB, MemoryQuotaBytes = configured * MiB });
         Assert.Equal(expected * MiB, MemorySizing.QuotaOf(fitted));
         Assert.Equal(heap * MiB / 16, fitted.CatchUpBytes);
+
+        fitted = MemorySizing.Fit(fitted with { SoftHeapLimit = () => heap * MiB / 2 });
+        Assert.Equal((expected * MiB, heap * MiB / 32), (MemorySizing.QuotaOf(fitted), fitted.CatchUpBytes));
     }
 
     [Fact]

@@ -25,8 +25,7 @@ public sealed class EntryLimitsTests
         _member.HearOfLeader3(term: 3);
         for (byte id = 1; id <= 6; id++)
             Propose(id, id == 6 ? 100 : Large);
-        Assert.Equal([1, 2, 6], Forwarded());
-        Assert.Equal(2UL, _member.Loop.LastProposed);
+        Assert.Equal([6, 1, 2], Forwarded());
 
         _member.Pending.GiveUp(1);
         _member.Pending.GiveUp(3);
@@ -44,6 +43,79 @@ public sealed class EntryLimitsTests
             _member.Settle();
         }
         Assert.Equal([5], Forwarded());
+    }
+
+    [Fact]
+    public void A_lost_leader_fails_the_sent_proposals_but_not_an_earlier_one_that_waits()
+    {
+        _member.HearOfLeader3(term: 3);
+        for (byte id = 1; id <= 4; id++)
+            Propose(id, id == 4 ? 100 : Large);
+        Assert.Equal([4, 1, 2], Forwarded());
+        ProposedIds sent = _member.Loop.Queued.CaptureProposed();
+        Assert.Equal(3, _member.Pending.FailUpTo(sent.Last, EtcdError.Timeout.ToException(), sent.Queued));
+        Assert.Equal([3], Forwarded());
+    }
+
+    [Fact]
+    public void A_lost_proposal_does_not_keep_the_room_of_later_ones()
+    {
+        _member.HearOfLeader3(term: 3);
+        for (byte id = 1; id <= 4; id++)
+            Propose(id, Large);
+        Assert.Equal([1, 2], Forwarded());
+        _member.Pending.Remove(2);
+        Assert.Equal([3], Forwarded());
+    }
+
+    [Fact]
+    public void Forwarded_batches_are_split_by_size_and_small_proposals_travel_separately()
+    {
+        var member = new LoopOfThree(new EntryLimits(100 << 20));
+        member.HearOfLeader3(term: 3);
+        ulong id = 0;
+        foreach (int bytes in (int[])[1_500_000, 10, 500_000, 500_000, 10, 500_000])
+            member.Loop.Propose(++id, new byte[bytes]);
+        member.Settle();
+        Assert.Equal(
+            [20L, 1_500_000, 1_000_000, 500_000],
+            member.Sent.Where(static message => message.Type == MessageType.Prop).Select(EntryLimits.PayloadOf));
+    }
+
+    [Theory]
+    [InlineData(ProposalWindow.ExpiryTicks - 1, 9)]
+    [InlineData(ProposalWindow.ExpiryTicks, 0)]
+    public void A_former_leader_forwards_only_recent_proposals_and_reports_the_others(int ticks, int forwarded)
+    {
+        int dropped = 0;
+        _member.Loop.Forwarded.Dropped = () => dropped++;
+        _member.Lead();
+        for (int i = 0; i < 6 + 10; i++)
+            _member.Loop.Step(FromPeer(Large));
+        _member.Settle();
+        for (int tick = 0; tick < ticks; tick++)
+        {
+            _member.Time.Advance(LoopOfThree.TickInterval);
+            _member.Settle();
+        }
+        _member.HearOfLeader3(term: 4);
+        Assert.Equal(forwarded, Forwarded().Length);
+        Assert.Equal(10 - forwarded, dropped);
+    }
+
+    [Fact]
+    public void Large_proposals_leave_room_for_small_ones_in_the_mailbox_and_during_a_transfer()
+    {
+        _member.Lead();
+        Assert.True(_member.Loop.TryAdmit(FromPeer(9 * Large)));
+        Assert.False(_member.Loop.TryAdmit(FromPeer(Large)));
+        Assert.True(_member.Loop.TryAdmit(FromPeer(100)));
+
+        _member.Loop.TransferLeader(3);
+        foreach (int bytes in (int[])[9 * Large, Large, 100])
+            _member.Loop.Step(FromPeer(bytes));
+        _member.HearOfLeader3(term: 4);
+        Assert.Equal(2, Forwarded().Length);
     }
 
     [Fact]
@@ -143,6 +215,40 @@ public sealed class EntryLimitsTests
     }
 
     [Fact]
+    public async Task A_throttled_follower_that_rejects_an_append_catches_up_without_a_snapshot()
+    {
+        await using var world = new ClusterWorld(3)
+        {
+            Adjust = static options => options with
+            {
+                Entries = new EntryLimits(4 << 20), CatchUpEntries = 1000, CatchUpBytes = 3 << 20,
+            },
+        };
+        await world.StartAllAsync();
+        RunningMember leader = await world.LeaderAsync();
+        await world.AgreeAsync();
+        ulong slow = world.Running.First(member => member != leader).Peers.MemberId;
+        world.Network.Drops = message => message.Type == MessageType.App && message.To == slow;
+        for (int i = 0; i < 12; i++)
+            await ClusterWorld.PutAsync(leader, "k", new string('v', 100_000));
+
+        var rejected = new TaskCompletionSource();
+        world.Network.Drops = message =>
+        {
+            if (message is { Type: MessageType.AppResp, Reject: true })
+                rejected.TrySetResult();
+            return message is { Type: MessageType.App, Entries.Count: > 0 } && message.To == slow;
+        };
+        await world.UntilAsync(() => rejected.Task.IsCompleted, "a rejection");
+        for (int i = 0; i < 38; i++)
+            await ClusterWorld.PutAsync(leader, "k", new string('v', 100_000));
+
+        world.Network.Drops = null;
+        await world.AgreeAsync();
+        Assert.Equal(0, world.Network.Snapshots);
+    }
+
+    [Fact]
     public async Task A_follower_with_a_frozen_disk_accepts_limited_bytes()
     {
         await using var world = new ClusterWorld(3)
@@ -165,6 +271,11 @@ public sealed class EntryLimitsTests
         Assert.InRange(accepted, 0UL, 40UL);
         await world.AgreeAsync();
     }
+
+    private static Message FromPeer(int bytes) => new()
+    {
+        Type = MessageType.Prop, From = 2, To = 1, Entries = [new Entry(EntryType.Normal, 0, 0, new byte[bytes])],
+    };
 
     private void Propose(byte id, int bytes) => _member.Loop.Propose(id, Register(id, bytes));
 

@@ -47,8 +47,8 @@ internal sealed class LoopOfThree : IRaftLoopOutput
     /// <summary>The read rounds that the loop has confirmed.</summary>
     public List<(ulong Round, ulong Index)> Confirmed { get; } = [];
 
-    /// <summary>Each new leader, with the ID up to which the loop had proposed requests at that moment.</summary>
-    public List<(ulong Leader, ulong LastProposed)> LeaderChanges { get; } = [];
+    /// <summary>Each new leader, with the requests that the loop had proposed at that moment.</summary>
+    public List<(ulong Leader, ProposedIds Proposed)> LeaderChanges { get; } = [];
 
     /// <summary>Drops all entries from the stable log.</summary>
     public void TrimLog() => _log.Trim(_log.LastIndex, 0, 0);
@@ -90,7 +90,8 @@ internal sealed class LoopOfThree : IRaftLoopOutput
 
     public void OnReadConfirmed(ulong round, ulong index) => Confirmed.Add((round, index));
 
-    public void OnLeaderChanged(LeaderChange change) => LeaderChanges.Add((change.Leader, Loop.LastProposed));
+    public void OnLeaderChanged(LeaderChange change) =>
+        LeaderChanges.Add((change.Leader, Loop.Queued.CaptureProposed()));
 
     public void OnTick()
     {

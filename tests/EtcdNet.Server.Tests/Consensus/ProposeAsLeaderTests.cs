@@ -111,10 +111,11 @@ public sealed class ProposeAsLeaderTests
 
         Assert.Equal([10, 12, 13], Forwarded());
         // Simulate applying the new leader's first entry.
-        ulong lastProposed = Assert.Single(_member.LeaderChanges, static change => change.Leader == 3).LastProposed;
-        _member.Pending.FailUpTo(lastProposed, EtcdError.TimeoutDueToLeaderFail.ToException());
+        var sent = Assert.Single(_member.LeaderChanges, static change => change.Leader == 3).Proposed;
+        _member.Pending.FailUpTo(sent.Last, EtcdError.TimeoutDueToLeaderFail.ToException(), sent.Queued);
         Assert.All([10UL, 12UL, 13UL], id => Assert.True(_member.Pending.Contains(id), $"{id} was held and has failed"));
         Assert.False(_member.Pending.Contains(8));
+        Assert.False(_member.Pending.Contains(11));
     }
 
     private void Write(byte id)

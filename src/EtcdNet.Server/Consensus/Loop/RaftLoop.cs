@@ -33,9 +33,10 @@ public sealed class RaftLoop
     private readonly Func<List<RaftInput>, bool> _canRunInline;
     private readonly Func<Urgency> _turn;
     private readonly ProposalQueue _proposals;
-    private readonly ForwardedProposals _forwarded;
+    private readonly EntryLimits _limits;
     private List<RaftInput> _batch = [];
     private long _receivedBytes;
+    private long _receivedSmallBytes;
     private long _lastTick;
     private ulong _readsAsked;
     private bool _hasTicked;
@@ -51,8 +52,9 @@ public sealed class RaftLoop
         _output = output;
         _node = node;
         _state = state;
-        _proposals = new ProposalQueue(node, pending, new ProposalWindow(limits, state, pending));
-        _forwarded = new ForwardedProposals(node, limits);
+        _proposals = new ProposalQueue(node, pending, new ProposalWindow(limits, state, pending), limits);
+        _limits = limits;
+        Forwarded = new ForwardedProposals(node, limits);
         _tickInterval = tickInterval;
         _time = time;
         _log = log.ForContext<RaftLoop>();
@@ -79,10 +81,8 @@ public sealed class RaftLoop
     /// <summary>Returns whether the election timer is paused. Set it before running the loop.</summary>
     internal Func<bool> DefersElection { get; set; } = static () => false;
 
-    /// <summary>
-    /// The request ID up to which all proposals have been passed to the Raft node. Access it only on the loop's thread.
-    /// </summary>
-    internal ulong LastProposed => _proposals.LastProposed;
+    /// <summary>The waiting proposals of other members.</summary>
+    internal ForwardedProposals Forwarded { get; }
 
     /// <summary>The proposals that wait for a leader. Access it only on the loop's thread.</summary>
     internal ProposalQueue Queued => _proposals;
@@ -90,8 +90,16 @@ public sealed class RaftLoop
     /// <summary>The Raft node. Access it only between calls of <see cref="RunOnce"/>.</summary>
     internal RaftNode Node => _node;
 
-    /// <summary>Counts entry bytes from a peer. Returns how many preceded them since the last iteration.</summary>
-    internal long CountReceived(long bytes) => Interlocked.Add(ref _receivedBytes, bytes) - bytes;
+    /// <summary>Counts a peer's entries. Returns false if too many have arrived since the last iteration.</summary>
+    internal bool TryAdmit(Message message)
+    {
+        long bytes = EntryLimits.PayloadOf(message);
+        ref long received = ref _limits.IsSmallProposal(message) ? ref _receivedSmallBytes : ref _receivedBytes;
+        bool hasRoom = Interlocked.Add(ref received, bytes) - bytes < _limits.QueueBytes;
+        if (!hasRoom && message.Type == MessageType.Prop)
+            Forwarded.Dropped?.Invoke();
+        return hasRoom;
+    }
 
     /// <summary>Queues a proposal. False when the loop has stopped.</summary>
     internal bool Propose(ulong id, ReadOnlyMemory<byte> data) => _inbox.Post(RaftInput.Proposal(id, data), Urgency.Soon);
@@ -226,6 +234,7 @@ public sealed class RaftLoop
     private void Work(bool ticked)
     {
         Volatile.Write(ref _receivedBytes, 0);
+        Volatile.Write(ref _receivedSmallBytes, 0);
         foreach (RaftInput input in _batch)
             Handle(input);
         PublishState();
@@ -284,6 +293,7 @@ public sealed class RaftLoop
         _hasTicked = true;
         if (Admitted.IsCompleted && !DefersElection())
             _node.Tick();
+        Forwarded.Tick();
         _output.OnTick();
         return true;
     }
@@ -341,8 +351,11 @@ public sealed class RaftLoop
         if (message.Type == MessageType.StorageAppendResp)
             _writes--;
         _snapshotPending |= message.Type == MessageType.Snap;
-        if (message.Type == MessageType.Prop && _forwarded.TryHold(message, IsTransferringLeadership))
+        if (message.Type == MessageType.Prop)
+        {
+            Forwarded.Receive(message, IsTransferringLeadership);
             return;
+        }
         bool isFollower = _node.Role == RaftRole.Follower && _node.Leader != 0;
         _node.Step(message);
         if (message.Term != _node.Term)
@@ -374,7 +387,7 @@ public sealed class RaftLoop
             _proposals.Hold(ticked);
             return;
         }
-        _forwarded.Release();
+        Forwarded.Release();
         _proposals.Propose(ticked);
     }
 

@@ -23,9 +23,6 @@ internal sealed class PeerInbox : IThreadPoolWorkItem
     /// <summary>Returns whether the disk or the applier is too far behind to accept more entries.</summary>
     public Func<bool> IsBacklogFull { get; init; } = static () => false;
 
-    /// <summary>The entry bytes that may wait for the Raft loop.</summary>
-    public long QueuedBytesMax { get; init; } = long.MaxValue;
-
     public ulong MemberId => _state.MemberId;
 
     public ulong ClusterId => _state.ClusterId;
@@ -51,8 +48,7 @@ internal sealed class PeerInbox : IThreadPoolWorkItem
         // Raft treats this as a lost message: the leader sends the entries again after a heartbeat.
         if (message is { Type: MessageType.App, Entries.Count: > 0 } && IsBacklogFull())
             return ReceiveResult.Taken;
-        if (message is { Type: MessageType.App or MessageType.Prop, Entries.Count: > 0 }
-            && _loop.CountReceived(EntryLimits.PayloadOf(message)) >= QueuedBytesMax)
+        if (message is { Type: MessageType.App or MessageType.Prop, Entries.Count: > 0 } && !_loop.TryAdmit(message))
             return ReceiveResult.Taken;
         if (!_loop.StepWithoutWake(message, out bool wouldWake))
             return ReceiveResult.Stopped;

@@ -21,8 +21,8 @@ internal sealed class AbandonedProposals
     /// </summary>
     public long Remove(ulong id) => _byId.Remove(id, out AbandonedProposal? gone) ? gone.Bytes : 0;
 
-    /// <summary>Removes all proposals up to this ID, which are applied or lost. Returns their total size.</summary>
-    public long RemoveUpTo(ulong last) => RemoveWhere((id, _) => id <= last);
+    /// <summary>Removes proposals that are applied or lost. Returns their total size.</summary>
+    public long RemoveAll(ProposedIds ids) => RemoveWhere((id, _) => ids.Contains(id));
 
     /// <summary>
     /// Removes lost proposals and returns their total size. A proposal either reaches the log within the time limit or

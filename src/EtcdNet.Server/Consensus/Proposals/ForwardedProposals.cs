@@ -8,33 +8,74 @@ namespace EtcdNet.Server.Consensus.Proposals;
 /// </summary>
 internal sealed class ForwardedProposals(RaftNode node, EntryLimits limits)
 {
-    private readonly Queue<Message> _held = new();
+    private readonly Queue<(Message Proposal, long HeldAt)> _small = new();
+    private readonly Queue<(Message Proposal, long HeldAt)> _large = new();
     private long _bytes;
+    private long _ticks;
+
+    /// <summary>The ticks after which a proposal is dropped, so that it is not applied long after its call.</summary>
+    public int ExpiryTicks { get; set; } = ProposalWindow.ExpiryTicks;
+
+    /// <summary>Called on any thread for each dropped message. Set it before running the loop.</summary>
+    public Action? Dropped { get; set; }
 
     private bool IsLogFull => node.UnappliedBytes >= (ulong)limits.WaitAtBytes;
 
-    /// <summary>Takes a proposal that must wait, and drops it if too many wait. Returns false otherwise.</summary>
-    public bool TryHold(Message proposal, bool isTransferring)
+    /// <summary>Passes a proposal to the node or holds it. Drops it if too many wait.</summary>
+    public void Receive(Message proposal, bool isTransferring)
     {
-        if (!isTransferring && !((IsLogFull || _held.Count > 0) && IsLarge(proposal)))
-            return false;
-        if (_bytes < limits.QueueBytes)
+        bool isSmall = limits.IsSmallProposal(proposal);
+        if (!isTransferring && (isSmall || (!IsLogFull && _large.Count == 0)))
         {
-            _held.Enqueue(proposal);
+            Step(proposal);
+        }
+        else if (_bytes < (isSmall ? limits.Bytes : limits.QueueBytes))
+        {
+            (isSmall ? _small : _large).Enqueue((proposal, _ticks));
             _bytes += EntryLimits.PayloadOf(proposal);
         }
-        return true;
+        else
+        {
+            Dropped?.Invoke();
+        }
     }
 
     /// <summary>Passes the held proposals to the node while it has room. A former leader forwards them all.</summary>
     public void Release()
     {
-        while (!IsLogFull && _held.TryDequeue(out Message? proposal))
+        while (_small.Count > 0)
+            Step(Take(_small));
+        while (!IsLogFull && _large.Count > 0)
+            Step(Take(_large));
+    }
+
+    /// <summary>Drops the expired proposals.</summary>
+    public void Tick()
+    {
+        _ticks++;
+        Expire(_small);
+        Expire(_large);
+    }
+
+    private void Expire(Queue<(Message Proposal, long HeldAt)> held)
+    {
+        while (held.TryPeek(out var oldest) && _ticks - oldest.HeldAt >= ExpiryTicks)
         {
-            _bytes -= EntryLimits.PayloadOf(proposal);
-            node.Step(proposal);
+            Take(held);
+            Dropped?.Invoke();
         }
     }
 
-    private bool IsLarge(Message proposal) => proposal.Entries.Any(entry => entry.Data.Length > limits.SmallEntryBytes);
+    private Message Take(Queue<(Message Proposal, long HeldAt)> held)
+    {
+        Message proposal = held.Dequeue().Proposal;
+        _bytes -= EntryLimits.PayloadOf(proposal);
+        return proposal;
+    }
+
+    private void Step(Message proposal)
+    {
+        if (node.Step(proposal) == StepResult.ProposalDropped && node.UnappliedBytes > 0)
+            Dropped?.Invoke();
+    }
 }

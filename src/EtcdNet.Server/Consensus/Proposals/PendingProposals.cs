@@ -143,12 +143,13 @@ internal sealed class PendingProposals
         return earliest;
     }
 
-    /// <summary>Fails all proposals up to a request ID, because they are lost. Thread-safe.</summary>
-    public int FailUpTo(ulong id, Exception error)
+    /// <summary>Fails the proposals up to a request ID as lost, except for the queued ones. Thread-safe.</summary>
+    public int FailUpTo(ulong id, Exception error, IReadOnlySet<ulong>? queued = null)
     {
+        var lost = new ProposedIds(id, queued);
         lock (_gate)
-            _bytes -= _abandoned.RemoveUpTo(id);
-        return FailAll(pending => pending.Id <= id, Take, _ => error);
+            _bytes -= _abandoned.RemoveAll(lost);
+        return FailAll(pending => lost.Contains(pending.Id), Take, _ => error);
     }
 
     /// <summary>

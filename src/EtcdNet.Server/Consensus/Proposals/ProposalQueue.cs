@@ -3,8 +3,8 @@ using EtcdNet.StateMachine.Errors;
 
 namespace EtcdNet.Server.Consensus.Proposals;
 
-/// <summary>Holds proposals until the Raft loop passes them to the node as a single batch. Raft loop only.</summary>
-internal sealed class ProposalQueue(RaftNode node, PendingProposals pending, ProposalWindow window)
+/// <summary>Holds proposals until the Raft loop passes them to the node in batches. Raft loop only.</summary>
+internal sealed class ProposalQueue(RaftNode node, PendingProposals pending, ProposalWindow window, EntryLimits limits)
 {
     // Abandoned proposals are outside the memory budget, so they are also dropped after this many new bytes.
     private const int SweepAfterBytes = 1 << 20;
@@ -20,26 +20,14 @@ internal sealed class ProposalQueue(RaftNode node, PendingProposals pending, Pro
     private long _bytesSinceSweep;
 
     /// <summary>
-    /// The ID up to which all requests have been passed to the Raft node. Requests can be queued out of order, so this
-    /// is the highest ID that was passed, but always below the lowest ID that is still queued here.
-    /// </summary>
-    public ulong LastProposed
-    {
-        get
-        {
-            ulong last = _highestProposed;
-            foreach (ulong id in _ids)
-                last = Math.Min(last, id - 1);
-            foreach ((ulong id, _, _) in _confChanges)
-                last = id == 0 ? last : Math.Min(last, id - 1);
-            return last;
-        }
-    }
-
-    /// <summary>
     /// The current term if this member is the leader and is not transferring leadership; otherwise 0.
     /// </summary>
     private ulong LedTerm => node.Role == RaftRole.Leader && node.LeadTransferee == 0 ? node.Term : 0;
+
+    /// <summary>Returns the requests that have been passed to the Raft node so far.</summary>
+    public ProposedIds CaptureProposed() => new(
+        _highestProposed,
+        _ids.Concat(_confChanges.Select(static change => change.Id)).Where(id => id < _highestProposed).ToHashSet());
 
     /// <summary>Adds a request that any leader may append.</summary>
     public void Add(ulong id, ReadOnlyMemory<byte> data)
@@ -101,9 +89,16 @@ internal sealed class ProposalQueue(RaftNode node, PendingProposals pending, Pro
         foreach ((ulong id, EntryType type, ReadOnlyMemory<byte> data) in _confChanges)
             Settle(id, node.ProposeConfChange(type, data));
         _confChanges.Clear();
-        TakeBatch();
+        // Small proposals travel separately, because the leader holds or drops a message as a whole.
+        if (node.Role != RaftRole.Leader)
+            ProposeUpTo(limits.SmallEntryBytes);
+        ProposeUpTo(int.MaxValue);
         _requiredTerms.Clear();
         _wasHeld = _ids.Count != 0;
+    }
+
+    private void Flush()
+    {
         if (_batch.Count == 0)
             return;
         ProposeResult result = node.Propose(_batch);
@@ -113,14 +108,22 @@ internal sealed class ProposalQueue(RaftNode node, PendingProposals pending, Pro
         _batch.Clear();
     }
 
-    private void TakeBatch()
+    private void ProposeUpTo(int entryBytesMax)
     {
+        long batchBytes = 0;
         int kept = 0;
         for (int i = 0; i < _ids.Count; i++)
         {
+            int bytes = _data[i].Length;
             // A request that is bound to a term never waits, because its term is checked only once.
-            if (window.TryEnter(_ids[i], _data[i].Length) || _requiredTerms.ContainsKey(_ids[i]))
+            if (bytes <= entryBytesMax && (window.TryEnter(_ids[i], bytes) || _requiredTerms.ContainsKey(_ids[i])))
             {
+                batchBytes += bytes;
+                if (batchBytes > EntryLimits.MessageBytes && node.Role != RaftRole.Leader)
+                {
+                    Flush();
+                    batchBytes = bytes;
+                }
                 _batchIds.Add(_ids[i]);
                 _batch.Add(_data[i]);
                 continue;
@@ -129,6 +132,7 @@ internal sealed class ProposalQueue(RaftNode node, PendingProposals pending, Pro
             kept++;
         }
         Truncate(kept);
+        Flush();
     }
 
     private void Settle(ulong id, ProposeResult result)

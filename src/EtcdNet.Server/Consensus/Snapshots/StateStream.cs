@@ -120,6 +120,7 @@ internal static class StateStream
                     throw new InvalidDataException($"the state is damaged: record of revision {main} with {length} bytes");
                 if (length > bytes.Length)
                 {
+                    CheckFits(length);
                     BoundedArrayPool.Instance.Return(bytes);
                     bytes = BoundedArrayPool.Instance.Rent(length);
                 }
@@ -143,6 +144,12 @@ internal static class StateStream
         }
         if (BinaryPrimitives.ReadUInt64LittleEndian(header.AsSpan(8)) != count)
             throw new InvalidDataException("the state is damaged: the record count does not match");
+    }
+
+    private static void CheckFits(int length)
+    {
+        if (HeapCapacity.IsExceededBy(length))
+            throw new InvalidDataException($"the state is damaged, or a part of {length} bytes exceeds the heap limit");
     }
 
     private static void WriteHead(Stream stream, StateImage image)
@@ -169,6 +176,7 @@ internal static class StateStream
         int length = BinaryPrimitives.ReadInt32LittleEndian(opening[8..]);
         if (BinaryPrimitives.ReadUInt64LittleEndian(opening) != Magic || length is < 8 * HeadNumbers or > HeadBytesMax)
             throw new InvalidDataException("the stream is not a snapshot in a supported format");
+        CheckFits(length);
         byte[] head = new byte[length];
         stream.ReadExactly(head);
         if (Crc32C.Compute(head) != BinaryPrimitives.ReadUInt32LittleEndian(opening[12..]))
