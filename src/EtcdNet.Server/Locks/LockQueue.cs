@@ -1,4 +1,5 @@
 using System.Globalization;
+using EtcdNet.Memory;
 using EtcdNet.Protocol;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.Mvccpb;
@@ -128,7 +129,7 @@ internal sealed class LockQueue(KvService kv, WatchService watch, LeaseService l
         before.KeysOnly = true;
         while (true)
         {
-            RangeResponse answer = await kv.RangeAsync(before, call).ConfigureAwait(false);
+            RangeResponse answer = await ReadAsync(before, call).ConfigureAwait(false);
             if (answer.Kvs.Count == 0)
             {
                 // The caller may have lost its write permission while it waited.
@@ -252,20 +253,45 @@ internal sealed class LockQueue(KvService kv, WatchService watch, LeaseService l
     private async ValueTask<QueueEntry?> FindEntryAsync(QueueEntry entry, CallContext call)
     {
         var request = new RangeRequest { Key = entry.Key, KeysOnly = true };
-        RangeResponse own = await kv.RangeAsync(request, call).ConfigureAwait(false);
+        RangeResponse own = await ReadAsync(request, call).ConfigureAwait(false);
         return own.Kvs is [{ } found] && found.CreateRevision == entry.Revision
             ? entry with { ModRevision = found.ModRevision, ReadRevision = own.Header.Revision }
             : null;
+    }
+
+    /// <summary>Reads for a caller that has joined the queue, and must not lose its position to a shortage.</summary>
+    private async ValueTask<RangeResponse> ReadAsync(RangeRequest request, CallContext call)
+    {
+        while (true)
+        {
+            try
+            {
+                return await kv.RangeAsync(request, call).ConfigureAwait(false);
+            }
+            catch (MemoryBudgetException)
+            {
+                call.Memory.Release(call.Memory.Bytes);
+                using var room = new MemoryReservation(call.Memory.Account);
+                await room.WaitAsync(ResponseMemory.FreeBytes, call.Cancellation).ConfigureAwait(false);
+            }
+        }
     }
 
     private async ValueTask<ByteString?> FirstDeletedAsync(ByteString[] keys, long revision, CallContext call)
     {
         WatchCreateRequest[] creates = Array.ConvertAll(keys, key => Deletes(key, revision, alsoPuts: false));
         var changes = new LocalWatch(watch, call, creates);
-        await using (changes.ConfigureAwait(false))
+        try
         {
-            WatchResponse? response = await changes.NextAsync(call.Cancellation).ConfigureAwait(false);
-            return response?.Events[0].Kv.Key;
+            await using (changes.ConfigureAwait(false))
+            {
+                WatchResponse? response = await changes.NextAsync(call.Cancellation).ConfigureAwait(false);
+                return response?.Events[0].Kv.Key;
+            }
+        }
+        catch (MemoryBudgetException)
+        {
+            return null; // the caller reads the queue again, as after a compaction
         }
     }
 

@@ -1,4 +1,5 @@
 using System.Net;
+using EtcdNet.Memory;
 using EtcdNet.Protocol.Etcdnetpb;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Server.Consensus;
@@ -43,6 +44,7 @@ public sealed class V2Service
     /// <summary>Runs a request. A read is local unless it asks for a quorum.</summary>
     /// <exception cref="V2RejectedException">The request exceeds a limit, or the cluster is not ready.</exception>
     /// <exception cref="EtcdException">There is no leader, the request timed out, or the member stops.</exception>
+    /// <exception cref="MemoryBudgetException">Other writes in progress have reserved the free space.</exception>
     public ValueTask<V2Result> DoAsync(Request request, CancellationToken cancellation) =>
         DoAsync(request, null, cancellation);
 
@@ -52,6 +54,7 @@ public sealed class V2Service
     /// </summary>
     /// <exception cref="V2RejectedException">The request exceeds a limit, or the cluster is not ready.</exception>
     /// <exception cref="EtcdException">There is no leader, the request timed out, or the member stops.</exception>
+    /// <exception cref="MemoryBudgetException">Other writes in progress have reserved the free space.</exception>
     public ValueTask<V2Result> DoAsync(
         Request request, IProposalClient? client, CancellationToken cancellation) => request.Method switch
         {
@@ -105,7 +108,7 @@ public sealed class V2Service
         try
         {
             if (growth > 0)
-                CheckSpace(request, reserved);
+                CheckSpace(request, growth, reserved);
             var entry = new InternalRaftRequest { V2 = request };
             // A proposal outlives its client, so its growth must stay reserved if the client disconnects.
             cancellation.ThrowIfCancellationRequested();
@@ -123,7 +126,7 @@ public sealed class V2Service
 
     // Changes to users and roles ignore the NOSPACE alarm and may use a reserve beyond the size limit, so that a client
     // that fills the store cannot prevent the revocation of its own permissions.
-    private void CheckSpace(Request request, long reserved)
+    private void CheckSpace(Request request, long growth, long reserved)
     {
         const int Status = (int)HttpStatusCode.InsufficientStorage;
         bool isAuth = request.Path[1] == '2';
@@ -143,6 +146,8 @@ public sealed class V2Service
         // A store that was filled with a larger heap stays usable, because writes that do not enlarge it are allowed.
         if (reserved > share && !(request.Method == "PUT" && Store.FitsInPlace(request.Path, request.Val)))
         {
+            if (growth <= share)
+                throw new MemoryBudgetException();
             throw new V2RejectedException(
                 Status,
                 $"the v2 store is limited to {limit >> 10} KiB, and this member can add {share >> 10} KiB at a time; "

@@ -39,7 +39,7 @@ internal sealed class EventBatch : SharedEvents
     public long ApproximateSize { get; } = 192;
 
     /// <summary>Whether the budget has room to <see cref="Grow"/>.</summary>
-    public bool CanGrow(long bytes) => bytes <= _memory.Room;
+    public bool CanGrow(long bytes) => bytes <= _memory.RoomToGrow;
 
     /// <summary>The events as the store reported them.</summary>
     public IReadOnlyList<StoreEvent> Source => _source;
@@ -65,9 +65,14 @@ internal sealed class EventBatch : SharedEvents
     public void Grow(long bytes)
     {
         Interlocked.Add(ref _addedBytes, bytes);
-        _memory.Add(bytes);
+        _memory.Grow(bytes);
     }
 
     /// <inheritdoc/>
-    protected override void Free() => _memory.Add(-ApproximateSize - _addedBytes);
+    protected override void Free()
+    {
+        _memory.Add(-ApproximateSize);
+        if (_addedBytes > 0)
+            _memory.Grow(-_addedBytes);
+    }
 }

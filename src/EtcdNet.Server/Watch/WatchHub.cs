@@ -42,7 +42,7 @@ public sealed partial class WatchHub : IWatchSink
     {
         _history = history;
         Options = options;
-        Memory = new WatchMemory(budget, options);
+        Memory = new WatchMemory(budget, options, time);
         _recent = new RecentBatches(options.RecentRevisionsMax, Memory);
         _recentIdle = new IdleTimer(time, _gate, _recent.Clear);
         _revision = history.CurrentRevision;

@@ -5,7 +5,7 @@ namespace EtcdNet.Server.Watch;
 
 /// <summary>Counts live events in the memory budget, and derives all byte limits of watches. Thread-safe.</summary>
 [SuppressMessage("Design", "CA1001", Justification = "The reservation is empty when no events are held.")]
-internal sealed class WatchMemory(MemoryBudget budget, WatchOptions options)
+internal sealed class WatchMemory(MemoryBudget budget, WatchOptions options, TimeProvider time)
 {
     /// <summary>The events that a stream can always hold, so that small ones flow during a shortage.</summary>
     public const int GuaranteedBytes = 4 << 10;
@@ -16,6 +16,7 @@ internal sealed class WatchMemory(MemoryBudget budget, WatchOptions options)
     private readonly Lock _gate = new();
     private readonly MemoryReservation _reservation = new(budget.Internal);
     private long _live;
+    private long _grown;
 
     /// <summary>
     /// How many more bytes of live events may be retained; negative if there are too many. They cannot wait for their
@@ -23,6 +24,12 @@ internal sealed class WatchMemory(MemoryBudget budget, WatchOptions options)
     /// holds its queue while it waits for one.
     /// </summary>
     public long Room => Math.Min((budget.DataBytes / 3) - Volatile.Read(ref _live), Free + (budget.DataBytes / 16));
+
+    /// <summary>
+    /// The part of <see cref="Room"/> for cached previous values. They do not count toward the limit of a queue, so
+    /// a stalled stream could otherwise take all room.
+    /// </summary>
+    public long RoomToGrow => Math.Min(Room, (budget.DataBytes / 8) - Volatile.Read(ref _grown));
 
     /// <summary>Whether there is enough memory to read ahead.</summary>
     public bool HasSpare => Free >= budget.DataBytes / 2;
@@ -43,6 +50,31 @@ internal sealed class WatchMemory(MemoryBudget budget, WatchOptions options)
     public long ReadBytesMax => budget.DataBytes / 4 / (options.HistoryReadersMax + SharedHistoryCache.IdleCursorsMax);
 
     private long Free => budget.DataBytes - budget.Reserved - budget.Buffered;
+
+    /// <summary>Reserves memory for a stream's writer, which keeps its turn for as long as it waits.</summary>
+    /// <exception cref="MemoryBudgetException">
+    /// The wait is long and the stream holds events, which may be what it waits for. The stream must end.
+    /// </exception>
+    public async ValueTask WaitAsync(
+        StreamMemory stream, MemoryReservation memory, long bytes, CancellationToken cancellation)
+    {
+        Task waiting = memory.WaitAsync(bytes, cancellation).AsTask();
+        while (!waiting.IsCompleted)
+        {
+            await waiting.WaitAsync(MemoryBudget.WaitLimit, time, CancellationToken.None)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            if (!waiting.IsCompleted && stream.Held > GuaranteedBytes)
+                throw new MemoryBudgetException();
+        }
+        await waiting;
+    }
+
+    /// <summary>Like <see cref="Add"/>, for memory that a batch gains after its creation.</summary>
+    public void Grow(long bytes)
+    {
+        Interlocked.Add(ref _grown, bytes);
+        Add(bytes);
+    }
 
     /// <summary>Counts memory that exists already or, if negative, was released.</summary>
     public void Add(long bytes)

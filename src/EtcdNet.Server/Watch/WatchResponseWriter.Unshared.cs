@@ -53,7 +53,7 @@ internal sealed partial class WatchResponseWriter
             for (long needed = sourceBytes + WatchMemory.GuaranteedBytes; needed > memory.Bytes;)
             {
                 memory.Release(memory.Bytes);
-                await memory.WaitAsync(needed, cancellation);
+                await hub.Memory.WaitAsync(stream, memory, needed, cancellation);
                 needed = await MeasureAsync(watcher, events, sourceBytes, memory, sizes, cancellation);
             }
         }

@@ -25,6 +25,10 @@ internal sealed class WatchSessionWriter(WatchHub hub, WatchStream stream, IHead
 
     private readonly Queue<CatchUpJob> _jobs = new();
 
+    // The IDs of watchers that were canceled while they became synced, and may have missed their last history. Until
+    // their queued cancel responses are written, later events and progress notifications would hide that gap.
+    private HashSet<long>? _gaps;
+
     // Whether a queued job may have an unsent response.
     private bool _hasGathered;
 
@@ -78,13 +82,19 @@ internal sealed class WatchSessionWriter(WatchHub hub, WatchStream stream, IHead
         if (queued.Slice is { } slice)
         {
             var watcher = (HubWatcher)queued.Target;
+            if (_gaps?.Contains(watcher.Id) == true)
+                return ValueTask.CompletedTask;
             if (watcher.PreviousPair && !output.TryLoadPrevious(slice.Events))
                 return WriteUnsharedAsync(watcher, slice, cancellation);
             return output.WriteEventsAsync(watcher, slice, cancellation);
         }
         var response = (WatchResponse)queued.Target;
+        if (response is { Canceled: true, Created: false } && _gaps?.Remove(response.WatchId) == true)
+            _gaps = _gaps.Count == 0 ? null : _gaps;
         if (response.Created || response.Canceled)
             _hasControl = true;
+        else if (_gaps is not null)
+            return ValueTask.CompletedTask;
         else
             _hasProgress = true;
         return output.WriteControlAsync(response, cancellation);
@@ -160,7 +170,7 @@ internal sealed class WatchSessionWriter(WatchHub hub, WatchStream stream, IHead
         {
             stream.Memory.SetDelayed(true);
             if (bytes > 0)
-                await memory.WaitAsync(bytes, cancellation);
+                await hub.Memory.WaitAsync(stream.Memory, memory, bytes, cancellation);
             await hub.Dispatcher.Turns.TakeAsync(ReadAndWriteAsync, cancellation);
             return outcome;
         }
@@ -179,12 +189,15 @@ internal sealed class WatchSessionWriter(WatchHub hub, WatchStream stream, IHead
                 memory.Dispose();
             stream.Memory.SetDelayed(false);
             long started = Stopwatch.GetTimestamp();
+            HubWatcher[] joined = outcome == CatchUpOutcome.Joined ? [.. job.Watchers] : [];
             if (piece is not null)
                 await GatherAsync(job, piece, next, cancellation);
             // A job that reaches the end repeatedly without becoming synced must not hold its events back.
             if (outcome != CatchUpOutcome.Behind || (wasAtEnd && job.IsAtEnd) || !hub.Memory.HasSpare
                 || stream.Memory.Held >= hub.Memory.GatheredBytesMax)
                 await WriteResponseAsync(job, cancellation);
+            if (joined.Length > job.Watchers.Count)
+                (_gaps ??= []).UnionWith(joined.Except(job.Watchers).Select(static watcher => watcher.Id));
             if (outcome == CatchUpOutcome.Compacted)
             {
                 foreach (HubWatcher watcher in job.Watchers)

@@ -1,3 +1,4 @@
+using EtcdNet.Memory;
 using EtcdNet.Protocol;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.V3electionpb;
@@ -5,6 +6,7 @@ using EtcdNet.Protocol.V3lockpb;
 using EtcdNet.Server.Calls;
 using EtcdNet.Server.Tests.Cluster;
 using EtcdNet.StateMachine.Errors;
+using EtcdNet.Testing;
 using Google.Protobuf;
 
 namespace EtcdNet.Server.Tests.Locks;
@@ -23,6 +25,35 @@ public sealed class LockQueueTests : IAsyncLifetime, IAsyncDisposable
     Task IAsyncLifetime.DisposeAsync() => Task.CompletedTask;
 
     public ValueTask DisposeAsync() => _world.DisposeAsync();
+
+    [Fact]
+    public async Task A_waiter_keeps_its_position_during_a_memory_shortage()
+    {
+        await GrantAsync(1, 2);
+        await Task.WhenAll(Enumerable.Range(0, 100).Select(async i => await Services.Kv.PutAsync(
+            new PutRequest { Key = ByteString.CopyFromUtf8($"l/x{i}"), Lease = 1 }, new CallContext())));
+        var time = new ManualTimeProvider();
+        var budget = new MemoryBudget(1 << 20, time);
+        using var first = new MemoryReservation(budget.Internal);
+        using var second = new MemoryReservation(budget.Internal);
+        first.Charge(budget.Bytes);
+        second.Charge(budget.Bytes);
+        var call = new CallContext { Memory = new MemoryReservation(budget.Internal) };
+        var request = new LockRequest { Name = ByteString.CopyFromUtf8("l"), Lease = 2 };
+        Task waiting = Services.Lock.LockAsync(request, call).AsTask();
+        await Deadline.UntilAsync(
+            () =>
+            {
+                time.Advance(MemoryBudget.WaitLimit);
+                return budget.CountOf(Shortage.Rejected) > 0;
+            },
+            "the read to be rejected");
+
+        first.Release(first.Bytes);
+        second.Release(second.Bytes);
+        await RevokeAsync(1);
+        await waiting.WaitAsync(Deadline.Limit);
+    }
 
     [Fact]
     public async Task Who_loses_its_entry_hears_so_while_others_still_hold()

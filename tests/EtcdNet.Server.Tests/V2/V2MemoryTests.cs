@@ -1,5 +1,6 @@
 using System.Text;
 using System.Text.Json;
+using EtcdNet.Memory;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Server.Tests.Cluster;
 using EtcdNet.Server.V2;
@@ -47,6 +48,32 @@ public sealed class V2MemoryTests
         await AssertFullAsync(WriteAsync(world[1], "/1/new", 0));
         await AssertFullAsync(WriteAsync(world[1], "/1", 0, "POST"));
         Assert.Equal(400_000, world[1].V2.Store.ValueLength("/1/3"));
+    }
+
+    [Fact]
+    public async Task A_write_that_only_concurrent_writes_displace_can_be_retried()
+    {
+        await using var world = new ClusterWorld(1);
+        world.Adjust = static options => options with { HeapLimit = static () => Heap };
+        await world.StartAllAsync();
+        await WriteAsync(world[1], "/1/a", 600_000);
+        await Assert.ThrowsAsync<MemoryBudgetException>(async () =>
+        {
+            for (int i = 0; i < 100; i++)
+                await Task.WhenAll(WriteAsync(world[1], "/1/a", 600_000), WriteAsync(world[1], $"/1/{i}", 1));
+        });
+        await WriteAsync(world[1], "/1/new", 1);
+    }
+
+    [Fact]
+    public async Task Only_the_fixed_limits_apply_without_a_memory_budget()
+    {
+        await using var world = new ClusterWorld(1);
+        world.Adjust = static options => options with { HeapLimit = static () => Heap, MemoryBudgetBytes = -1 };
+        await world.StartAllAsync();
+        for (int i = 0; i < 4; i++)
+            await WriteAsync(world[1], $"/1/{i}", 400_000);
+        Assert.True(HistoryBytes(world[1]) > Heap / 128);
     }
 
     [Fact]

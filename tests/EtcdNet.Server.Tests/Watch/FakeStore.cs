@@ -22,6 +22,9 @@ internal sealed class FakeStore : IHistory
     /// <summary>Called on the reader's thread before each cursor read.</summary>
     public Action? BeforeRead { get; set; }
 
+    /// <summary>Called on the reader's thread before a previous value is read.</summary>
+    public Action? BeforeReadValue { get; set; }
+
     public int Opened => Volatile.Read(ref _opened);
 
     public long CurrentRevision
@@ -84,6 +87,7 @@ internal sealed class FakeStore : IHistory
 
     public KeyValue? Read(Revision revision)
     {
+        BeforeReadValue?.Invoke();
         lock (_gate)
         {
             if (revision.Main < CompactRevision)

@@ -157,6 +157,67 @@ public sealed class WatchMemoryTests : IDisposable
             () => queue.AcquireAsync(ByteString.Empty, 0, ByteString.CopyFrom(new byte[DataBytes]), call).AsTask());
     }
 
+    [Fact]
+    public async Task A_stream_that_waits_for_the_memory_of_its_own_queue_ends()
+    {
+        WatchCall call = _world.Open();
+        await call.CreateAsync("queued");
+        _world.Store.Put("old", s_large);
+        await call.CreateAsync("old", set: static request => request.PrevKv = true);
+        call.Responses.CloseWindow();
+        _world.Store.Put("queued", "blocks the writer");
+        _world.Store.Delete("old");
+        _world.Store.Put("queued", s_large);
+        Assert.Equal(0, _world.Hub.SlowWatcherTotal);
+        _world.Budget.Resize(128 << 10);
+        call.Responses.OpenWindow();
+
+        await _world.TickUntilAsync(() => call.Ended.IsCompleted, "the stream to end");
+        await Assert.ThrowsAsync<MemoryBudgetException>(() => call.Ended);
+        await _world.TickUntilAsync(() => _world.Budget.Reserved == 0, "the memory to be free");
+    }
+
+    [Fact]
+    public async Task A_stalled_stream_holds_few_previous_values()
+    {
+        Change[] deletions = Fill();
+        (WatchCall stalled, WatchCall reader) = (_world.Open(), _world.Open());
+        await stalled.CreateAsync("k", "l");
+        stalled.Responses.CloseWindow();
+        await reader.CreateAsync("k", "l", static request => request.PrevKv = true);
+        foreach (Change deletion in deletions)
+        {
+            _world.Store.Commit(deletion);
+            Assert.Equal(s_large.Length, Assert.Single(await reader.EventsAsync()).PrevKv.Value.Length);
+        }
+        await reader.NothingMoreAsync();
+        Assert.InRange(_world.Budget.Reserved, 0, DataBytes / 6);
+    }
+
+    [Fact]
+    public async Task Nothing_follows_the_history_that_a_cancellation_discards()
+    {
+        WatchCall call = _world.Open();
+        await call.CreateAsync("other");
+        _world.Store.Put("k", "previous");
+        long past = _world.Store.Put("k", "history");
+        // The writer reads the previous value after the watcher became synced, and before it sends the history.
+        _world.Store.BeforeReadValue = () =>
+        {
+            _world.Store.BeforeReadValue = null;
+            Assert.Equal(0, _world.Hub.SlowWatcherTotal);
+            _world.Store.Put("k", "live");
+            call.SendProgress();
+            call.SendCancel(1);
+            Assert.True(SpinWait.SpinUntil(() => _world.Hub.WatcherTotal == 1, Deadline.Limit));
+        };
+        await call.CreateAsync("k", set: request => (request.StartRevision, request.PrevKv) = (past, true));
+
+        Assert.True((await call.NextAsync()).Canceled);
+        call.SendProgress();
+        Assert.Equal(past + 1, (await call.NextAsync()).Header.Revision);
+    }
+
     /// <summary>Writes 3 MB, and returns the changes that delete it.</summary>
     private Change[] Fill()
     {
