@@ -67,7 +67,8 @@ internal sealed class LockQueue(KvService kv, WatchService watch, LeaseService l
                     .ConfigureAwait(false);
                 ByteString? changed = value == entry.Value ? null : value;
                 entry = entry with { Value = ByteString.Empty }; // the session does not count the stored value
-                if (changed is not null || !_waiters.IsProtected(entry))
+                // A new entry was protected when it was written. If it is gone already, the call must not join again.
+                if (changed is not null || !(entry.IsNew || _waiters.IsProtected(entry)))
                     entry = await TakeOverAsync(name, entry, changed, call).ConfigureAwait(false);
             }
             if (!entry.IsFirst)
@@ -216,6 +217,7 @@ internal sealed class LockQueue(KvService kv, WatchService watch, LeaseService l
             ModRevision = own.ModRevision,
             Value = own.Value,
             IsFirst = IsFirst(own.CreateRevision, answer),
+            IsNew = answer.Succeeded,
             JoinRevision = now,
             ReadRevision = now,
         };

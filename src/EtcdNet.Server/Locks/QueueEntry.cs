@@ -8,6 +8,9 @@ namespace EtcdNet.Server.Locks;
 /// <param name="Revision">The key's create revision. The entry with the lowest one is first.</param>
 internal sealed record QueueEntry(ByteString Key, long Lease, long Revision)
 {
+    /// <summary>Whether this call created the key.</summary>
+    public bool IsNew { get; init; }
+
     /// <summary>The key's mod revision, which identifies the last write.</summary>
     public long ModRevision { get; init; }
 
