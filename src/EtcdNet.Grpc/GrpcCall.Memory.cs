@@ -55,6 +55,8 @@ public sealed partial class GrpcCall
         if (Method.IsEssential ? Account.TryAddEssentialSession(bytes) : Account.TryAddSession(bytes))
         {
             _sessionBytes = bytes;
+            if (_lifetime is LoopbackFeatures { Reserved: { Bytes: > 0 } reserved })
+                reserved.MoveTo(Memory);
             return true;
         }
         _rejection = OverBudget();

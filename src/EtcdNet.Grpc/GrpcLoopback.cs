@@ -1,5 +1,6 @@
 using EtcdNet.Grpc.Hosting;
 using EtcdNet.Grpc.Transport;
+using EtcdNet.Memory;
 using Google.Protobuf;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
@@ -26,12 +27,17 @@ public sealed class GrpcLoopback
     /// <param name="outer">The features of the originating request, whose connection the call uses.</param>
     /// <param name="request">The only request message, if already known. Null if messages are sent later.</param>
     /// <param name="aborted">Aborts the call like a client disconnect.</param>
-    public GrpcLoopbackCall Start(GrpcMethod method, IHeaderDictionary metadata, IFeatureCollection outer, IMessage? request, CancellationToken aborted)
+    /// <param name="reserved">
+    /// The memory of <paramref name="request"/>. The call takes it over, so that it does not wait for its own caller.
+    /// </param>
+    public GrpcLoopbackCall Start(
+        GrpcMethod method, IHeaderDictionary metadata, IFeatureCollection outer, IMessage? request,
+        MemoryReservation? reserved, CancellationToken aborted)
     {
         ArgumentNullException.ThrowIfNull(method);
         ArgumentNullException.ThrowIfNull(metadata);
         ArgumentNullException.ThrowIfNull(outer);
-        return new GrpcLoopbackCall(_calls, method, metadata, outer.Get<ConnectionState>(), request, aborted);
+        return new GrpcLoopbackCall(_calls, method, metadata, outer.Get<ConnectionState>(), request, reserved, aborted);
     }
 
     /// <summary>Parses the value of a <c>grpc-timeout</c> header.</summary>

@@ -2,6 +2,7 @@ using System.Buffers;
 using System.IO.Pipelines;
 using EtcdNet.Grpc.Hosting;
 using EtcdNet.Grpc.Transport;
+using EtcdNet.Memory;
 using Google.Protobuf;
 using Grpc.Core;
 using Microsoft.AspNetCore.Http;
@@ -23,12 +24,14 @@ public sealed class GrpcLoopbackCall : IAsyncDisposable
     private readonly Pipe _responses;
     private long _unreadBytes;
 
-    internal GrpcLoopbackCall(Calls calls, GrpcMethod method, IHeaderDictionary metadata, ConnectionState? connection, IMessage? request, CancellationToken aborted)
+    internal GrpcLoopbackCall(
+        Calls calls, GrpcMethod method, IHeaderDictionary metadata, ConnectionState? connection, IMessage? request,
+        MemoryReservation? reserved, CancellationToken aborted)
     {
         // The reader of a unary response continues on the thread that wrote it, which saves a thread switch per call.
         PipeScheduler reader = method.Kind == MethodType.Unary ? PipeScheduler.Inline : PipeScheduler.ThreadPool;
         _responses = new Pipe(Options(reader, connection?.Pool));
-        _features = new LoopbackFeatures(_requests.Reader, _responses.Writer, aborted);
+        _features = new LoopbackFeatures(_requests.Reader, _responses.Writer, aborted) { Reserved = reserved };
         HttpContext http = _features.NewRequest(method.Path, metadata);
         if (request is not null)
         {

@@ -54,7 +54,7 @@ public abstract class GrpcMethod
     public bool IsLongLived { get; private set; }
 
     /// <summary>Whether a call can last indefinitely, and therefore counts its request as session memory.</summary>
-    public bool MayWait { get; private set; }
+    internal bool MayWait { get; private set; }
 
     internal bool IsEssential { get; private set; }
 

@@ -63,6 +63,16 @@ internal sealed class DataShare(MemoryBudget budget)
         Changed(bytes);
     }
 
+    public void Move(MemoryReservation source, MemoryReservation target)
+    {
+        lock (budget.Gate)
+        {
+            long bytes = source.Bytes;
+            Add(source, -bytes);
+            Add(target, bytes);
+        }
+    }
+
     public void Close(MemoryReservation reservation)
     {
         lock (budget.Gate)

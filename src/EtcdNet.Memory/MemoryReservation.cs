@@ -67,6 +67,9 @@ public sealed class MemoryReservation(MemoryAccount account) : IDisposable
     /// <summary>Returns bytes to the budget, at most as many as are held.</summary>
     public void Release(long bytes) => Data.Change(this, -bytes);
 
+    /// <summary>Hands all bytes to another reservation in the same budget, so that no waiter can take them.</summary>
+    public void MoveTo(MemoryReservation target) => Data.Move(this, target);
+
     /// <summary>Returns all bytes to the budget.</summary>
     public void Dispose() => Data.Close(this);
 }

@@ -80,7 +80,7 @@ public sealed class ConnectionObserverTests
         async Task CallAsync(HttpContext http)
         {
             await using GrpcLoopbackCall call = http.Features.Get<GrpcLoopback>()!.Start(
-                range, new HeaderDictionary(), http.Features, new RangeRequest(), http.RequestAborted);
+                range, new HeaderDictionary(), http.Features, new RangeRequest(), reserved: null, http.RequestAborted);
             await call.End;
         }
     }

@@ -1,4 +1,5 @@
 using System.IO.Pipelines;
+using EtcdNet.Memory;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 
@@ -21,6 +22,9 @@ internal sealed class LoopbackFeatures : IHttpRequestLifetimeFeature, IRequestBo
     }
 
     public CancellationToken RequestAborted { get; set; }
+
+    /// <summary>What the caller has reserved for the request.</summary>
+    public MemoryReservation? Reserved { get; init; }
 
     public PipeReader Reader { get; }
 

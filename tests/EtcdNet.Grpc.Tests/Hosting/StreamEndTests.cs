@@ -257,7 +257,8 @@ public sealed class StreamEndTests
             var metadata = new HeaderDictionary();
             if (how == "deadline")
                 metadata["grpc-timeout"] = "50m";
-            await using GrpcLoopbackCall call = http.Features.GetRequiredFeature<GrpcLoopback>().Start(method, metadata, http.Features, null, aborted.Token);
+            await using GrpcLoopbackCall call = http.Features.GetRequiredFeature<GrpcLoopback>()
+                .Start(method, metadata, http.Features, request: null, reserved: null, aborted.Token);
             Assert.True(await call.SendAsync(Watch(5)));
             Assert.Equal(new WatchResponse { WatchId = 5 }.CalculateSize(), await call.NextMessageAsync());
             Assert.True(await call.ReadAsync(static bytes =>

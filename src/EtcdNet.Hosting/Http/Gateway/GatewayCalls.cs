@@ -19,11 +19,8 @@ internal static class GatewayCalls
             ?? JsonMessageParser.Parse([], method.Request);
         bool isUnary = method.Kind == MethodType.Unary;
         await using GrpcLoopbackCall call = start(request, exchange.Aborted);
-        // A call that can last indefinitely counts its request as session memory.
-        if (!isUnary || method.MayWait)
-            body.Memory.Resize(0);
         JsonMessageSchema shape = JsonMessageSchema.Of(method.Response);
-        await (isUnary ? response.SendUnaryAsync(call, shape, body.Memory) : response.SendLinesAsync(call, shape))
+        await (isUnary ? response.SendUnaryAsync(call, shape) : response.SendLinesAsync(call, shape))
             .ConfigureAwait(false);
     }
 

@@ -37,11 +37,10 @@ internal sealed class GatewayResponse(GatewayExchange exchange, MemoryReservatio
     /// <summary>Set before the call is aborted because the budget has no room for its next request.</summary>
     public bool IsRejected { get; set; }
 
-    /// <summary>Sends the result of a unary call, and releases the request's memory when the result begins.</summary>
-    public async Task SendUnaryAsync(GrpcLoopbackCall call, JsonMessageSchema shape, MemoryReservation request)
+    /// <summary>Sends the result of a unary call.</summary>
+    public async Task SendUnaryAsync(GrpcLoopbackCall call, JsonMessageSchema shape)
     {
         long? next = await call.NextMessageAsync().ConfigureAwait(false);
-        request.Resize(0);
         using var json = new PooledBuffer();
         bool isComplete = next is { } size && await ConvertAsync(call, shape, size, json).ConfigureAwait(false);
         // The last part waits for the status: a call can still fail after its message.

@@ -152,6 +152,6 @@ internal sealed class JsonGateway(FrozenDictionary<string, GrpcMethod> routes, I
         }
 
         GrpcLoopbackCall Start(IMessage? request, CancellationToken aborted) =>
-            loopback.Start(method, metadata, context.Features, request, aborted);
+            loopback.Start(method, metadata, context.Features, request, memory, aborted);
     }
 }
