@@ -105,7 +105,10 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
         const string Reason = "out of memory or threads; raise the memory limit or the task limit";
         try
         {
-            _log.With(("error", Reason)).Fatal(error, "the member cannot continue; shutting down");
+            GCMemoryInfo heap = GC.GetGCMemoryInfo(GCKind.FullBlocking);
+            _log.With(("error", Reason)).ForContext("heap-limit", heap.TotalAvailableMemoryBytes)
+                .ForContext("live-bytes", heap.PromotedBytes).ForContext("committed-bytes", heap.TotalCommittedBytes)
+                .Fatal(error, "the member cannot continue; shutting down");
             serverLog.FlushAsync().Wait(TimeSpan.FromSeconds(1));
             Environment.Exit(1);
         }

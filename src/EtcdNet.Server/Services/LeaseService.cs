@@ -160,6 +160,11 @@ public sealed class LeaseService(
     {
         if (guard is not null)
             await guard.CheckAsync(context, LeaseAccess.Read, []);
+        if (request.Keys)
+        {
+            long bytes = expirer.Store.KeysOf(request.ID).Length * ResponseMemory.ListItemBytes;
+            await ResponseMemory.ReserveMessageAsync(context, bytes);
+        }
         LeaseTimeToLiveResponse? answer = await router.TimeToLiveAsync(request, context.Cancellation);
         if (answer is null)
             answer = new LeaseTimeToLiveResponse { ID = request.ID, TTL = -1 };
@@ -175,6 +180,7 @@ public sealed class LeaseService(
     {
         ArgumentNullException.ThrowIfNull(request);
         await readIndex.WaitAsync(context.Cancellation);
+        await ResponseMemory.ReserveMessageAsync(context, expirer.Store.Count * ResponseMemory.ListItemBytes);
         long[] ids = [.. expirer.IdsByExpiry()];
         if (guard is not null)
             await guard.CheckAsync(context, LeaseAccess.Read, ids.SelectMany(expirer.Store.KeysOf));

@@ -25,6 +25,8 @@ public sealed class MaintenanceService
     // etcd's empty database is not zero bytes either.
     private const long EmptyDatabaseBytes = 4096;
 
+    private const long HashBytesPerRevision = 72;
+
     private readonly StateMachine.StateMachine _machine;
     private readonly IBackend _backend;
     private readonly ConsensusState _state;
@@ -126,6 +128,7 @@ public sealed class MaintenanceService
     public async ValueTask<HashResponse> HashAsync(HashRequest request, CallContext call)
     {
         await _guard.RequireAdminAsync(call).ConfigureAwait(false);
+        await ReserveForHashAsync(call).ConfigureAwait(false);
         while (true)
         {
             using PinnedHash pinned = await PinHashAsync(call.Cancellation).ConfigureAwait(false);
@@ -142,6 +145,7 @@ public sealed class MaintenanceService
     {
         await _guard.RequireAdminAsync(call).ConfigureAwait(false);
         await _reads.WaitAsync(call.Cancellation).ConfigureAwait(false);
+        await ReserveForHashAsync(call).ConfigureAwait(false);
         // Hashing reads all keys, so do not run it on the calling thread.
         await Task.Yield();
         KvHashResult hash = _machine.HashKv(request.Revision, call.Cancellation);
@@ -167,6 +171,12 @@ public sealed class MaintenanceService
         await StageCall.WaitAsync(done, _stopped, call.Cancellation).ConfigureAwait(false);
         return new DefragmentResponse();
     }
+
+    // A hash lists all revisions, and reads each record through a buffer of the store into one of its own.
+    private ValueTask ReserveForHashAsync(CallContext call) => ResponseMemory.ReserveAsync(
+        call,
+        (HashBytesPerRevision * _machine.Store.Footprint.Revisions)
+        + (2 * Math.Min(_backend.SizeInUseInBytes, ResponseMemory.OfRecord(_proposer.RequestBytesMax))));
 
     private Task<PinnedHash> PinHashAsync(CancellationToken cancellation) =>
         StageCall.RunAsync(_runOnApplier, _machine.PinHash, static hash => hash.Dispose(), _stopped, cancellation);

@@ -105,9 +105,10 @@ internal sealed class RangeStreamer
             if (_range.IsAtEnd)
                 return;
             // A rejection would restart a long list. Only a sorted range, which holds memory meanwhile, risks one.
-            await (call.Memory.Bytes == 0
-                ? call.Memory.WaitAsync(reserved, call.Cancellation)
-                : ResponseMemory.ReserveAsync(call, reserved)).ConfigureAwait(false);
+            if (call.Memory.Bytes == 0)
+                await call.Memory.WaitAsync(reserved, call.Cancellation).ConfigureAwait(false);
+            else
+                await ResponseMemory.ReserveAsync(call, reserved).ConfigureAwait(false);
         }
     }
 

@@ -13,6 +13,9 @@ internal static class ResponseMemory
     /// <summary>Responses up to this size are part of a call's fixed cost.</summary>
     public const int FreeBytes = 4 << 10;
 
+    /// <summary>The objects of one entry in a list of keys or leases.</summary>
+    public const long ListItemBytes = 64;
+
     // The objects of one operation in the request, the log entry and the response.
     private const int BytesPerOperation = 512;
 

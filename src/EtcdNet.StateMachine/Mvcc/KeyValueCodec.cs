@@ -30,7 +30,7 @@ internal static class KeyValueCodec
     /// Encodes a record. The bytes must equal those that the generated protobuf serializer writes, because members
     /// compare hashes of their stores.
     /// </summary>
-    public static void Encode(in RecordFields fields, ArrayBufferWriter<byte> record)
+    public static void Encode(in RecordFields fields, IBufferWriter<byte> record)
     {
         var writer = new FieldWriter(record.GetSpan(fields.Key.Length + fields.Value.Length + NumbersBytesMax));
         writer.WriteBytes(KeyValue.KeyFieldNumber, fields.Key);

@@ -1,4 +1,4 @@
-using System.Buffers;
+using System.Diagnostics.CodeAnalysis;
 using EtcdNet.Protocol.Mvccpb;
 using EtcdNet.StateMachine.Mvcc.Index;
 using Google.Protobuf;
@@ -10,11 +10,13 @@ namespace EtcdNet.StateMachine.Mvcc;
 /// Writes the changes of one main revision. All checks that can reject a request must run before the first change,
 /// because there is no rollback. A backend failure terminates the process.
 /// </summary>
+[SuppressMessage("Design", "CA1001", Justification = "The record buffer keeps only a small pooled array.")]
 internal sealed class WriteTxn(MvccStore store, IBackend backend)
 {
     private const int DeleteBatchKeys = 1024;
+    private const int KeptRecordBytesMax = 64 << 10;
 
-    private readonly ArrayBufferWriter<byte> _record = new(1024);
+    private readonly RecordBuffer _record = new();
     private List<StoreEvent>? _events;
     private long _eventBytes;
     private long _eventBytesMax;
@@ -173,12 +175,15 @@ internal sealed class WriteTxn(MvccStore store, IBackend backend)
     /// <summary>Writes a record and returns its size in bytes.</summary>
     private int WriteRecord(in KeyVersion version, in RecordFields fields)
     {
-        _record.ResetWrittenCount();
+        _record.Clear();
         KeyValueCodec.Encode(fields, _record);
         uint crc = backend.Put(version.Revision, version.IsTombstone, _record.WrittenSpan);
         store.RecordCount++;
         store.RecordCrcSum += crc;
         store.PutCrcSum += version.IsTombstone ? 0 : crc;
-        return _record.WrittenCount;
+        int size = _record.WrittenSpan.Length;
+        if (size > KeptRecordBytesMax)
+            _record.Dispose();
+        return size;
     }
 }

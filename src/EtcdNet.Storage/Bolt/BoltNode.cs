@@ -76,7 +76,7 @@ internal sealed class BoltNode(bool isLeaf)
         Bytes = checked(Bytes + BoltFormat.ElementBytes + element.KeyBytes + element.ValueBytes);
         int end = _dataBytes + key.Length + value.Length;
         if (end > _data.Length)
-            Array.Resize(ref _data, Math.Max(end, 2 * _data.Length));
+            Array.Resize(ref _data, Math.Max(end, _data.Length + (_data.Length / 4)));
         key.CopyTo(_data.AsSpan(_dataBytes));
         value.CopyTo(_data.AsSpan(_dataBytes + key.Length));
         _dataBytes = end;
