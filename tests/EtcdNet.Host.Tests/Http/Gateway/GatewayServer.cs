@@ -41,7 +41,7 @@ internal sealed class GatewayServer : IAsyncDisposable
                 new GrpcEndpoint { Address = new IPEndPoint(IPAddress.Loopback, 0) },
                 new GrpcEndpoint { Address = new IPEndPoint(IPAddress.Loopback, 0), Tls = tls },
             ],
-            methods, http => Memory.RunAsync(http, async () => await gateway.TryHandleAsync(http)));
+            methods, http => Memory.RunAsync(http, async () => { await gateway.TryHandleAsync(http); }));
         var handler = new SocketsHttpHandler { UseProxy = false };
         handler.SslOptions.RemoteCertificateValidationCallback = (_, shown, _, _) => _certificate.Equals(shown);
         _client = new HttpClient(handler);
