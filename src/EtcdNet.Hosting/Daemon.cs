@@ -147,7 +147,8 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
         MemberOptions settings = await BootstrapAsync(tls, owner.Token).ConfigureAwait(false) with { States = states };
         (CollectorRegistry registry, ServerMetrics metrics) = NewMetrics();
         using var expiry = new ExpiryMonitor(tls.Files, registry, FailureScope.Clock, serverLog.Logger);
-        await using OtlpExport? export = options.Telemetry.Any ? new OtlpExport(options.Telemetry, registry, serverLog) : null;
+        await using OtlpExport? export =
+            options.Telemetry.Any ? new OtlpExport(options.Telemetry, registry, serverLog) : null;
         RunningMember member = OpenWithStartupKeepAlive(settings, addresses, metrics, owner);
         bool hasFailed = false;
         try

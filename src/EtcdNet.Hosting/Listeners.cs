@@ -166,7 +166,8 @@ internal sealed class Listeners : IAsyncDisposable
         ? null
         : options.HostWhitelist.Concat(options.AdvertiseClientUrls.Select(static url => url.Host));
 
-    private static GrpcServerOptions ClientOptions(EtcdOptions options, int maxConnections, CallObserver observer, ServerLog log) => new()
+    private static GrpcServerOptions ClientOptions(
+        EtcdOptions options, int maxConnections, CallObserver observer, ServerLog log) => new()
     {
         Transport = options.Transport,
         TimeProvider = FailureScope.Clock,

@@ -68,6 +68,7 @@ internal sealed class MemberComponents : IDisposable
         memory.WarnWhenNearlyFull();
         _budget = new BudgetSizer(
             options, () => memory.UsedBytes + V2Sizing.MemoryOf(machine.V2), core.Loop.Incoming, time);
+        BudgetSizer.WarnIfTooLarge(options, log);
         Headroom = new Headroom(size, memory, storage.Space);
         Quota = new QuotaGuard(size, memory, storage.Space, () => core.Pending.Bytes, alarm.Raise, time)
         {

@@ -19,7 +19,7 @@ internal sealed class BufferSizes(MemoryBudget? budget, int callBytes)
     /// <summary>The memory of any other open request, with the first block of its body.</summary>
     public int HttpRequestBytes => callBytes + (4 << 10);
 
-    /// <summary>The most that a client can send on a stream before the handler reads. At least HTTP/2's 64 KiB.</summary>
+    /// <summary>The most that a client can send on a stream before the handler reads. At least 64 KiB.</summary>
     public int StreamWindow => Scale(1024, 64 << 10, 768 << 10);
 
     /// <summary>The received bytes at which a connection stops reading from its socket.</summary>

@@ -66,7 +66,8 @@ public sealed class AccessControl(IReadOnlySet<string> origins, IReadOnlySet<str
         bool isRead = request.Method is "GET" or "HEAD" or "OPTIONS" && !WebSocketExchange.IsUpgrade(request);
         return origins.Contains(Any) || isSameOrigin || isRead
             ? null
-            : "This web page's origin is not allowed. To allow it, add it to --cors.\n";
+            : "This web page's origin is not allowed. To allow it, add it to --cors exactly as in the Origin header: "
+                + "in lower case, with the scheme, and without a default port or a trailing slash.\n";
 
         bool IsOwn(string scheme) =>
             origin.Equals(scheme + headers.Host.ToString(), StringComparison.OrdinalIgnoreCase);

@@ -94,6 +94,12 @@ internal sealed class HeapLimitMonitor : IDisposable
                 case not null when isNumber && value == 0:
                     break;
                 case "GCHeapHardLimit" when value >= HeapBytesMin || value == Bytes:
+                    if (_machineBytes > 0 && value > Math.Min(_machineBytes, _containerLimit() ?? long.MaxValue))
+                    {
+                        _log.Warning(
+                            "{Variable:l} is {Bytes} bytes, more than the available memory; the value is hexadecimal, "
+                            + "so C000000 is 192 MiB", name, value);
+                    }
                     Change(value, name);
                     return true;
                 case "GCHeapHardLimitPercent" when value is > 0 and < 100:

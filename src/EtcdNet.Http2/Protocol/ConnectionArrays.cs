@@ -3,7 +3,7 @@ using EtcdNet.Memory;
 namespace EtcdNet.Http2.Protocol;
 
 /// <summary>Rents the arrays of one connection from the shared pool, and reports the memory that it holds.</summary>
-/// <param name="buffered">Receives each change in bytes; null if nobody counts them.</param>
+/// <param name="buffered">Receives each change in bytes; null if they are not counted.</param>
 internal readonly struct ConnectionArrays(Action<long>? buffered)
 {
     public byte[] Rent(int bytes)

@@ -1,6 +1,7 @@
 using EtcdNet.Memory;
 using EtcdNet.Server.Consensus.Snapshots;
 using EtcdNet.Server.Options;
+using Serilog;
 
 namespace EtcdNet.Server.Capacity;
 
@@ -40,6 +41,16 @@ internal sealed class BudgetSizer : IDisposable
     }
 
     public MemoryBudget Budget { get; }
+
+    /// <summary>Logs a warning if the configured budget cannot protect the heap.</summary>
+    public static void WarnIfTooLarge(MemberOptions options, ILogger log)
+    {
+        if (options.MemoryBudgetBytes <= options.HeapLimit() / 2)
+            return;
+        log.ForContext<BudgetSizer>().Warning(
+            "--etcdnet-memory-budget-bytes is more than half of the heap limit of {HeapLimit} bytes, "
+            + "so clients can exhaust the heap", options.HeapLimit());
+    }
 
     public void Dispose() => _timer.Dispose();
 

@@ -226,7 +226,7 @@ public sealed partial class KvService
             await _guard.AdmitAsync(request, call).ConfigureAwait(false);
             return true;
         }
-        // Without a revision, the size of the stored data has caused this check, so it must not change the caller's error.
+        // Without a revision, the size of stored data has caused this check, which must not change the caller's error.
         catch (EtcdException refusal) when (!namesRevision || refusal.Message == EtcdError.PermissionDenied.Message)
         {
             return false;

@@ -12,7 +12,8 @@ public sealed record EtcdError(GrpcStatus Code, string Message)
     public static readonly EtcdError KeyNotFound = new(GrpcStatus.InvalidArgument, "etcdserver: key not found");
     public static readonly EtcdError ValueProvided = new(GrpcStatus.InvalidArgument, "etcdserver: value is provided");
     public static readonly EtcdError LeaseProvided = new(GrpcStatus.InvalidArgument, "etcdserver: lease is provided");
-    public static readonly EtcdError TooManyOps = new(GrpcStatus.InvalidArgument, "etcdserver: too many operations in txn request")
+    public static readonly EtcdError TooManyOps = new(
+        GrpcStatus.InvalidArgument, "etcdserver: too many operations in txn request")
     { Limit = Limit.TxnOperations };
     public static readonly EtcdError DuplicateKey = new(GrpcStatus.InvalidArgument, "etcdserver: duplicate key given in txn request");
     public static readonly EtcdError Compacted = new(GrpcStatus.OutOfRange, "etcdserver: mvcc: required revision has been compacted");
@@ -31,7 +32,8 @@ public sealed record EtcdError(GrpcStatus Code, string Message)
     public static readonly EtcdError LearnerNotReady = new(GrpcStatus.FailedPrecondition, "etcdserver: can only promote a learner member which is in sync with leader");
     public static readonly EtcdError TooManyLearners = new(GrpcStatus.FailedPrecondition, "etcdserver: too many learner members in cluster");
     public static readonly EtcdError ClusterIDMismatch = new(GrpcStatus.FailedPrecondition, "etcdserver: cluster ID mismatch");
-    public static readonly EtcdError RequestTooLarge = new(GrpcStatus.InvalidArgument, "etcdserver: request is too large")
+    public static readonly EtcdError RequestTooLarge = new(
+        GrpcStatus.InvalidArgument, "etcdserver: request is too large")
     { Limit = Limit.RequestSize };
     public static readonly EtcdError RequestTooManyRequests = new(GrpcStatus.ResourceExhausted, "etcdserver: too many requests");
     public static readonly EtcdError RootUserNotExist = new(GrpcStatus.FailedPrecondition, "etcdserver: root user does not exist");

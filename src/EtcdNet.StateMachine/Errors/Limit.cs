@@ -5,6 +5,8 @@ namespace EtcdNet.StateMachine.Errors;
 /// <param name="Remedy">What an operator can do.</param>
 public sealed record Limit(string Name, string Remedy)
 {
+    private const string MoreBudget =
+        "give the member more memory and raise --etcdnet-memory-budget-bytes if it is set";
     private const string MoreDescriptors =
         "close unused connections, or raise the file descriptor limit (ulimit -n, LimitNOFILE=)";
 
@@ -13,9 +15,9 @@ public sealed record Limit(string Name, string Remedy)
     public static readonly Limit MetricsConnections = new("metrics-connections", MoreDescriptors);
     public static readonly Limit Http2 = new("http2", "spread the calls over more connections, or correct the client");
     public static readonly Limit MemoryWait =
-        new("memory-wait", "give the member more memory if requests are too slow");
+        new("memory-wait", $"if requests are too slow, {MoreBudget}");
     public static readonly Limit MemoryBudget =
-        new("memory-budget", "give the member more memory, or reduce the concurrent requests and connections");
+        new("memory-budget", $"reduce the concurrent requests and connections, or {MoreBudget}");
     public static readonly Limit PasswordQueue =
         new("password-queue", "let clients reuse their tokens, lower --bcrypt-cost, or add CPUs");
     public static readonly Limit ProposalBacklog =

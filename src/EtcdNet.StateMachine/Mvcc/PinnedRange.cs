@@ -79,7 +79,7 @@ public sealed class PinnedRange : IDisposable
     /// <summary>The number of pairs read so far.</summary>
     public long PairsRead => _read;
 
-    /// <summary>The size of the largest pair that was read or measured individually, which all large ones are.</summary>
+    /// <summary>The size of the largest pair that was read or measured individually, as large ones are.</summary>
     public int LargestPair { get; private set; }
 
     /// <summary>True if all pairs have been read.</summary>

@@ -45,6 +45,7 @@ public sealed class ConcurrentRequestMemoryTests
     [Theory]
     [InlineData(0, 23 << 20, 24 << 20)]
     [InlineData(1000, 8 << 20, 8 << 20)]
+    [InlineData(1 << 30, 1 << 30, 1 << 30)]
     [InlineData(-1, 1e15, 1e18)]
     public async Task The_flag_overrides_the_derived_budget(long flag, double min, double max)
     {
@@ -53,6 +54,10 @@ public sealed class ConcurrentRequestMemoryTests
         string line = (await http.GetStringAsync(new Uri(server.ClientUrl, "metrics"))).Split('\n')
             .Single(static line => line.StartsWith("etcdnet_memory_budget_bytes ", StringComparison.Ordinal));
         Assert.InRange(double.Parse(line.Split(' ')[1]), min, max);
+        await Deadline.UntilAsync(
+            () => Task.FromResult(server.Log.Contains("ready to serve client requests", StringComparison.Ordinal)),
+            TimeSpan.FromSeconds(60));
+        Assert.Equal(flag > 48 << 20, server.Log.Contains("clients can exhaust the heap", StringComparison.Ordinal));
     }
 
     [Fact]

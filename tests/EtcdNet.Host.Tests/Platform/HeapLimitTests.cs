@@ -22,6 +22,7 @@ public sealed class HeapLimitTests : ILogEventSink
     [InlineData("DOTNET_GCHeapHardLimit", "0xC000000", 192, 192, 0)]
     [InlineData("COMPlus_GCHeapHardLimit", "C000000", 192, 192, 0)]
     [InlineData("DOTNET_GCHeapHardLimit", "192MiB", 300, 600, 1)]
+    [InlineData("DOTNET_GCHeapHardLimit", "20000000", 512, 512, 1)]
     [InlineData("DOTNET_GCHeapHardLimit", "0", 300, 600, 0)]
     [InlineData("DOTNET_GCHeapHardLimitPercent", "0x32", 200, 400, 0)]
     [InlineData("DOTNET_GCHeapHardLimitPercent", "80", 300, 600, 1)]

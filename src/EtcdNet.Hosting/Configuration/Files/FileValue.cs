@@ -23,7 +23,8 @@ internal static class FileValue
     public static bool IsNanoseconds(Flag flag, FileNode node, out Int128 nanoseconds)
     {
         nanoseconds = 0;
-        return flag.Kind == FlagKind.Duration && node is FileScalar scalar && TryParseInteger(scalar.Text, out nanoseconds);
+        return flag.Kind == FlagKind.Duration && node is FileScalar scalar
+            && TryParseInteger(scalar.Text, out nanoseconds);
     }
 
     /// <summary>Parses a whole number in any notation that a file may use.</summary>
@@ -45,7 +46,8 @@ internal static class FileValue
     private static string Text(FlagKind kind, string text) => kind switch
     {
         FlagKind.Int or FlagKind.UInt or FlagKind.UInt32 => AsInteger(text),
-        FlagKind.Duration when TryParseInteger(text, out Int128 nanoseconds) => string.Create(CultureInfo.InvariantCulture, $"{nanoseconds}ns"),
+        FlagKind.Duration when TryParseInteger(text, out Int128 nanoseconds) =>
+            string.Create(CultureInfo.InvariantCulture, $"{nanoseconds}ns"),
         FlagKind.Bool => text.ToLowerInvariant() switch
         {
             "yes" or "on" or "y" => "true",
