@@ -55,6 +55,9 @@ public sealed class GrpcOutput : IBufferWriter<byte>
         : throw new RpcException(new Status(
             StatusCode.ResourceExhausted, $"grpc: trying to send message larger than max ({size} vs. {int.MaxValue})"));
 
+    /// <summary>Reserves spare memory for bytes that will be written without waiting for the client.</summary>
+    public bool TryReserveSpare(long bytes) => _call.Memory.TryReserveSpare(bytes);
+
     /// <summary>Sends a message.</summary>
     /// <exception cref="OperationCanceledException">The token was cancelled, or the client has gone.</exception>
     public async ValueTask WriteAsync(IMessage message, CancellationToken cancellation)

@@ -284,8 +284,11 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
         using var patience = new Timer(_ => owner.Notify(SystemdNotifier.StillStarting), null, TimeSpan.FromSeconds(10), TimeSpan.FromSeconds(10));
         settings = settings with
         {
-            Progress = _progress, ImportObserver = ImportObserver, HeapLimit = HeapLimit ?? settings.HeapLimit,
-            SoftHeapLimit = SoftHeapLimit, ProposalDropped = serverLog.Limits.ReportDroppedProposal,
+            Progress = _progress,
+            ImportObserver = ImportObserver,
+            HeapLimit = HeapLimit ?? settings.HeapLimit,
+            SoftHeapLimit = SoftHeapLimit,
+            ProposalDropped = serverLog.Limits.ReportDroppedProposal,
         };
         EtcdImporter.RunIfDue(settings, FileDisk.Create, TimeProvider.System, serverLog.Logger, owner.Token);
         return Open(settings, addresses, metrics);

@@ -168,27 +168,27 @@ internal sealed class Listeners : IAsyncDisposable
 
     private static GrpcServerOptions ClientOptions(
         EtcdOptions options, int maxConnections, CallObserver observer, ServerLog log) => new()
-    {
-        Transport = options.Transport,
-        TimeProvider = FailureScope.Clock,
-        MaxReceiveMessageSize = checked((int)options.MaxRequestBytes) + ReceiveOverheadBytes,
-        MaxConnections = maxConnections,
-        ConnectionLimitReached = detail => log.Limits.Report(Limit.ClientConnections, detail),
-        Http2LimitReached = detail => log.Limits.Report(Limit.Http2, detail),
-        MaxConcurrentStreams = (int)Math.Min(options.MaxConcurrentStreams, 1_000_000),
-        KeepaliveMinTime = options.GrpcKeepaliveMinTime,
-        KeepaliveInterval = options.GrpcKeepaliveInterval,
-        KeepaliveTimeout = options.GrpcKeepaliveTimeout,
-        ShutdownMessage = EtcdError.Stopped.Message,
-        Observer = observer,
-        LoggerFactory = new FrameworkLog(log.Logger),
-        OverBudgetStatus = RejectedCalls.OverBudget,
-        TranslateError = error =>
         {
-            log.Limits.Report((error as EtcdException)?.Limit);
-            return ErrorTranslation.Translate(error);
-        },
-    };
+            Transport = options.Transport,
+            TimeProvider = FailureScope.Clock,
+            MaxReceiveMessageSize = checked((int)options.MaxRequestBytes) + ReceiveOverheadBytes,
+            MaxConnections = maxConnections,
+            ConnectionLimitReached = detail => log.Limits.Report(Limit.ClientConnections, detail),
+            Http2LimitReached = detail => log.Limits.Report(Limit.Http2, detail),
+            MaxConcurrentStreams = (int)Math.Min(options.MaxConcurrentStreams, 1_000_000),
+            KeepaliveMinTime = options.GrpcKeepaliveMinTime,
+            KeepaliveInterval = options.GrpcKeepaliveInterval,
+            KeepaliveTimeout = options.GrpcKeepaliveTimeout,
+            ShutdownMessage = EtcdError.Stopped.Message,
+            Observer = observer,
+            LoggerFactory = new FrameworkLog(log.Logger),
+            OverBudgetStatus = RejectedCalls.OverBudget,
+            TranslateError = error =>
+            {
+                log.Limits.Report((error as EtcdException)?.Limit);
+                return ErrorTranslation.Translate(error);
+            },
+        };
 
     /// <summary>
     /// Returns how many connections the file descriptor limit allows, after subtracting the descriptors in use and

@@ -82,8 +82,8 @@ internal sealed class ResponseStream<T>(GrpcOutput output) : IResponseStream<T>,
         finally
         {
             // Finish the message even on cancellation. A status can follow a complete message, but a partial one would
-            // reset the stream. A large rest is dropped, because thousands of streams can be canceled at once.
-            if (part.Length <= UnflushedBytesMax)
+            // reset the stream. A large rest needs spare memory, because thousands of streams can be canceled at once.
+            if (part.Length <= UnflushedBytesMax || output.TryReserveSpare(part.Length))
                 Write(part.Span);
         }
     }

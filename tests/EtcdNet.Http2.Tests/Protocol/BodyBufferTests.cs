@@ -2,6 +2,7 @@ using System.Buffers;
 using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
 using EtcdNet.Http2.Protocol;
+using EtcdNet.Memory;
 using EtcdNet.Testing;
 
 namespace EtcdNet.Http2.Tests.Protocol;
@@ -56,8 +57,8 @@ public sealed class BodyBufferTests
         body.GetMemory(1);
         body.Advance(1);
         body.Take(new byte[1 + second.Count]);
-        // The pool first hands out the array that this thread returned last.
-        Assert.Same(second.Array, ArrayPool<byte>.Shared.Rent(Large));
+        // The pool first hands out the array that was returned last.
+        Assert.Same(second.Array, BoundedArrayPool.Instance.Rent(Large));
         return new WeakReference(second.Array);
     }
 }

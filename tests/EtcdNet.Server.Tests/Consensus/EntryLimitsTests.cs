@@ -189,7 +189,9 @@ public sealed class EntryLimitsTests
         {
             Adjust = static options => options with
             {
-                Entries = new EntryLimits(4 << 20), CatchUpEntries = 1000, CatchUpBytes = 3 << 20,
+                Entries = new EntryLimits(4 << 20),
+                CatchUpEntries = 1000,
+                CatchUpBytes = 3 << 20,
             },
         };
         await world.StartAllAsync();
@@ -221,7 +223,9 @@ public sealed class EntryLimitsTests
         {
             Adjust = static options => options with
             {
-                Entries = new EntryLimits(4 << 20), CatchUpEntries = 1000, CatchUpBytes = 3 << 20,
+                Entries = new EntryLimits(4 << 20),
+                CatchUpEntries = 1000,
+                CatchUpBytes = 3 << 20,
             },
         };
         await world.StartAllAsync();
