@@ -29,7 +29,7 @@ if (!isCommand || args[0] == LocalClusterCommand.Definition.Name)
 if (isCommand)
     return await CommandRunner.RunAsync(args, OpenTerminal(environment));
 TimeSlice.Shorten();
-NativeArenas.Limit();
+using Timer? trimming = NativeArenas.Limit();
 CommandLineResult result = ReadCommandLine(args, environment);
 if (result.Options is not { } options)
     return result.ExitCode;

@@ -1,8 +1,10 @@
+using System.Diagnostics.CodeAnalysis;
 using System.Globalization;
 using System.Net;
 using System.Net.Http.Headers;
 using System.Text;
 using System.Text.Json;
+using EtcdNet.Memory;
 using EtcdNet.Peer.Wire;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.Leasepb;
@@ -21,10 +23,17 @@ namespace EtcdNet.Peer.Transport;
 /// learner promotions to the leader.
 /// </summary>
 /// <param name="transport">Provides the links to the members.</param>
-public sealed class PeerClient(PeerTransport transport) : IPeerClient
+/// <param name="heapLimit">Sizes the number of forwarded requests; null for the heap limit of the process.</param>
+[SuppressMessage("Design", "CA1001", Justification = "A SemaphoreSlim without a wait handle holds nothing.")]
+public sealed class PeerClient(PeerTransport transport, long? heapLimit = null) : IPeerClient
 {
     private static readonly MediaTypeHeaderValue Protobuf = new("application/protobuf");
     private static readonly TimeSpan ConditionTimeout = TimeSpan.FromSeconds(2);
+
+    // Each forwarded request needs a connection of its own, which neither member counts in its memory budget. Renewals
+    // have separate slots, so that other requests cannot delay them.
+    private readonly SemaphoreSlim _renewals = Slots(heapLimit, heapBytesEach: 4 << 20);
+    private readonly SemaphoreSlim _others = Slots(heapLimit, heapBytesEach: 16 << 20);
 
     /// <inheritdoc/>
     public DateTimeOffset? ActiveSince(ulong member) => transport.ActiveSince(member);
@@ -109,6 +118,9 @@ public sealed class PeerClient(PeerTransport transport) : IPeerClient
         }
     }
 
+    private static SemaphoreSlim Slots(long? heapLimit, int heapBytesEach) =>
+        new((int)Math.Clamp((heapLimit ?? BoundedArrayPool.HeapLimit) / heapBytesEach, 4, int.MaxValue));
+
     private static IReadOnlyList<Member> ReadMembers(byte[] body)
     {
         try
@@ -157,8 +169,11 @@ public sealed class PeerClient(PeerTransport transport) : IPeerClient
         if (user.Token is { } token && !token.AsSpan().ContainsAnyExceptInRange('!', '~'))
             request.Headers.TryAddWithoutValidation("Authorization", token);
         using var pending = user.Name is { } name ? transport.Pending.Register(request, leader, name) : null;
+        SemaphoreSlim slots = question is LeaseKeepAliveRequest ? _renewals : _others;
+        Task entered = slots.WaitAsync(watch.Token);
         try
         {
+            await entered.ConfigureAwait(false);
             using var answer = await link.Http.SendAsync(request, watch.Token).ConfigureAwait(false);
             return (answer.StatusCode, await answer.Content.ReadAsByteArrayAsync(watch.Token).ConfigureAwait(false));
         }
@@ -169,6 +184,11 @@ public sealed class PeerClient(PeerTransport transport) : IPeerClient
         catch (OperationCanceledException) when (!cancellation.IsCancellationRequested)
         {
             throw EtcdError.Timeout.ToException();
+        }
+        finally
+        {
+            if (entered.IsCompletedSuccessfully)
+                slots.Release();
         }
     }
 }
