@@ -259,7 +259,7 @@ public sealed partial class FileTests
     [GeneratedRegex("^\\| `([A-Z_]+)` \\|", RegexOptions.Multiline)]
     private static partial Regex TableRow();
 
-    [GeneratedRegex(@"\b(etcd|process|etcdnet_disk|etcdnet_log|etcdnet_server)_[a-z_]+")]
+    [GeneratedRegex(@"\b(etcd|process|etcdnet_disk|etcdnet_limit|etcdnet_log|etcdnet_server)_[a-z_]+")]
     private static partial Regex Series();
 
     [GeneratedRegex(@"\betcdnet:(?:\$\{ETCD_VERSION:-)?([\w.]+)")]

@@ -25,6 +25,24 @@ public sealed class QuestionTests
     }
 
     [Fact]
+    public async Task Forwarded_requests_take_turns_and_do_not_delay_renewals()
+    {
+        await using var cluster = await Pair.StartAsync();
+        var client = new PeerClient(cluster.Follower.Transport, heapLimit: 64 << 20);
+        Task[] held = [.. Enumerable.Range(0, 4).Select(_ => AskAsync(FakeQuestions.HeldLease))];
+        Task fifth = AskAsync(7);
+        for (int i = 0; i < 10; i++)
+            Assert.Equal(60, await client.RenewLeaseAsync(2, 7, CancellationToken.None));
+        Assert.False(fifth.IsCompleted);
+
+        cluster.Questions.Held.SetResult(null);
+        await Task.WhenAll(held.Append(fifth));
+
+        Task AskAsync(long id) =>
+            client.LeaseTimeToLiveAsync(2, new LeaseTimeToLiveRequest { ID = id }, CancellationToken.None).AsTask();
+    }
+
+    [Fact]
     public async Task A_learner_is_promoted_through_the_leader()
     {
         await using var cluster = await Pair.StartAsync();
@@ -157,6 +175,10 @@ public sealed class QuestionTests
     /// <summary>A leader with lease 7 and learner 5. Member 6 is unknown, 8 is already a voter, and 9 lags.</summary>
     private sealed class FakeQuestions : RecordingReceiver
     {
+        public const long HeldLease = 100;
+
+        public TaskCompletionSource<LeaseTimeToLiveResponse?> Held { get; } = new();
+
         public EtcdError? Error { get; set; }
 
         public override ValueTask<HashKVResponse> HashKvAsync(long revision, CancellationToken cancellation)
@@ -178,6 +200,8 @@ public sealed class QuestionTests
         public override ValueTask<LeaseTimeToLiveResponse?> LeaseTimeToLiveAsync(LeaseTimeToLiveRequest request, CancellationToken cancellation)
         {
             ThrowIfAsked(Error);
+            if (request.ID == HeldLease)
+                return new(Held.Task);
             if (request.ID != 7)
                 return ValueTask.FromResult<LeaseTimeToLiveResponse?>(null);
             var answer = new LeaseTimeToLiveResponse { ID = 7, TTL = 33, GrantedTTL = 60 };
