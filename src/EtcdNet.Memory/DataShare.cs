@@ -204,9 +204,10 @@ internal sealed class DataShare(MemoryBudget budget)
         return trusted is not null && trusted.Position.Turn <= anonymous.Position.Turn ? trusted : anonymous;
     }
 
-    // Together, the unauthenticated clients may hold as much as one reservation.
+    // Together, the unauthenticated clients may hold as much as one reservation. What their waiters hold has its own
+    // limit. If it counted here, two waiters that each need the maximum would block each other.
     private bool FitsAnonymous(MemoryReservation reservation, long bytes) =>
-        _anonymous + Growth(reservation, bytes) <= ReservationMax;
+        _anonymous - _queue.AnonymousBytes + Growth(reservation, bytes) <= ReservationMax;
 
     private long Growth(Waiter waiter) => Growth(waiter.Reservation, waiter.Bytes);
 

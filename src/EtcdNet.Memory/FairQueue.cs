@@ -18,6 +18,8 @@ internal sealed class Waiter(MemoryReservation reservation, long bytes, long? si
     /// <summary>The memory that stays in use during the wait.</summary>
     public long HeldBytes { get; } = reservation.UnreadBytes + reservation.Counted;
 
+    public long AnonymousBytes { get; } = reservation.IsAnonymous ? reservation.Counted : 0;
+
     public long PacedBytes { get; } = reservation.IsPaced ? reservation.Counted : 0;
 
     public (long Turn, long Sequence) Position { get; set; }
@@ -44,6 +46,9 @@ internal sealed class FairQueue
 
     /// <summary>The sum of <see cref="Waiter.HeldBytes"/> over all waiters.</summary>
     public long HeldBytes { get; private set; }
+
+    /// <summary>The bytes that unauthenticated waiters have reserved already.</summary>
+    public long AnonymousBytes { get; private set; }
 
     public Waiter? FirstTrusted => _trusted.Min;
 
@@ -83,6 +88,7 @@ internal sealed class FairQueue
     private void AddTotals(Waiter waiter, int sign)
     {
         _count += sign;
+        AnonymousBytes += sign * waiter.AnonymousBytes;
         HeldBytes += sign * waiter.HeldBytes;
         waiter.Reservation.Account.WaitingBytes += sign * (waiter.UnreadBytes + waiter.PacedBytes);
     }

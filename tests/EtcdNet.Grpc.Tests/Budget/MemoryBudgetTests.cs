@@ -81,6 +81,19 @@ public sealed class MemoryBudgetTests
     }
 
     [Fact]
+    public void Unauthenticated_work_that_holds_memory_and_needs_more_does_not_deadlock()
+    {
+        _budget.RequiresVerification = static () => true;
+        MemoryReservation[] all = [.. Enumerable.Range(0, 3).Select(_ => Reserve(Open(isVerified: false), MiB).Memory)];
+        Array.ForEach(all, static memory => _ = memory.ReserveAsync(20 * MiB, default).AsTask());
+        foreach (MemoryReservation memory in all)
+        {
+            Assert.Equal(21 * MiB, memory.Bytes);
+            memory.Dispose();
+        }
+    }
+
+    [Fact]
     public void Unauthenticated_clients_leave_room_for_users()
     {
         _budget.RequiresVerification = static () => true;
