@@ -41,6 +41,7 @@ if (!await StartupFence.AdmitsAsync(options, environment, log.Logger))
     return 1;
 using var signals = new ShutdownSignals(environment.ContainsKey(ShutdownSignals.ParentVariable) ? Console.OpenStandardInput() : null);
 using PosixSignalRegistration? hangup = log.ReopenOnHangup();
+RuntimeHeap.CollectInForegroundIfTiny();
 using Timer? collections = BackgroundGcKeepAlive.Keep(GCSettings.LatencyMode);
 using var heap = HeapLimitMonitor.Start(environment, log.Logger);
 var daemon = new Daemon(options, log)

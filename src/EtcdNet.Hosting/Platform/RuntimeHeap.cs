@@ -1,3 +1,4 @@
+using System.Runtime;
 using EtcdNet.Memory;
 
 namespace EtcdNet.Hosting.Platform;
@@ -5,6 +6,8 @@ namespace EtcdNet.Hosting.Platform;
 /// <summary>The garbage collector's heap limit. Tests replace it.</summary>
 internal class RuntimeHeap
 {
+    private const long TinyHeapBytes = 128L << 20;
+
     /// <summary>The limit that the garbage collector enforces.</summary>
     public virtual long Limit => GC.GetGCMemoryInfo().TotalAvailableMemoryBytes;
 
@@ -17,6 +20,16 @@ internal class RuntimeHeap
     /// </summary>
     public virtual long LimitMax =>
         GC.GetConfigurationVariables().GetValueOrDefault("GCRegionRange") is long range and > 0 ? range / 2 : Limit;
+
+    /// <summary>
+    /// Turns off background collections for a heap under 128 MiB. They do not compact, and allocation continues while
+    /// they run, for which such a heap has no room. Its blocking collections are short.
+    /// </summary>
+    public static void CollectInForegroundIfTiny()
+    {
+        if (GC.GetGCMemoryInfo().TotalAvailableMemoryBytes < TinyHeapBytes)
+            GCSettings.LatencyMode = GCLatencyMode.Batch;
+    }
 
     /// <summary>Changes the limit. Returns false if the runtime refuses, or the live objects would fill it.</summary>
     public virtual bool TrySetLimit(long bytes)
