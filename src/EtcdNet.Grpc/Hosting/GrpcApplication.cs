@@ -43,7 +43,39 @@ internal sealed class GrpcApplication(
         return request;
     }
 
-    public Task ProcessRequestAsync(Request context)
+    public Task ProcessRequestAsync(Request context) =>
+        context.Connection is { HeaderBudget: not null, Pool: not null }
+            ? RouteAndCountAsync(context)
+            : RouteAsync(context);
+
+    public void DisposeContext(Request context, Exception? exception)
+    {
+        if (context.HeaderCharge > 0)
+        {
+            context.Connection?.HeaderBudget?.Release(context.HeaderCharge);
+            context.Connection?.Account.AddBuffered(-sizeof(char) * context.HeaderCharge);
+            // Kestrel would keep the headers until the response is read, or for the connection's next request.
+            context.Http.Request.Headers.Clear();
+        }
+        if (context.IsFlushing)
+            context.Connection!.Account.AddBuffered(-BufferSizes.EndedStreamBytes);
+        (context.HeaderCharge, context.IsFlushing) = (0, false);
+        context.Connection?.StreamEnded();
+        context.Http.Uninitialize();
+    }
+
+    /// <summary>
+    /// Kestrel keeps an HTTP/2 stream until the end of its response is sent, which a client that does not read can
+    /// delay. The call has left the budget by then, or was never admitted to it.
+    /// </summary>
+    private async Task RouteAndCountAsync(Request context)
+    {
+        await RouteAsync(context).ConfigureAwait(false);
+        context.IsFlushing = true;
+        context.Connection!.Account.AddBuffered(BufferSizes.EndedStreamBytes);
+    }
+
+    private Task RouteAsync(Request context)
     {
         (HttpContext http, ConnectionState? connection) = (context.Http, context.Connection);
         IHttpRequestFeature request = http.Features.GetRequiredFeature<IHttpRequestFeature>();
@@ -77,20 +109,6 @@ internal sealed class GrpcApplication(
         // do not need it.
         http.Response.Headers.Date = DateTimeOffset.UtcNow.ToString("r", CultureInfo.InvariantCulture);
         return FallBackAsync(context);
-    }
-
-    public void DisposeContext(Request context, Exception? exception)
-    {
-        if (context.HeaderCharge > 0)
-        {
-            context.Connection?.HeaderBudget?.Release(context.HeaderCharge);
-            context.Connection?.Account.AddBuffered(-sizeof(char) * context.HeaderCharge);
-            // Kestrel would keep the headers until the response is read, or for the connection's next request.
-            context.Http.Request.Headers.Clear();
-        }
-        context.HeaderCharge = 0;
-        context.Connection?.StreamEnded();
-        context.Http.Uninitialize();
     }
 
     private static bool IsGrpc(string contentType) =>
@@ -147,5 +165,8 @@ internal sealed class GrpcApplication(
         /// The header bytes that the current request has taken from the connection's <see cref="HeaderBudget"/>.
         /// </summary>
         public int HeaderCharge { get; set; }
+
+        /// <summary>Whether the handler has returned, and the stream counts as a buffer of its connection.</summary>
+        public bool IsFlushing { get; set; }
     }
 }

@@ -11,6 +11,9 @@ internal sealed class BufferSizes(MemoryBudget? budget, int callBytes)
     /// <summary>The memory that TLS adds to a connection, mostly in OpenSSL.</summary>
     public const int TlsBytes = 56 << 10;
 
+    /// <summary>The memory of a stream that Kestrel keeps after its handler has returned.</summary>
+    public const int EndedStreamBytes = 8 << 10;
+
     private readonly long _budget = budget?.Bytes ?? long.MaxValue;
 
     /// <summary>The memory of an open gRPC call, without its messages.</summary>

@@ -26,7 +26,10 @@ internal sealed partial class LimitedMember
     {
         PeakBytes = Math.Max(PeakBytes, _cgroup.AnonymousBytes);
         if (!Server.IsRunning)
-            Fail($"exited with code {await Server.WaitForExitAsync()}, OOM kills: {_cgroup.OomKills}");
+        {
+            Fail($"exited with code {await Server.WaitForExitAsync()}, OOM kills: {_cgroup.OomKills}\n"
+                + Shorten(_outOfMemory ?? "", 1500));
+        }
         if (_outOfMemory is { } line)
             Fail($"logged {Shorten(line, 1500)}");
     }

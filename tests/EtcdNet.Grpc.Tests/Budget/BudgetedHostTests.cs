@@ -71,6 +71,23 @@ public sealed class BudgetedHostTests
     }
 
     [Fact]
+    public async Task Rejected_uploads_count_for_as_long_as_Kestrel_keeps_their_streams()
+    {
+        await using var host = new GrpcHost(
+            new GrpcServerOptions { Memory = _budget, Transport = GrpcTransport.Kestrel },
+            [new GrpcEndpoint { Address = new IPEndPoint(IPAddress.Loopback, 0) }], []);
+        await host.StartAsync();
+        using RawHttp2 client = await RawHttp2.ConnectAsync(((IPEndPoint)host.BoundEndPoints[0]).Port);
+        for (int id = 1; id < 200; id += 2)
+        {
+            await client.SendAsync(Open(id, EchoHost.Watch));
+            await client.ReadAsync(Frame.Reset);
+        }
+        Assert.InRange(_budget.Buffered, 200_000, 1 << 20);
+        await Eventually.TrueAsync(() => _budget.Buffered == 0, "the streams are released");
+    }
+
+    [Fact]
     public async Task A_stream_that_has_caught_up_holds_no_buffer()
     {
         GrpcMethod idle = GrpcMethod.ServerStreaming<RangeRequest, KeyValue>(

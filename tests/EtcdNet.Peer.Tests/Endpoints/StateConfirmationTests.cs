@@ -167,8 +167,10 @@ public sealed class StateConfirmationTests : IAsyncLifetime, IDisposable
         Task<VerificationFailure?> waiting = VerifyAsync(abandoned.Token);
         await Wait.UntilAsync(() => Volatile.Read(ref callbacks) >= SenderVerifier.ConcurrencyMax);
         await abandoned.CancelAsync();
+        // A canceled wait can still take a slot that is freed at the same moment.
+        VerificationFailure? failure = await waiting;
         release.SetResult();
-        Assert.StartsWith("too many requests", (await waiting)!.Reason, StringComparison.Ordinal);
+        Assert.StartsWith("too many requests", failure!.Reason, StringComparison.Ordinal);
         await Task.WhenAll(running);
         Assert.Equal(SenderVerifier.ConcurrencyMax, callbacks);
 

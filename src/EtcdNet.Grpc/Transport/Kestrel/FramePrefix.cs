@@ -13,7 +13,7 @@ internal readonly record struct FramePrefix(int Length, byte Type, byte Flags)
     /// <summary>Kestrel closes a connection that sends a larger frame.</summary>
     public const int LengthMax = 16 << 10;
 
-    public const byte Data = 0, Headers = 1, Ping = 6, GoAway = 7, Continuation = 9;
+    public const byte Data = 0, Headers = 1, Reset = 3, Ping = 6, GoAway = 7, Continuation = 9;
 
     public const byte Ack = 0x1, EndHeaders = 0x4, Padded = 0x8, Priority = 0x20;
 

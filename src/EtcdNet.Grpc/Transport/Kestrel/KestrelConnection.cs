@@ -31,6 +31,8 @@ internal sealed class KestrelConnection : IDuplexPipe, IConnectionHeartbeatFeatu
         Input = new IncomingFrames(
             _transport.Input, new PingPolicy(host.Options, state), _output, host.Options.TimeProvider);
         state.HeaderBudget = new HeaderBudget();
+        if (_output.Lingering is { } lingering)
+            _heartbeat?.OnHeartbeat(static streams => ((LingeringStreams)streams).Expire(), lingering);
     }
 
     public PipeReader Input { get; }

@@ -34,6 +34,9 @@ internal sealed class OutgoingFrames(IDuplexPipe transport, ConnectionState conn
 
     public override long UnflushedBytes => _inner.UnflushedBytes;
 
+    /// <summary>The streams that were reset; null without a memory budget.</summary>
+    public LingeringStreams? Lingering { get; } = connection.Pool is null ? null : new(connection.Account);
+
     /// <summary>Completes when Kestrel has written a GOAWAY frame.</summary>
     public Task GoAwaySent => _goAwaySent.Task;
 
@@ -91,6 +94,8 @@ internal sealed class OutgoingFrames(IDuplexPipe transport, ConnectionState conn
             (_prefixLength, _payloadLeft) = (0, frame.Length);
             if (frame.Type is FramePrefix.Data or FramePrefix.Headers)
                 connection.ServerSent();
+            else if (frame.Type == FramePrefix.Reset)
+                Lingering?.Add();
             else if (frame.Type == FramePrefix.GoAway)
                 _goAwaySent.TrySetResult();
         }
