@@ -1,0 +1,143 @@
+{{- define "etcdnet.name" -}}
+{{ .Values.fullnameOverride | default .Release.Name }}
+{{- end }}
+
+{{- define "etcdnet.selector" -}}
+app.kubernetes.io/name: etcdnet
+app.kubernetes.io/instance: {{ include "etcdnet.name" . | quote }}
+{{- end }}
+
+{{/* An object's metadata, given the context and the suffix of its name. More labels can follow. */}}
+{{- define "etcdnet.metadata" -}}
+{{- $root := first . -}}
+metadata:
+  name: {{ print (include "etcdnet.name" $root) (last .) | quote }}
+  namespace: {{ $root.Release.Namespace | quote }}
+  labels:
+    {{- include "etcdnet.selector" $root | nindent 4 }}
+{{- end }}
+
+{{/* The domain in which each pod has its name. */}}
+{{- define "etcdnet.domain" -}}
+{{ include "etcdnet.name" . }}-members.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
+{{- end }}
+
+{{/* Empty without TLS. */}}
+{{- define "etcdnet.tlsSecret" -}}
+{{ if .Values.tls.issuerRef }}{{ include "etcdnet.name" . }}-tls{{ else }}{{ .Values.tls.existingSecret }}{{ end }}
+{{- end }}
+
+{{/* Empty if certificates alone authenticate joins. */}}
+{{- define "etcdnet.joinSecret" -}}
+{{- if .Values.joinToken.existingSecret }}{{ .Values.joinToken.existingSecret }}
+{{- else if not (include "etcdnet.tlsSecret" .) }}{{ include "etcdnet.name" . }}-join
+{{- end }}
+{{- end }}
+
+{{- define "etcdnet.scheme" -}}
+http{{ if include "etcdnet.tlsSecret" . }}s{{ end }}
+{{- end }}
+
+{{/* Prints a scalar. Helm would print a large number with an exponent. */}}
+{{- define "etcdnet.text" -}}
+{{ if kindIs "string" . }}{{ . }}{{ else }}{{ toJson . }}{{ end }}
+{{- end }}
+
+{{/* The URLs of all members, given the context and a port. */}}
+{{- define "etcdnet.urls" -}}
+{{- $root := first . }}
+{{- range $i := until (int $root.Values.replicas) }}
+{{- if $i }},{{ end }}
+{{- include "etcdnet.scheme" $root }}://{{ include "etcdnet.name" $root }}-{{ $i }}.
+{{- include "etcdnet.domain" $root }}:{{ last $ }}
+{{- end }}
+{{- end }}
+
+{{/* The variables with literal values. Those that start with ETCDCTL_ are for commands under "kubectl exec". */}}
+{{- define "etcdnet.environment" -}}
+{{- $scheme := include "etcdnet.scheme" . }}
+{{- $self := printf "%s://$(ETCD_NAME).%s" $scheme (include "etcdnet.domain" .) -}}
+# The root of a volume can hold other files, such as lost+found.
+ETCD_DATA_DIR: /var/lib/etcd/data
+ETCD_LISTEN_CLIENT_URLS: {{ $scheme }}://0.0.0.0:2379
+ETCD_LISTEN_PEER_URLS: {{ $scheme }}://0.0.0.0:2380
+ETCD_LISTEN_METRICS_URLS: http://0.0.0.0:2381
+ETCD_ADVERTISE_CLIENT_URLS: {{ $self }}:2379
+ETCD_INITIAL_ADVERTISE_PEER_URLS: {{ $self }}:2380
+{{- if include "etcdnet.joinSecret" . }}
+ETCD_ETCDNET_JOIN_TOKEN_FILE: /etc/etcdnet/join/token
+{{- end }}
+{{- if include "etcdnet.tlsSecret" . }}
+ETCD_CERT_FILE: /etc/etcdnet/tls/tls.crt
+ETCD_KEY_FILE: /etc/etcdnet/tls/tls.key
+ETCD_PEER_CERT_FILE: /etc/etcdnet/tls/tls.crt
+ETCD_PEER_KEY_FILE: /etc/etcdnet/tls/tls.key
+ETCD_PEER_TRUSTED_CA_FILE: /etc/etcdnet/tls/ca.crt
+ETCD_PEER_CLIENT_CERT_AUTH: true
+# Peers are identified by a name in their shared certificate, because clients have the same CA and addresses change.
+ETCD_PEER_CERT_ALLOWED_HOSTNAME: {{ include "etcdnet.name" . }}-0.{{ include "etcdnet.domain" . }}
+ETCD_PEER_SKIP_CLIENT_SAN_VERIFICATION: true
+ETCDCTL_ENDPOINTS: {{ $self }}:2379
+ETCDCTL_CACERT: /etc/etcdnet/tls/ca.crt
+{{- end }}
+{{- if .Values.tls.clientCertAuth }}
+ETCD_CLIENT_CERT_AUTH: true
+ETCD_TRUSTED_CA_FILE: /etc/etcdnet/tls/ca.crt
+ETCDCTL_CERT: /etc/etcdnet/tls/tls.crt
+ETCDCTL_KEY: /etc/etcdnet/tls/tls.key
+{{- end }}
+{{- if .Values.rootPassword.existingSecret }}
+# The password also applies to a store that already has keys.
+ALLOW_NONE_AUTHENTICATION: "no"
+ETCDCTL_USER: root
+{{- end }}
+{{- if .Values.policy }}
+ETCD_ETCDNET_POLICY_FILE: /etc/etcdnet/policy/policy.yaml
+{{- end }}
+{{- with .Values.backup }}
+{{- if or .existingClaim .s3.bucket }}
+ETCD_BACKUP_INTERVAL: {{ .interval }}
+ETCD_BACKUP_RETENTION: {{ .retention }}
+ETCD_BACKUP_LOG: {{ .log }}
+{{- end }}
+{{- if .existingClaim }}
+ETCD_BACKUP_DIR: /backups
+{{- end }}
+{{- range $key, $value := omit .s3 "existingSecret" }}
+{{- if $value }}
+ETCD_BACKUP_S3_{{ upper $key }}: {{ quote $value }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{/* The rules that involve several values, for which a schema gives no useful message. */}}
+{{- define "etcdnet.validate" -}}
+{{- if not (regexMatch "^[a-z]([-a-z0-9]{0,50}[a-z0-9])?$" (include "etcdnet.name" .)) }}
+{{- fail "the name must start with a letter and have at most 52 letters, digits and dashes; set fullnameOverride" }}
+{{- end }}
+{{- if and .Values.tls.existingSecret .Values.tls.issuerRef }}
+{{- fail "set only one of tls.existingSecret and tls.issuerRef" }}
+{{- end }}
+{{- if and .Values.tls.clientCertAuth (not (include "etcdnet.tlsSecret" .)) }}
+{{- fail "tls.clientCertAuth needs tls.existingSecret or tls.issuerRef" }}
+{{- end }}
+{{- if and .Values.tls.extraDnsNames (not .Values.tls.issuerRef) }}
+{{- fail "tls.extraDnsNames needs tls.issuerRef" }}
+{{- end }}
+{{- with .Values.backup }}
+{{- if and (compact (values .s3)) (not .s3.bucket) }}
+{{- fail "the values under backup.s3 need backup.s3.bucket" }}
+{{- end }}
+{{- if and (regexMatch "(^|,)restore:" (default "" $.Values.recovery)) (not (or .existingClaim .s3.bucket)) }}
+{{- fail "a restore needs backup.existingClaim or backup.s3.bucket" }}
+{{- end }}
+{{- end }}
+{{- $environment := include "etcdnet.environment" . | fromYaml }}
+{{- $reserved := "^(name|config-file|force-new-cluster|initial-cluster(-state)?|etcdnet-join.*|discovery.*)$" }}
+{{- range $flag, $_ := .Values.flags }}
+{{- if or (regexMatch $reserved $flag) (hasKey $environment (print "ETCD_" ($flag | upper | replace "-" "_"))) }}
+{{- fail (printf "flags.%s conflicts with the settings of the chart" $flag) }}
+{{- end }}
+{{- end }}
+{{- end }}

@@ -1,0 +1,42 @@
+{{- $labels := include "etcdnet.selector" . | fromYaml -}}
+apiVersion: v1
+kind: Service
+{{ include "etcdnet.metadata" (list . "") }}
+spec:
+  selector: {{ toJson $labels }}
+  ports:
+    - {name: client, port: 2379, targetPort: client}
+---
+apiVersion: v1
+kind: Service
+{{ include "etcdnet.metadata" (list . "-members") }}
+spec:
+  clusterIP: None
+  # Members must find each other to become ready.
+  publishNotReadyAddresses: true
+  selector: {{ toJson $labels }}
+  ports:
+    - {name: client, port: 2379, targetPort: client}
+    - {name: peer, port: 2380, targetPort: peer}
+{{- if .Values.networkPolicy.enabled }}
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+{{ include "etcdnet.metadata" (list . "") }}
+spec:
+  podSelector:
+    matchLabels: {{ toJson $labels }}
+  policyTypes: [Ingress]
+  ingress:
+    - from:
+        - podSelector:
+            matchLabels: {{ toJson $labels }}
+    {{- with .Values.networkPolicy.clients }}
+    - from: {{ toJson . }}
+      ports: [{port: 2379}]
+    {{- end }}
+    {{- with .Values.networkPolicy.metrics }}
+    - from: {{ toJson . }}
+      ports: [{port: 2381}]
+    {{- end }}
+{{- end }}
