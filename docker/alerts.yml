@@ -21,6 +21,13 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "member {{ $labels.instance }} knows no leader"
+      - alert: EtcdMemberWaiting
+        # A waiting member answers scrapes, so it counts as up. A change of the reason must not restart the timer.
+        expr: max without (reason) (etcdnet_join_waiting{job="etcd"}) == 1
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} waits to join a cluster: its /readyz and etcdnet doctor say why"
       - alert: EtcdManyLeaderChanges
         expr: increase(etcd_server_leader_changes_seen_total{job="etcd"}[15m]) > 4
         labels: { severity: warning }

@@ -79,7 +79,8 @@ internal static class ClientCommand
         };
     }
 
-    private static Flag[] ConnectionFlags() => ClientFlags.With(
+    /// <summary>Returns etcdctl's connection flags.</summary>
+    public static Flag[] ConnectionFlags() => ClientFlags.With(
         endpoints: "Comma-separated client URLs or host:port pairs.",
         user: "NAME or NAME:PASSWORD; prompts for a missing password.",
         commandTimeout: "Timeout of each request, in addition to --dial-timeout.");

@@ -22,8 +22,8 @@ internal static class CommandTable
         new("Migration", [MigrateCommands.Plan, MigrateConfigCommand.Definition, MigrateCommands.Run]),
         new("Setup",
         [
-            ConfigCheckCommand.Definition, LocalClusterCommand.Definition, VersionCommand.Definition,
-            ManualCommands.Completion, ManualCommands.Man,
+            ConfigCheckCommand.Definition, LocalClusterCommand.Definition, ScaleDownCommand.Definition,
+            VersionCommand.Definition, ManualCommands.Completion, ManualCommands.Man,
         ]),
     ];
 

@@ -90,7 +90,7 @@ internal static class StatusCommand
     {
         "leader" => Tone.Good,
         "unreachable" => Tone.Error,
-        "unstarted" or "unknown" => Tone.Warning,
+        "unstarted" or "waiting" or "unknown" => Tone.Warning,
         _ => Tone.Normal,
     };
 

@@ -53,6 +53,11 @@ internal static class ClientFailure
         error.Status.DebugException is not null || IsNotGrpc(error)
         || error.StatusCode is StatusCode.Unavailable or StatusCode.DeadlineExceeded or StatusCode.Cancelled;
 
+    /// <summary>Whether a call may have reached a waiting member, which serves only HTTP/1.1.</summary>
+    public static bool MayBeWaiting(RpcException error) =>
+        IsNotGrpc(error) || error.Status.DebugException?.GetBaseException()
+            is not (null or TimeoutException or OperationCanceledException);
+
     /// <summary>Returns what to do about a request that timed out.</summary>
     public static string TimeoutAdvice(ClientOptions? options) =>
         "Check the address and that a majority of the members is running, or raise "

@@ -242,8 +242,8 @@ internal sealed class ClusterProbe : IDisposable
         EndpointProbe[] responders = Responders();
         bool? isAuthEnabled = Array.Find(responders, static probe => probe.IsAuthEnabled is not null)?.IsAuthEnabled;
         MemberReport[] reports = [.. members.Select(member => ProbeOf(member)?.Report(member) ?? Unmatched(member))];
-        List<EndpointProbe> unused =
-            _probes.FindAll(probe => _options.Endpoints.Contains(probe.Url) && !IsUsed(probe, members));
+        List<EndpointProbe> unused = _probes.FindAll(
+            probe => _options.Endpoints.Contains(probe.Url) && !probe.IsWaiting && !IsUsed(probe, members));
         return new ClusterReport(_time, ClusterId, reports)
         {
             Alarms =
@@ -259,6 +259,11 @@ internal sealed class ClusterProbe : IDisposable
                 .. OtherResponders().Select(static probe => probe.Report(
                     probe.MemberList?.Members.FirstOrDefault(member => member.ID == probe.MemberId)
                     ?? new Member { ID = probe.MemberId, IsLearner = probe.Status is { IsLearner: true } })),
+            ],
+            Joiners =
+            [
+                .. _probes.Except(members.Select(ProbeOf).OfType<EndpointProbe>()).Where(static each => each.IsWaiting)
+                    .Select(static probe => probe.Report(new Member { ClientURLs = { probe.Url.Text } })),
             ],
             UnusedEndpoints = [.. unused.Select(Describe)],
             SilentEndpoints = [.. unused.Where(static probe => probe.MemberId == 0).Select(Describe)],

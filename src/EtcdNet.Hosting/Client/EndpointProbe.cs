@@ -74,6 +74,9 @@ internal sealed class EndpointProbe : IDisposable
     /// <summary>Why <see cref="Status"/> is missing.</summary>
     public string? Error { get; private set; }
 
+    /// <summary>Whether the server waits to join a cluster. <see cref="Error"/> then has the reason.</summary>
+    public bool IsWaiting { get; private set; }
+
     public MemberListResponse? MemberList { get; private set; }
 
     public string? MemberListError { get; private set; }
@@ -91,8 +94,8 @@ internal sealed class EndpointProbe : IDisposable
     /// <summary>The certificate that this client presents; null if it has none.</summary>
     public X509Certificate2? ClientCertificate => _tls.ClientCertificateContext?.TargetCertificate;
 
-    /// <summary>Whether an etcd or EtcdNet server responded, even with an error.</summary>
-    public bool Responds => _hasGrpcResponse || _http.Metrics is not null;
+    /// <summary>Whether an etcd or EtcdNet member responded, even with an error.</summary>
+    public bool Responds => !IsWaiting && (_hasGrpcResponse || _http.Metrics is not null);
 
     /// <summary>The ID of the responding member; 0 if it is unknown.</summary>
     public ulong MemberId => (Status?.Header ?? MemberList?.Header)?.MemberId ?? MetricsId;
@@ -134,7 +137,9 @@ internal sealed class EndpointProbe : IDisposable
             await CallAsync(s_status, new StatusRequest(), limit.Token).ConfigureAwait(false);
         Reply<MemberListResponse> members = await listing.ConfigureAwait(false);
         await http.ConfigureAwait(false);
-        (Status, Error) = (status.Response, Explain(status.Error, _options.RequestTimeout));
+        string? wait = await HttpProbe.ReadWaitAsync(status.Error, Url, _tls, limit.Token).ConfigureAwait(false);
+        IsWaiting = wait is not null;
+        (Status, Error) = (status.Response, wait ?? Explain(status.Error, _options.RequestTimeout));
         (MemberList, MemberListError) = (members.Response, Explain(members.Error, _options.RequestTimeout));
     }
 
@@ -260,8 +265,9 @@ internal sealed class EndpointProbe : IDisposable
         {
             Status = Status,
             IsReachable = Responds,
+            IsWaiting = IsWaiting,
             Error = Error,
-            Endpoint = Responds ? Url.Text : null,
+            Endpoint = Responds || IsWaiting ? Url.Text : null,
             EtcdNetVersion = http?.EtcdNetVersion,
             EtcdVersion = Responds ? http?.EtcdVersion : null,
             Metrics = http?.Metrics,

@@ -53,7 +53,8 @@ internal sealed class HealthCheck(ClientOptions options, SslClientAuthentication
             problem = limit.IsCancellationRequested
                 ? $"no response within {GoValue.FormatDuration(options.RequestTimeout)}. "
                     + ClientFailure.TimeoutAdvice(options)
-                : ClientFailure.Explain(error, endpoint, options);
+                : await HttpProbe.ReadWaitAsync(error, endpoint, tls, limit.Token).ConfigureAwait(false)
+                    ?? ClientFailure.Explain(error, endpoint, options);
         }
         return new MemberHealth(endpoint, problem, Stopwatch.GetElapsedTime(started)) { Serves = serves };
     }

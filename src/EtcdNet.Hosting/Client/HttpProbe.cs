@@ -9,6 +9,7 @@ using EtcdNet.Hosting.Configuration;
 using EtcdNet.Hosting.Diagnostics;
 using EtcdNet.Hosting.Tls;
 using EtcdNet.Peer.Transport;
+using Grpc.Core;
 
 namespace EtcdNet.Hosting.Client;
 
@@ -56,6 +57,30 @@ internal sealed class HttpProbe
         catch (Exception error) when (error is HttpRequestException or IOException or OperationCanceledException)
         {
             // The checks that need the remaining values are skipped.
+        }
+    }
+
+    /// <summary>If a call failed because the member waits to join, describes what for; otherwise null.</summary>
+    public static async Task<string?> ReadWaitAsync(
+        RpcException? failure, EtcdUrl endpoint, SslClientAuthenticationOptions tls, CancellationToken cancellation)
+    {
+        const string Prefix = "[-]join failed: ";
+        if (failure is null || !ClientFailure.MayBeWaiting(failure))
+            return null;
+        using HttpClient http = NewClient(endpoint, tls, Timeout.InfiniteTimeSpan);
+        try
+        {
+            using HttpResponseMessage response =
+                await http.GetAsync(new Uri("/readyz", UriKind.Relative), cancellation).ConfigureAwait(false);
+            byte[] body = await response.Content.ReadAsByteArrayAsync(cancellation).ConfigureAwait(false);
+            string line = Encoding.UTF8.GetString(body).Split('\n', 2)[0];
+            return line.StartsWith(Prefix, StringComparison.Ordinal)
+                ? $"waiting to join a cluster: {line[Prefix.Length..]}"
+                : null;
+        }
+        catch (Exception error) when (error is HttpRequestException or IOException or OperationCanceledException)
+        {
+            return null;
         }
     }
 

@@ -45,6 +45,12 @@ internal sealed record ClusterReport(DateTimeOffset Time, ulong ClusterId, IRead
     /// </summary>
     public IReadOnlyList<MemberReport> OtherResponders { get; init; } = [];
 
+    /// <summary>Endpoints that wait to join a cluster, and are not in <see cref="Members"/>.</summary>
+    public IReadOnlyList<MemberReport> Joiners { get; init; } = [];
+
+    /// <summary>All servers that wait to join a cluster.</summary>
+    public IReadOnlyList<MemberReport> Waiting => [.. Members.Where(static member => member.IsWaiting), .. Joiners];
+
     /// <summary>Why hashes are missing.</summary>
     public string? HashError { get; init; }
 
@@ -67,6 +73,9 @@ internal sealed record MemberReport(Member Member)
 
     /// <summary>Why <see cref="Status"/> is missing.</summary>
     public string? Error { get; init; }
+
+    /// <summary>Whether a server at the member's URL waits to join. <see cref="Error"/> has the reason.</summary>
+    public bool IsWaiting { get; init; }
 
     /// <summary>The EtcdNet version; null for etcd.</summary>
     public string? EtcdNetVersion { get; init; }

@@ -14,7 +14,7 @@ internal static class ClusterSummary
             term = Math.Max(term, member.Status is { Leader: not 0 } status ? status.RaftTerm : 0);
         return
         [
-            .. report.Members
+            .. report.Members.Concat(report.Joiners)
                 .OrderBy(static member => member.Member.Name.Length > 0 ? "0" + member.Member.Name : "1",
                     StringComparer.Ordinal)
                 .Select(member => Summarize(member, report, term)),
@@ -54,7 +54,7 @@ internal static class ClusterSummary
     private static string Role(MemberReport member, ulong term)
     {
         if (!member.Responds())
-            return member.IsUnstarted() ? "unstarted" : "unreachable";
+            return member.IsWaiting ? "waiting" : member.IsUnstarted() ? "unstarted" : "unreachable";
         if (member.Member.IsLearner || member.Status is { IsLearner: true })
             return "learner";
         if (member.Status is not { } status)

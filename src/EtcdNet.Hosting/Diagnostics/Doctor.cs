@@ -16,6 +16,7 @@ internal static class Doctor
         Run("history", history);
         Run("divergence", divergence);
         Run("quorum", QuorumChecks.Quorum(report, isSplit));
+        Run("join", JoinCheck.Joining(report), needsMetrics: true);
         Run("progress", ProgressChecks.Progress(report));
         Run("fault-tolerance", QuorumChecks.FaultTolerance(report, isSplit));
         Run("peer-links", UnlessSplit(LinkChecks.Links(report, QuorumChecks.Spare(report) > 0)), needsMetrics: true);

@@ -19,6 +19,8 @@ internal static class MetricNames
     public const string AutoPromoteBlocked = "etcdnet_auto_promote_blocked";
     public const string AutoDisarmWait = "etcdnet_auto_disarm_wait_seconds";
     public const string AutoDisarmBlocked = "etcdnet_auto_disarm_blocked";
+    public const string JoinEnabled = "etcdnet_join_enabled";
+    public const string JoinUnlisted = "etcdnet_join_unlisted_voters";
     public const string Keys = "etcd_debugging_mvcc_keys_total";
     public const string Revisions = "etcdnet_mvcc_revisions";
     public const string DiskFree = "etcdnet_disk_free_bytes";

@@ -12,6 +12,8 @@ internal static class QuorumChecks
     public static List<DoctorFinding> Quorum(ClusterReport report, bool isSplit)
     {
         MemberReport[] responding = [.. report.Members.Where(MemberFacts.Responds)];
+        if (responding.Length == 0 && report.Waiting.Count > 0)
+            return [Finding.Skip("No endpoint has joined a cluster." + Causes(report.Members.Except(report.Waiting)))];
         if (responding.Length == 0)
             return [NoResponse(report)];
         MemberReport[] voters = Voters(report);
@@ -47,10 +49,12 @@ internal static class QuorumChecks
                 + $"on the host of {responding[0].Name()}.", ShellCommand.Log(responding[0]))];
         }
         MemberReport[] down = [.. voters.Where(static member => !member.Responds())];
+        bool isStopped = down.Length == 0 || down.Any(static member => !member.IsWaiting);
         return [Finding.Problem("majority-down", Finding.Error, measured + Causes(down), NoQuorum,
-            "Start the stopped members on their hosts. If a majority is permanently lost, 'etcdnet recover' (in etcd, "
+            (isStopped ? "Start the stopped members on their hosts." : "Waiting members cannot join without a quorum.")
+            + " If a majority is permanently lost, 'etcdnet recover' (in etcd, "
             + "--force-new-cluster) lets one survivor continue, but loses the writes that only the others had.",
-            ShellCommand.Service("start", responding[0]))];
+            isStopped ? ShellCommand.Service("start", responding[0]) : "etcdnet recover --help")];
     }
 
     /// <inheritdoc cref="Quorum"/>
@@ -65,7 +69,7 @@ internal static class QuorumChecks
         // A member that is kept out of its cluster runs, although it may look displaced or unstarted.
         List<DoctorFinding> findings =
         [
-            .. report.Members.Except(hidden)
+            .. report.Members.Except(hidden).Except(report.Waiting)
                 .Where(member => !member.Responds() && !(isSplit && (member.IsDisplaced || member.IsUnstarted())))
                 .Select(member => Down(member, spare, isSplit, report)),
         ];
@@ -123,7 +127,8 @@ internal static class QuorumChecks
     /// <summary>Returns the members that do not respond to the observer, but seem to work.</summary>
     private static MemberReport[] Hidden(ClusterReport report)
     {
-        MemberReport[] voters = Voters(report), silent = [.. report.Members.Where(static m => !m.Responds())];
+        MemberReport[] voters = Voters(report);
+        MemberReport[] silent = [.. report.Members.Where(static member => !member.Responds() && !member.IsWaiting)];
         MemberReport[] hidden = [.. silent.Where(member => IsConnectedToPeer(member, report))];
         // A confirmed read proves that a majority runs, even if the metrics do not say which members form it.
         return report.HasQuorum == true && voters.Count(v => v.Responds() || hidden.Contains(v)) <= voters.Length / 2
@@ -156,8 +161,8 @@ internal static class QuorumChecks
         }
         // A removal cannot be undone and needs a quorum, so it is never the command to copy. If the histories differ,
         // this member may be the only one with the right data.
-        string replace = spare < 0 || isSplit
-            ? ""
+        string replace = spare < 0 || isSplit ? ""
+            : JoinCheck.IsEnabled(report) ? " If its data is lost, start it empty with --etcdnet-join to replace it."
             : $" Only if it is permanently lost, run 'etcdctl member remove {member.HexId()}' and add a replacement. "
                 + "A removed member cannot rejoin with its data.";
         return member.IsUnstarted() || member.Error?.Contains("refused", StringComparison.Ordinal) == true
@@ -194,6 +199,12 @@ internal static class QuorumChecks
             ? "The cluster is unavailable whenever a member is down. Production clusters need three or five."
             : "An even number of voting members tolerates no more failures than one member fewer.";
         string severity = voters == 2 ? Finding.Warning : Finding.Info;
+        if (JoinCheck.IsEnabled(report))
+        {
+            return Finding.Problem("voter-to-join", severity, measured, why,
+                "Start another member with --etcdnet-join, unless one is joining. It becomes a voter by itself.",
+                ShellCommand.Etcdnet(report, "status"));
+        }
         return report.Members.FirstOrDefault(static member => member.Member.IsLearner) is { } learner
             ? Finding.Problem("voter-to-promote", severity, measured, why, $"Promote the learner {learner.Name()}.",
                 ShellCommand.Etcdctl(report, $"member promote {learner.HexId()}"))

@@ -196,6 +196,13 @@ public sealed partial class FileTests
         Assert.Equal([version], tags.Distinct());
     }
 
+    [Theory]
+    [InlineData("1x63 stale", "EtcdMemberWaiting")]
+    [InlineData("_x62 1 1 stale", "")]
+    public Task A_long_wait_to_join_raises_an_alert_even_if_its_reason_changes(string earlier, string firing) =>
+        AssertFiringAsync(firing, ("etcdnet_join_waiting{job=\"etcd\",reason=\"peers\"}", earlier),
+            ("etcdnet_join_waiting{job=\"etcd\",reason=\"leader\"}", "_x64 1x5"));
+
     [Fact]
     public void Alerts_use_series_that_a_member_has()
     {

@@ -1,0 +1,62 @@
+using EtcdNet.Testing.Processes;
+
+namespace EtcdNet.Conformance.Diagnostics;
+
+/// <summary>Status, health and doctor on members with <c>--etcdnet-join</c>.</summary>
+[Trait("needs", "tools")]
+public sealed class DoctorJoinTests
+{
+    [Fact]
+    public async Task Waiting_members_say_what_they_wait_for()
+    {
+        await using var cluster = new DoctorCluster("etcdnet", 3);
+        string[] flags = await FlagsAsync(cluster, string.Join(',', cluster.Places.Select(static p => p.PeerUrl)));
+        await cluster.LaunchAsync(0, flags);
+        await cluster.LaunchAsync(1, flags);
+        var doctor = new DoctorClient(
+            "--endpoints", $"{cluster[0].Endpoint},{cluster[1].Endpoint}", "--user", "root:secret");
+        var overview = await doctor.UntilAsync(all => all.Members.All(
+            member => member.Role == "waiting" && member.Error.Contains(cluster.Places[2].PeerUrl)));
+        Assert.All(overview.Findings, static finding => Assert.True(finding.Problem is "" or "join-waiting"));
+        foreach (string command in (string[])["status", "health"])
+        {
+            CommandResult result = await doctor.RunAsync(command, "--command-timeout", "20s");
+            Assert.Equal(1, result.ExitCode);
+            Assert.Contains("waiting to join a cluster: ", result.Output + result.Error);
+        }
+
+        await doctor.CureAsync("join-waiting", async fix =>
+        {
+            await fix.RunAsync();
+            await cluster.StartAsync(2, flags);
+        });
+    }
+
+    [Fact]
+    public async Task A_cluster_that_has_outgrown_its_list_gets_a_new_one()
+    {
+        await using var cluster = new DoctorCluster("etcdnet", 3);
+        string[] flags = await FlagsAsync(cluster, cluster.Places[0].PeerUrl);
+        await cluster.StartAsync(0, flags);
+        await cluster.Doctor.CureAsync("voter-to-join", async fix =>
+        {
+            await cluster.StartAsync(1, flags);
+            await cluster.StartAsync(2, flags);
+            await fix.RunAsync();
+        });
+        await cluster.Doctor.CureAsync("join-list-short", async fix =>
+        {
+            await fix.RunAsync();
+            flags = await FlagsAsync(cluster, fix.Exported["ETCD_ETCDNET_JOIN"]);
+            for (int member = 0; member < 3; member++)
+                await cluster.StartAsync(member, flags);
+        });
+    }
+
+    private static async Task<string[]> FlagsAsync(DoctorCluster cluster, string list)
+    {
+        Skip.IfNot((await new DoctorClient().RunAsync("--help")).ToString().Contains("join-token-file"), "no flag");
+        await File.WriteAllTextAsync(cluster.At("token"), "the token of this test cluster");
+        return ["--etcdnet-join", list, "--etcdnet-join-token-file", cluster.At("token")];
+    }
+}
