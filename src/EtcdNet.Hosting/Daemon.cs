@@ -3,6 +3,7 @@ using EtcdNet.Grpc;
 using EtcdNet.Hosting.Common;
 using EtcdNet.Hosting.Configuration;
 using EtcdNet.Hosting.Configuration.Options;
+using EtcdNet.Hosting.Joining;
 using EtcdNet.Hosting.Logging;
 using EtcdNet.Hosting.Observability;
 using EtcdNet.Hosting.Platform;
@@ -138,18 +139,37 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
         HomeDirectory.EnsureKnown();
         // Run all checks before a new member writes any data, so that a failed startup leaves no files.
         MemberTls tls = MemberTls.Load(options, TimeProvider.System, serverLog.Logger);
+        MemberPolicy.Validate(options);
+        EtcdOptions withKeys =
+            options with { AuthToken = TokenKeys.Watch(options.AuthToken, TimeProvider.System, serverLog.Logger) };
+        using AutomaticJoin? join = options.Join is null ? null : new(withKeys, tls, Time, serverLog);
+        var bootstrap = new Bootstrap(withKeys, serverLog.Logger, tls.ForPeer)
+        {
+            DiscoveredTlsPeers = tls.RequireDiscoveryDomain,
+        };
+        while (true)
+        {
+            int code = await RunMemberAsync(owner, tls, bootstrap, join).ConfigureAwait(false);
+            if (join is not { HasLeft: true } || _fatal.Task.IsCompleted)
+                return code;
+        }
+    }
+
+    private async Task<int> RunMemberAsync(IMemberHost owner, MemberTls tls, Bootstrap bootstrap, AutomaticJoin? join)
+    {
+        MemberOptions? settings = join is null ? null : await join.PrepareAsync(owner, _progress).ConfigureAwait(false);
         using var addresses = ListenAddresses.Bind(options, tls);
         int connections = Listeners.ConnectionsMax();
         await using PeerListener peers = Listeners.ForPeers(options, addresses, connections, serverLog);
         using var states = new StateDownload(
             options.PeerLocalAddress, tls.ForPeer, peers.ServeAsync,
             new(options.ElectionTimeout, TimeProvider.System), owner.Token);
-        MemberOptions settings = await BootstrapAsync(tls, owner.Token).ConfigureAwait(false) with { States = states };
+        settings ??= await bootstrap.PrepareAsync(owner.Token).ConfigureAwait(false);
         (CollectorRegistry registry, ServerMetrics metrics) = NewMetrics();
         using var expiry = new ExpiryMonitor(tls.Files, registry, FailureScope.Clock, serverLog.Logger);
         await using OtlpExport? export =
             options.Telemetry.Any ? new OtlpExport(options.Telemetry, registry, serverLog) : null;
-        RunningMember member = OpenWithStartupKeepAlive(settings, addresses, metrics, owner);
+        RunningMember member = OpenWithStartupKeepAlive(settings with { States = states }, addresses, metrics, owner);
         bool hasFailed = false;
         try
         {
@@ -158,10 +178,11 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
             await using var listeners = new Listeners(
                 options, addresses, peers, connections, tls.ForPeer, member, registry, metrics,
                 export?.Tracing, serverLog);
-            await listeners.StartPeersAsync().ConfigureAwait(false);
+            await using JoinedMember? joined = join?.Attach(member, registry);
+            await listeners.StartPeersAsync(joined).ConfigureAwait(false);
             LogPeers();
-            Task removed = WaitRemovedAsync(member);
             Task started = member.StartAsync(owner.Token);
+            Task removed = WaitRemovedAsync(joined?.WatchAsync(started) ?? member.Removed);
             // If no leader appears in time, serve clients anyway, so that they get status, local reads and useful
             // errors. The exceptions include a joining member, which has no data yet, and the initial corruption check.
             Task patience = Task.Delay(ReadyTimeout, Time, owner.Token);
@@ -190,7 +211,7 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
                 AnnounceReady(owner, member);
                 first = await FirstAsync(WaitAsync(owner.Token), removed, _fatal.Task).ConfigureAwait(false);
             }
-            hasFailed = first == _fatal.Task || !await LeaveAsync(member, first == removed, owner).ConfigureAwait(false);
+            hasFailed = first == _fatal.Task || !await LeaveAsync(member, removed, owner).ConfigureAwait(false);
             return hasFailed ? await FailAsync(listeners, owner).ConfigureAwait(false) : 0;
         }
         finally
@@ -222,17 +243,6 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
         return first;
     }
 
-    private Task<MemberOptions> BootstrapAsync(MemberTls tls, CancellationToken cancellation)
-    {
-        MemberPolicy.Validate(options);
-        var token = TokenKeys.Watch(options.AuthToken, TimeProvider.System, serverLog.Logger);
-        var bootstrap = new Bootstrap(options with { AuthToken = token }, serverLog.Logger, tls.ForPeer)
-        {
-            DiscoveredTlsPeers = tls.RequireDiscoveryDomain,
-        };
-        return bootstrap.PrepareAsync(cancellation);
-    }
-
     private async Task<int> FailAsync(Listeners listeners, IMemberHost owner)
     {
         Exception reason = await _fatal.Task.ConfigureAwait(false);
@@ -260,10 +270,16 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
     /// <summary>
     /// Prepares for shutdown after a removal or a signal. Returns false if the member fails meanwhile.
     /// </summary>
-    private async Task<bool> LeaveAsync(RunningMember member, bool isRemoved, IMemberHost owner)
+    private async Task<bool> LeaveAsync(RunningMember member, Task removed, IMemberHost owner)
     {
+        if (removed.IsCompleted && options.Join is not null)
+        {
+            // The process continues without this member, unless the task has failed.
+            await removed.ConfigureAwait(false);
+            return true;
+        }
         owner.Notify(SystemdNotifier.Stopping);
-        if (isRemoved)
+        if (removed.IsCompleted)
         {
             _log.With(("data-dir", options.DataDir)).Warning("this member was removed from the cluster; shutting down. Its data directory cannot be used again and should be removed. "
                 + "To join again, add it as a new member and start it with --initial-cluster-state=existing");
@@ -353,9 +369,9 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
     /// Waits until this member is removed from the cluster, and then for two election timeouts, because peers may need
     /// this member to tell them that the removal is committed.
     /// </summary>
-    private async Task WaitRemovedAsync(RunningMember member)
+    private async Task WaitRemovedAsync(Task removed)
     {
-        await member.Removed.ConfigureAwait(false);
+        await removed.ConfigureAwait(false);
         await Task.Delay(2 * options.ElectionTimeout).ConfigureAwait(false);
     }
 

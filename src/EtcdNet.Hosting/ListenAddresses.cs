@@ -29,14 +29,24 @@ internal sealed class ListenAddresses : IDisposable
     public IReadOnlyList<GrpcEndpoint> Metrics { get; private set; } = [];
 
     /// <summary>Binds all addresses, or none if one fails.</summary>
+    /// <param name="options">The URLs.</param>
+    /// <param name="tls">The TLS settings.</param>
+    /// <param name="servesGrpc">False to accept only HTTP/1.1, so that gRPC clients use other members.</param>
     /// <exception cref="GrpcBindException">An address cannot be bound.</exception>
-    public static ListenAddresses Bind(EtcdOptions options, MemberTls tls)
+    public static ListenAddresses Bind(EtcdOptions options, MemberTls tls, bool servesGrpc = true)
     {
         var addresses = new ListenAddresses(options.SocketReusePort);
         try
         {
             addresses.Peers = addresses.Take(options.ListenPeerUrls, GrpcEndpointServes.Http, tls.Peers);
-            addresses.Clients = options.ListenClientHttpUrls.Count == 0
+            addresses.Clients = !servesGrpc
+                ? addresses.Take(
+                    [.. options.ListenClientUrls, .. options.ListenClientHttpUrls], GrpcEndpointServes.Http, listen =>
+                    {
+                        listen.Protocols = HttpProtocols.Http1;
+                        tls.Clients(listen);
+                    })
+                : options.ListenClientHttpUrls.Count == 0
                 ? addresses.Take(options.ListenClientUrls, GrpcEndpointServes.GrpcAndHttp, tls.Clients)
                 : [.. addresses.Take(options.ListenClientUrls, GrpcEndpointServes.Grpc, tls.Clients), .. addresses.Take(options.ListenClientHttpUrls, GrpcEndpointServes.Http, tls.Clients)];
             addresses.Metrics = addresses.Take(options.ListenMetricsUrls, GrpcEndpointServes.Http, tls.Metrics);

@@ -7,12 +7,14 @@ using EtcdNet.Hosting.Http.Gateway;
 using EtcdNet.Hosting.Http.V2;
 using EtcdNet.Hosting.Http.WebConsole;
 using EtcdNet.Hosting.Inspection;
+using EtcdNet.Hosting.Joining;
 using EtcdNet.Hosting.Logging;
 using EtcdNet.Hosting.Observability;
 using EtcdNet.Hosting.Platform;
 using EtcdNet.Hosting.Policies;
 using EtcdNet.Hosting.Rpc;
 using EtcdNet.Memory;
+using EtcdNet.Peer.Bootstrap;
 using EtcdNet.Server;
 using EtcdNet.Server.Metrics;
 using EtcdNet.StateMachine.Errors;
@@ -33,6 +35,7 @@ internal sealed class Listeners : IAsyncDisposable
     // too, and aborts the process if it cannot get one.
     private const int ReservedDescriptors = 150;
     private const int ConnectionsMin = 16;
+    private const int ProbeBudgetBytes = 16 << 20;
 
     private readonly List<GrpcHost> _clients = [];
     private readonly List<GrpcHost> _others = [];
@@ -118,13 +121,24 @@ internal sealed class Listeners : IAsyncDisposable
         addresses.Peers,
         HttpOptions(options, connections, Limit.PeerConnections, log) with { ReadTimeout = options.RaftReadTimeout });
 
+    /// <summary>Creates the server for the client and metrics URLs of a member that waits to join.</summary>
+    public static GrpcHost ForProbes(
+        EtcdOptions options, ListenAddresses addresses, int connections, ServerLog log, RequestDelegate handler) => new(
+        HttpOptions(options, connections, Limit.ClientConnections, log) with
+        {
+            Memory = new MemoryBudget(ProbeBudgetBytes, FailureScope.Clock),
+        },
+        [.. addresses.Clients, .. addresses.Metrics], [], handler);
+
     /// <summary>
     /// Starts the peer and metrics listeners. They run before the member is ready, because it needs its peers to become
     /// ready.
     /// </summary>
-    public async Task StartPeersAsync()
+    public async Task StartPeersAsync(JoinedMember? joined)
     {
-        await _peerListener.ServeAsync(_peers.HandleAsync).ConfigureAwait(false);
+        await _peerListener.ServeAsync(context => joined is not null && context.Request.Path.Value == JoinChannel.Path
+            ? joined.HandleAsync(context)
+            : _peers.HandleAsync(context)).ConfigureAwait(false);
         foreach (GrpcHost host in _others)
             await host.StartAsync().ConfigureAwait(false);
     }

@@ -14,6 +14,7 @@ using EtcdNet.Server.Consensus.Stalls;
 using EtcdNet.Server.Corruption;
 using EtcdNet.Server.History;
 using EtcdNet.Server.Inspection;
+using EtcdNet.Server.Joining;
 using EtcdNet.Server.Leases;
 using EtcdNet.Server.Membership;
 using EtcdNet.Server.Options;
@@ -74,6 +75,7 @@ public sealed class RunningMember : IAsyncDisposable, ICoreOwner
         _parts = new MemberComponents(
             options, storage, _core, OnRemoved, result => Checkpointed?.Invoke(result), time, log, _stopping.Token);
         V2 = new V2Service(storage.Machine, _core, options, _stopping.Token);
+        Sponsor = new JoinSponsor(_core, storage.Machine.Members, options, time, log);
     }
 
     /// <summary>The services that implement the client API.</summary>
@@ -84,6 +86,9 @@ public sealed class RunningMember : IAsyncDisposable, ICoreOwner
 
     /// <summary>The service behind the v2 API.</summary>
     public V2Service V2 { get; }
+
+    /// <summary>Adds members that ask to join.</summary>
+    public JoinSponsor Sponsor { get; }
 
     /// <summary>This member's view of the consensus state.</summary>
     public IConsensusStatus Status => _core.State;
@@ -300,7 +305,7 @@ public sealed class RunningMember : IAsyncDisposable, ICoreOwner
             await _parts.Integrity.Corruption.BeforeServingAsync(cancellation).ConfigureAwait(false);
         _threads.Start();
         if (_historyChannel is { } channel)
-            _historyAgreed = MonitorAsync(stopping => History.RunAsync(channel, stopping));
+            _historyAgreed = MonitorAsync(end => History.RunAsync(channel, _options.BootstrapNeedsAllMembers, end));
         _scrub = MonitorAsync(new StoreScrub(_storage, _time, _log).RunAsync);
         AdvanceFirstElection();
         ClusterVersionMonitor versions = _parts.Versions;

@@ -11,6 +11,7 @@ namespace EtcdNet.Storage;
 /// data-dir/fixtures/etcdnet/README        records that the directory has held a member
 /// data-dir/fixtures/etcdnet/etcd-member   etcd's files after an import
 /// wal-dir/etcd-wal                        etcd's WAL after an import with --wal-dir
+/// data-dir/fixtures/etcdnet/removed-member, wal-dir/removed-wal   see <see cref="RemovedMemberData"/>
 /// </code>
 /// No top-level name starts with a dot, so <c>rm -rf DIR/*</c> empties a directory. Older releases reject unknown
 /// names but ignore the contents of <c>fixtures</c> and files in <c>store</c>, which is why those places are used.

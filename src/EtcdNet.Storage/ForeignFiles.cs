@@ -13,7 +13,7 @@ public static partial class ForeignFiles
     [GeneratedRegex(@"^((format|log-directory|snap|wal)(\.tmp)?|lock|store|checkpoint)\z")]
     private static partial Regex InMember { get; }
 
-    [GeneratedRegex(@"^((owner|EtcdNet\.wal)(\.tmp)?|lock|wal|unfinished-import|etcd-wal.*)\z")]
+    [GeneratedRegex(@"^((owner|EtcdNet\.wal)(\.tmp)?|lock|wal|unfinished-import|(etcd|removed)-wal.*)\z")]
     private static partial Regex InWalDirectory { get; }
 
     /// <summary>Returns their paths, except for hidden files and <c>lost+found</c>, which are expected.</summary>

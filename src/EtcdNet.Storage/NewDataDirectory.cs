@@ -94,6 +94,14 @@ public sealed class NewDataDirectory : IDisposable
         }
     }
 
+    /// <summary>Removes what an interrupted restore has left in a directory that has no member.</summary>
+    public static void DiscardUnfinishedRestore(Func<IDisk> newDisk, MemberLocation location)
+    {
+        IDisk disk = newDisk();
+        if (disk.Exists(Path.Combine(location.Root, DirectoryLayout.RestoreName)) && !disk.Exists(location.Member))
+            Begin(newDisk, location.Root, location.Log, isForEtcd: false).Dispose();
+    }
+
     /// <summary>Moves the staged member into place. The staged files and directory entries must be durable.</summary>
     public void Complete()
     {

@@ -45,7 +45,7 @@ internal sealed class ConfigurationLoader(FlagValues commandLine, IReadOnlyDicti
             log.With(("flag-name", flag.Name), ("reason", flag.Help)).Warning("flag is no longer supported - ignoring");
         if (Values.NotBuilt() is [var notBuilt, ..])
             throw new ConfigurationException($"--{notBuilt.Name}={Values.Text(notBuilt.Name)} is not supported; {notBuilt.Instead}");
-        EtcdOptions options = OptionsReader.Read(Values);
+        EtcdOptions options = JoinReader.Apply(OptionsReader.Read(Values), Values, log);
         Image?.Validate(options.DataDir, hasConfigurationFile: Path.Length > 0, log);
         bool mayBeUpgrade = Image is not { IsDropIn: true } && DataDirectoryProbe.IsIn(options.DataDir);
         options = options with { Root = RootReader.Read(environment, mayBeUpgrade, log) };

@@ -10,6 +10,10 @@ public sealed class InitialCluster
     /// <summary>Peer URLs (sorted) by name of the member.</summary>
     public IReadOnlyDictionary<string, IReadOnlyList<EtcdUrl>> Members { get; }
 
+    /// <summary>Returns a cluster of one member.</summary>
+    public static InitialCluster Of(string name, IReadOnlyList<EtcdUrl> urls) =>
+        new(new Dictionary<string, IReadOnlyList<EtcdUrl>> { [name] = urls });
+
     /// <summary>Parses <c>name=URL,…</c>. A name may be repeated to give it several URLs.</summary>
     /// <exception cref="ConfigurationException">A URL is invalid. The message is etcd's.</exception>
     public static InitialCluster Parse(string text)

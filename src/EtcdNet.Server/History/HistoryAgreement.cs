@@ -24,6 +24,9 @@ internal sealed class HistoryAgreement(
     // The record of a member that is older than the file says nothing that its next start could not infer again.
     private bool _needsStoring = !isStored && record is not { IsAdmitted: true, HistoryId: 0 };
 
+    /// <summary>Whether a new history needs all voters as participants, instead of a quorum.</summary>
+    public bool NeedsAllMembers { get; set; }
+
     /// <summary>The current record, which is never modified. Thread-safe.</summary>
     public HistoryRecord Record => _record;
 
@@ -80,7 +83,10 @@ internal sealed class HistoryAgreement(
         Flush();
         while (MaySendRecord)
         {
-            var peers = new PeerCards(HistoryCards.Of(_record, members, 0), _latest);
+            var peers = new PeerCards(HistoryCards.Of(_record, members, 0), _latest)
+            {
+                NeedsAllMembers = NeedsAllMembers,
+            };
             HistoryRecord next = _record.Clone();
             // A removed proposer can no longer withdraw its proposal.
             if (next.Pledge is { } pledge && removed.Contains(pledge.Proposer) && pledge.Proposer != next.MemberId)

@@ -41,7 +41,7 @@ internal static class HistoryProposals
         HistoryRecord[] participants = [.. peers.Compatible.Select(static card => card.Record)
             .Where(peer => voters.Contains(peer.MemberId) && peer.Pledge is null && IsEligible(peer, self.IsAdmitted))
             .Append(self)];
-        int needed = self.IsAdmitted ? voters.Length : (voters.Length / 2) + 1;
+        int needed = self.IsAdmitted || peers.NeedsAllMembers ? voters.Length : (voters.Length / 2) + 1;
         if (!voters.Contains(self.MemberId) || participants.Length < needed)
             return null;
         var proposal = new HistoryProposal

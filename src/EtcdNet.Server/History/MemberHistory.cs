@@ -47,6 +47,9 @@ public sealed class MemberHistory
     public HistoryIdentity Identity =>
         _agreement.Record is var record ? new(record.HistoryId, record.IsInherited) : default;
 
+    /// <inheritdoc cref="HistoryAgreement.Record"/>
+    public HistoryRecord Record => _agreement.Record;
+
     /// <summary>Completes when the member may take part in Raft.</summary>
     public Task Admitted => _admitted.Task;
 
@@ -81,6 +84,9 @@ public sealed class MemberHistory
         return new MemberHistory(agreement, machine, state.Commit, time, log);
     }
 
+    /// <summary>Describes this member. The member list is incomplete until the log is applied.</summary>
+    public HistoryCard OwnCard() => HistoryCards.Of(Record, _machine.Members.Members, _machine.AppliedIndex);
+
     /// <inheritdoc cref="HistoryConflicts.MayReplicate"/>
     public bool MayReplicate(ulong? peer) => HistoryConflicts.MayReplicate(_agreement.Record, peer);
 
@@ -109,8 +115,9 @@ public sealed class MemberHistory
     }
 
     /// <summary>Exchanges cards until cancelled. Nothing is written after it has returned.</summary>
-    internal async Task RunAsync(IHistoryChannel channel, CancellationToken cancellation)
+    internal async Task RunAsync(IHistoryChannel channel, bool needsAllMembers, CancellationToken cancellation)
     {
+        _agreement.NeedsAllMembers = needsAllMembers;
         var exchanges = new Dictionary<ulong, Task>();
         _isRunning = true;
         try
@@ -203,9 +210,6 @@ public sealed class MemberHistory
             _admitted.TrySetResult();
         Wake();
     }
-
-    private HistoryCard OwnCard() =>
-        HistoryCards.Of(_agreement.Record, _machine.Members.Members, _machine.AppliedIndex);
 
     private void Wake() => _wake.Writer.TryWrite(true);
 

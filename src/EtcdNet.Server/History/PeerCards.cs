@@ -7,6 +7,9 @@ namespace EtcdNet.Server.History;
 /// <param name="Latest">The cards by member ID. Null means that the last request to that peer failed.</param>
 internal sealed record PeerCards(HistoryCard Own, IReadOnlyDictionary<ulong, HistoryCard?> Latest)
 {
+    /// <inheritdoc cref="HistoryAgreement.NeedsAllMembers"/>
+    public bool NeedsAllMembers { get; init; }
+
     public IEnumerable<HistoryCard> All => Latest.Values.OfType<HistoryCard>();
 
     public IEnumerable<HistoryCard> InCluster => All.Where(card => card.Record.ClusterId == Own.Record.ClusterId);

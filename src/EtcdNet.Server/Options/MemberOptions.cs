@@ -50,6 +50,9 @@ public sealed record MemberOptions
     /// </summary>
     public bool IsFirstStart { get; init; }
 
+    /// <summary>Whether a new history needs all initial members, instead of a quorum.</summary>
+    public bool BootstrapNeedsAllMembers { get; init; }
+
     /// <summary>
     /// Whether to remove all other members without a quorum and continue with the local data
     /// (<c>--force-new-cluster</c>).

@@ -43,6 +43,15 @@ public static partial class FlagTable
             Choices = [.. GrpcTransport.All.Select(static transport => transport.Name)],
             IgnoresCase = true, EmptyIsDefault = true, Versions = "EtcdNet",
         },
+        new("etcdnet-join", FlagKind.Urls, "", FlagGroup.Clustering, FlagStatus.Built,
+            "Peer URLs of the members. An empty member bootstraps with them, joins them or replaces its former self. "
+            + "Replaces --initial-cluster, and turns on automatic promotion after 5s.") { Versions = "EtcdNet" },
+        new("etcdnet-join-token-file", FlagKind.Text, "", FlagGroup.Clustering, FlagStatus.Built,
+            "Path to a secret that all members share. --etcdnet-join requires it unless peers verify certificates.")
+            { Versions = "EtcdNet" },
+        new("etcdnet-join-recovery", FlagKind.List, "", FlagGroup.Clustering, FlagStatus.Built,
+            "What to start with if all members are empty: restore:ID[@REVISION] or discard:ID for a history in the "
+            + "backups, or snapshot:PATH.") { Versions = "EtcdNet" },
         new("etcdnet-auto-promote", FlagKind.Bool, "false", FlagGroup.Clustering, FlagStatus.Built,
             "As the leader, promote learners that have caught up and stayed healthy.") { Versions = "EtcdNet" },
         new("etcdnet-auto-promote-after", FlagKind.Duration, "30s", FlagGroup.Clustering, FlagStatus.Built,

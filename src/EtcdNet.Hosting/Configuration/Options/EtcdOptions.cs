@@ -175,6 +175,9 @@ public sealed record EtcdOptions
     /// <summary>Automatic promotion and disarming; null if both are off.</summary>
     public Server.Options.AutoRecoveryOptions? AutoRecovery { get; init; }
 
+    /// <summary>Automatic joining; null if it is off.</summary>
+    public JoinOptions? Join { get; init; }
+
     /// <summary>What automatic compaction keeps.</summary>
     public required CompactionRetention AutoCompaction { get; init; }
 

@@ -1,0 +1,140 @@
+using EtcdNet.Hosting.Logging;
+using EtcdNet.Protocol.Etcdnetpb;
+using EtcdNet.Server;
+using EtcdNet.Server.Joining;
+using EtcdNet.Server.Metrics;
+using EtcdNet.StateMachine.Cluster;
+using Microsoft.AspNetCore.Http;
+using Prometheus;
+
+namespace EtcdNet.Hosting.Joining;
+
+/// <summary>
+/// The part of a running member in automatic joining: it responds to empty members, makes itself known to them, and
+/// notices when it has lost its own membership.
+/// </summary>
+internal sealed class JoinedMember : IAsyncDisposable
+{
+    private static readonly TimeSpan s_pause = TimeSpan.FromSeconds(1);
+
+    private readonly JoinSession _session;
+    private readonly RunningMember _member;
+    private readonly CancellationTokenSource _stopping = new();
+    private readonly HashSet<string> _separate = [];
+    private Task _watching = Task.CompletedTask;
+    private HistoryRecord? _judged;
+
+    public JoinedMember(JoinSession session, RunningMember member, CollectorRegistry registry)
+    {
+        (_session, _member) = (session, member);
+        registry.GaugeFrom("etcdnet_join_enabled", "1 if the member runs with --etcdnet-join.", static () => 1);
+        registry.GaugeFrom(
+            "etcdnet_join_unlisted_voters", "The number of voters that this member's --etcdnet-join does not list.",
+            () => Members.Count(one => !one.IsLearner && !IsListed(one.PeerUrls)));
+    }
+
+    /// <summary>Whether the member has served as a voter in this run.</summary>
+    public bool WasVoter { get; private set; }
+
+    /// <summary>Whether the member has stopped because it must leave its data directory.</summary>
+    public bool HasLeft => _judged is not null;
+
+    /// <summary>Whether that is still so. A new member may have been admitted while it was stopping.</summary>
+    public bool IsObsolete => _judged is { } record && (record.IsAdmitted || record.Equals(_member.History.Record));
+
+    private IReadOnlyList<Member> Members => _member.Machine.Members.Members;
+
+    /// <summary>Handles a join card on the peer port.</summary>
+    public Task HandleAsync(HttpContext context) => _session.Channel.HandleAsync(context, RespondAsync);
+
+    /// <summary>Completes when the member must leave its data directory. Call it once.</summary>
+    /// <param name="started">Completes when the member has caught up with its cluster.</param>
+    public Task WatchAsync(Task started) => _watching = WatchAsync(started, _stopping.Token);
+
+    public async ValueTask DisposeAsync()
+    {
+        await _stopping.CancelAsync().ConfigureAwait(false);
+        await _watching.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        _stopping.Dispose();
+    }
+
+    private async Task WatchAsync(Task started, CancellationToken cancellation)
+    {
+        // A slow URL must not delay the requests to the others.
+        var announcements = new Dictionary<string, Task<JoinResponse[]>>();
+        while (true)
+        {
+            JoinCard own = Card();
+            WasVoter |= started.IsCompletedSuccessfully && !_member.Status.Current.IsLearner
+                && !_member.Removed.IsCompleted;
+            Announce(own, announcements, cancellation);
+            if (!started.IsCompleted || _member.Removed.IsCompleted || _member.Status.Current.Leader == 0)
+            {
+                JoinResponse[] responses = await _session.Channel
+                    .ExchangeAsync(_session.Rules.UrlsToAsk(own), own, cancellation).ConfigureAwait(false);
+                own = Card();
+                if (_session.Rules.MustLeave(own, responses))
+                {
+                    _judged = own.Member.Record;
+                    return;
+                }
+            }
+            await Task.Delay(s_pause, _session.Time, cancellation).ConfigureAwait(false);
+        }
+    }
+
+    /// <summary>Sends the card to the URLs at which an empty member might not know of this one.</summary>
+    private void Announce(JoinCard own, Dictionary<string, Task<JoinResponse[]>> sent, CancellationToken cancellation)
+    {
+        foreach ((string url, Task<JoinResponse[]> done) in sent.Where(static one => one.Value.IsCompleted).ToArray())
+        {
+            sent.Remove(url);
+            if (done is { IsCompletedSuccessfully: true, Result: [{ Card: { } card }] } && JoinRules.HasData(card)
+                && JoinRules.HasData(own) && !JoinRules.ShareHistory(own, card) && _separate.Add(url))
+            {
+                _session.Log.With(("peer-url", url)).Error("a peer has the data of another cluster or history; decide "
+                    + "which data to keep, and restart the members that have the other with empty data directories");
+            }
+        }
+        IEnumerable<string> connected = IsListed(own.PeerUrls)
+            ? Members.Where(_member.Sponsor.IsActive).SelectMany(static one => one.PeerUrls)
+            : [];
+        IEnumerable<string> absent =
+            Members.Where(one => !_member.Sponsor.IsActive(one)).SelectMany(static one => one.PeerUrls);
+        foreach (string url in own.ListedUrls.Except(connected).Union(absent).Except([.. own.PeerUrls, .. sent.Keys]))
+            sent[url] = _session.Channel.ExchangeAsync([url], own, cancellation);
+    }
+
+    private async Task<JoinCard> RespondAsync(JoinCard sender, CancellationToken cancellation)
+    {
+        JoinStep.Wait? wait = sender is { AsksToJoin: true, CandidateId: > 0 and <= long.MaxValue }
+            ? await _member.Sponsor.AddAsync(sender, () => CallBackAsync(sender, cancellation), cancellation)
+                .ConfigureAwait(false)
+            : null;
+        JoinCard own = Card();
+        own.Wait = wait is null ? null : new JoinWait { Kind = wait.Kind, Text = wait.Text };
+        return own;
+    }
+
+    /// <summary>Checks that the candidate, and so no older member, is at the URLs. It also defeats a replay.</summary>
+    private async Task<JoinStep.Wait?> CallBackAsync(JoinCard candidate, CancellationToken cancellation)
+    {
+        JoinResponse[] responses =
+            await _session.Channel.ExchangeAsync(candidate.PeerUrls, Card(), cancellation).ConfigureAwait(false);
+        return Array.Find(responses, one => one.Card?.CandidateId != candidate.CandidateId) is { } failed
+            ? new JoinStep.Wait("configuration", $"the leader cannot reach this member at {failed.Url}: "
+                + (failed.Card is null ? failed.Error : "another process responds there")
+                + "; if this persists, check --initial-advertise-peer-urls, DNS and firewalls")
+            : null;
+    }
+
+    private bool IsListed(IEnumerable<string> urls) => _session.Settings.Urls.Any(url => urls.Contains(url.Text));
+
+    private JoinCard Card()
+    {
+        JoinCard card = _session.NewCard();
+        (card.Member, card.IsLeader) = (_member.History.OwnCard(), _member.Status.Current.IsLeader);
+        card.RemovedMembers.Add(_member.Machine.Members.Removed);
+        return card;
+    }
+}
