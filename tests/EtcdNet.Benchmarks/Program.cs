@@ -26,6 +26,9 @@ switch (args is [var word, ..] ? word : "rows")
     case "growth":
         await GrowthRun.RunAsync(args[1..]);
         return 0;
+    case "rejoin":
+        await RejoinRun.RunAsync(args[1..]);
+        return 0;
     case "logins":
         await LoginStorm.RunAsync(args[1..]);
         return 0;
@@ -54,7 +57,7 @@ switch (args is [var word, ..] ? word : "rows")
     default:
         Console.Error.WriteLine(
             $"usage: [{RowsOptions.Usage} | costs [ROW...] | start | scale [KEYS [etcdnet]] | growth [OVERWRITES [KEYS]] | logins [SECONDS [etcd]] | maintenance [KEYS [etcdnet]] | " +
-            "failover | faults [ROW...] | complexity | flood | usage [KEYS] | " +
+            "failover | faults [ROW...] | complexity | flood | usage [KEYS] | rejoin [MEGABYTES] | " +
             $"{LargeComparison.Usage} | profile FILE | raft | " +
             $"limits [all|{LimitsComparison.Words} [ROUNDS [etcdnet]]]]");
         return 2;

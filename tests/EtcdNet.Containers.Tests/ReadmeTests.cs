@@ -20,6 +20,7 @@ public sealed class ReadmeTests(DockerEngine engine, ITestOutputHelper output)
             ("Back up", DamagedBackupIsNotRestoredAsync),
             ("Restore", BackupIsRestoredAsync),
             ("Replace a member", MemberIsReplacedAsync),
+            ("Let members replace themselves", MemberReplacedItselfAsync),
             ("Upgrade or change a setting", SettingIsChangedAsync),
             ("Other maintenance", ExportHoldsDataAsync),
             ("Remove the cluster", ClusterIsRemovedAsync),
@@ -141,6 +142,20 @@ public sealed class ReadmeTests(DockerEngine engine, ITestOutputHelper output)
         await AssertOneClusterAsync(shell);
         string changed = await shell.RunAsync("etcdctl member list | grep -vFf members.txt");
         Assert.Matches(@"^\w+, started, etcd2,.*$", changed);
+        await shell.RunAsync("etcdctl member list > members.txt");
+    }
+
+    private static async Task MemberReplacedItselfAsync(Shell shell)
+    {
+        await shell.UntilAsync("sh etcdctl.sh etcd3 member list | grep 'etcd3.*, false'");
+        await AssertOneClusterAsync(shell);
+        Assert.Matches(@"^\w+, started, etcd3,.*$",
+            await shell.RunAsync("etcdctl member list | grep -vFf members.txt"));
+        Assert.Equal("700", await shell.RunAsync("stat -c %a secrets"));
+        // The restore procedure stays valid with the flag.
+        await shell.RunAsync("etcdctl put greeting later");
+        await shell.FollowAsync("Restore");
+        Assert.Equal("hello", await shell.UntilAsync(Greeting));
         await shell.RunAsync("echo ETCD_QUOTA_BACKEND_BYTES=123456789 >> .env");
     }
 

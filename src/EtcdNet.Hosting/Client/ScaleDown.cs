@@ -23,6 +23,7 @@ internal sealed class ScaleDown(ClientOptions options, int size, Action<string> 
 
     private readonly SslClientAuthenticationOptions _tls = ClientTls.Load(options);
     private readonly List<Contact> _contacts = [];
+    private readonly HashSet<ulong> _learners = [];
     private List<EtcdUrl> _advertised = [];
     private Metadata _token = [];
     private ulong? _clusterId;
@@ -73,6 +74,7 @@ internal sealed class ScaleDown(ClientOptions options, int size, Action<string> 
     private async Task<string?> StepAsync()
     {
         IReadOnlyList<Member> members = await SurveyAsync().ConfigureAwait(false);
+        _learners.UnionWith(members.Where(static member => member.IsLearner).Select(static member => member.ID));
         List<Member> staying = ScaleDownPlan.Staying(members, size);
         if (ScaleDownPlan.Next(members, staying, member => ProblemOf(member, members)) is not { } next)
             return string.Join(", ", staying.Select(static member => member.Name));
@@ -86,9 +88,10 @@ internal sealed class ScaleDown(ClientOptions options, int size, Action<string> 
             report($"Moved the leadership to {staying[0].Name}.");
             return null;
         }
-        // With --etcdnet-join, a removed voter stays out, but a removed learner joins again if it runs.
-        bool mayRejoin = next.IsLearner && await UsesJoinAsync(leader.Endpoint).ConfigureAwait(false);
-        if (mayRejoin && ContactOf(next.ID) is not null)
+        // With --etcdnet-join, a removed voter stays out, but a removed learner joins again if it runs. So does a
+        // member that has not learned of its promotion.
+        bool mayRejoin = _learners.Contains(next.ID) && await UsesJoinAsync(leader.Endpoint).ConfigureAwait(false);
+        if (mayRejoin && next.IsLearner && ContactOf(next.ID) is not null)
             throw ScaleDownPlan.NotYet($"the learner {next.Name} would join again; stop it, or wait until it votes");
         try
         {

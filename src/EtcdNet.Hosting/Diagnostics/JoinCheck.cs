@@ -16,8 +16,8 @@ internal static class JoinCheck
             .. report.Waiting.GroupBy(static member => member.Error).Select(group => Finding.Problem(
                 "join-waiting", Finding.Error, Wording.Sentence($"{Wording.Names(group)}: {group.Key}"),
                 "A waiting member serves no clients and does not vote.",
-                "Follow the advice in the reason, and do not add or remove the member by hand. The command shows the "
-                + "current reason.", ShellCommand.Curl(report, group.First(), "/readyz"))),
+                "Follow the advice in the reason, which the command shows. Do not add the member by hand.",
+                ShellCommand.Curl(report, group.First(), "/readyz"))),
         ];
         MemberReport[] voters = [.. report.Members.Where(static member => !member.Member.IsLearner)];
         MemberReport[] outdated =

@@ -1,4 +1,5 @@
 using System.Text.Json;
+using EtcdNet.Cluster.Tests.Histories;
 using EtcdNet.Testing.Certificates;
 using EtcdNet.Testing.Processes;
 
@@ -95,7 +96,20 @@ internal sealed class JoinCluster : IAsyncDisposable
             string.Join(',', members.Select(i => this[i].ClientUrl.OriginalString)), [.. _clientFlags, .. arguments]),
         static result => result.ExitCode == 0 || result.Error.Contains("already exists", StringComparison.Ordinal));
 
-    public Task<string> GetAsync(int member, string key) => SucceedAsync(member, "get", key, "--print-value-only");
+    /// <summary>Asserts the value of <c>key</c> with a linearizable read on each of the first three members.</summary>
+    public async Task AllHaveAsync(string value)
+    {
+        for (int member = 0; member < 3; member++)
+            Assert.Equal(value, await SucceedAsync(member, "get", "key", "--print-value-only"));
+    }
+
+    /// <summary>Waits until a member reports a reason in its metrics, and a text through the health command.</summary>
+    public async Task WaitsAsync(int member, string label, string text = "")
+    {
+        await UntilAsync(() => RunAsync(member, "health"),
+            result => result.Error.Contains("waiting to join a cluster: ") && result.Error.Contains(text));
+        await UntilAsync(this[member].MetricsAsync, all => all.Contains($"join_waiting{{reason=\"{label}\"}} 1"));
+    }
 
     /// <summary>Waits until the cluster consists of exactly the first members, all voting. Returns their IDs.</summary>
     public async Task<ulong[]> VotersAsync(int count)

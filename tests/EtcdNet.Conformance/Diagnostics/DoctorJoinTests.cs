@@ -55,7 +55,6 @@ public sealed class DoctorJoinTests
 
     private static async Task<string[]> FlagsAsync(DoctorCluster cluster, string list)
     {
-        Skip.IfNot((await new DoctorClient().RunAsync("--help")).ToString().Contains("join-token-file"), "no flag");
         await File.WriteAllTextAsync(cluster.At("token"), "the token of this test cluster");
         return ["--etcdnet-join", list, "--etcdnet-join-token-file", cluster.At("token")];
     }
