@@ -32,7 +32,10 @@ install_packages() {
     need gcc gcc
     [ -e /usr/include/stdlib.h ] || missing+=(libc6-dev)
   fi
-  if runs Containers.Tests; then need iptables iptables; fi
+  if runs Containers.Tests; then
+    need iptables iptables
+    need /usr/bin/python3 python3
+  fi
   if runs Conformance; then
     need buildah buildah
     need lintian lintian
@@ -96,13 +99,15 @@ unpack_etcd() {
   rm -rf "$work"
 }
 
-# Installs kube-apiserver and kubectl.
+# Installs Kubernetes' control plane, kubeadm, kubectl and helm.
 install_kubernetes() {
-  local target=$PWD/artifacts/kubernetes
-  [ -x "$target/bin/kube-apiserver" ] && [ -x "$target/bin/kubectl" ] && return
+  local target=$PWD/artifacts/kubernetes packages=(kubernetes-{server,client,helm})
+  [ -x "$target/bin/kube-apiserver" ] && [ -x "$target/bin/kubectl" ] && [ -x "$target/bin/helm" ] && return
   command -v micromamba >/dev/null || return 0
-  echo "installing from conda-forge into $target: kubernetes-server kubernetes-client"
-  micromamba create -y -q -p "$target" --override-channels -c conda-forge kubernetes-server kubernetes-client >/dev/null 2>&1 || rm -rf "$target"
+  echo "installing from conda-forge into $target: ${packages[*]}"
+  rm -rf "$target"
+  micromamba create -y -q -p "$target" --override-channels -c conda-forge "${packages[@]}" >/dev/null 2>&1 ||
+    rm -rf "$target"
 }
 
 install_npm_client() {

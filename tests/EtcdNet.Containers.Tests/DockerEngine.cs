@@ -19,6 +19,8 @@ public sealed class DockerEngine : IAsyncLifetime
 
     internal static string Project { get; } = Path.Combine(Repository, "tests", "EtcdNet.Containers.Tests");
 
+    internal bool IsPrivate => _host.Length == 0;
+
     private static string Script => Path.Combine(Project, "engine");
 
     public Task InitializeAsync() => Task.CompletedTask;
@@ -40,7 +42,7 @@ public sealed class DockerEngine : IAsyncLifetime
     /// <summary>Runs a command that reaches the engine and its published ports, and inherits no settings.</summary>
     internal Task<CommandResult> RunAsync(params string[] command)
     {
-        string[] launcher = _host.Length == 0
+        string[] launcher = IsPrivate
             ? [Script, "run", _directory]
             : ["env", "-i", $"DOCKER_HOST={_host}", Inherit("PATH"), Inherit("HOME"), Inherit("DOCKER_CONFIG")];
         return Command.RunAsync(launcher[0], [.. launcher[1..], .. command], limit: s_limit);

@@ -1,0 +1,78 @@
+using System.Xml.Linq;
+using EtcdNet.Testing.Processes;
+
+namespace EtcdNet.Containers.Tests;
+
+/// <summary>Checks what <c>docker/chart</c> renders and rejects.</summary>
+public sealed class ChartTests
+{
+    private static readonly string s_options = $"--values={DockerEngine.Project}/kubernetes/options.yaml";
+
+    [Fact]
+    public void The_chart_has_the_current_version()
+    {
+        string version = XDocument.Parse(Read("Directory.Build.props")).Descendants("Version").Single().Value;
+        Assert.Contains($"\nversion: {version}\nappVersion: {version}\n", Read("docker/chart/Chart.yaml"));
+    }
+
+    [Fact]
+    public async Task An_upgrade_without_hooks_renders_the_same_as_an_installation()
+    {
+        Assert.Equal(await Helm.RenderAsync(), await Helm.RenderAsync("--is-upgrade", "--no-hooks"));
+        Assert.Equal(
+            await Helm.RenderAsync(s_options), await Helm.RenderAsync(s_options, "--is-upgrade", "--no-hooks"));
+    }
+
+    [Fact]
+    public async Task Replicas_and_recovery_are_not_in_the_pod_template()
+    {
+        const string Only = "--show-only=templates/statefulset.yaml";
+        string changed = await Helm.RenderAsync(Only, "--set=replicas=0,recovery=snapshot:/a.db");
+        Assert.Equal(
+            await Helm.RenderAsync(Only), changed.Replace("replicas: 0", "replicas: 3", StringComparison.Ordinal));
+    }
+
+    [Fact]
+    public async Task Large_numbers_have_no_exponent() =>
+        Assert.Contains("\"--quota-backend-bytes=8589934592\"", await Helm.RenderAsync(s_options));
+
+    [Fact]
+    public async Task Prometheus_accepts_the_alerts_for_the_job_of_the_release()
+    {
+        string[] objects = (await Helm.RenderAsync(s_options)).Split("\n---\n");
+        string rules = objects.Single(static text => text.Contains("kind: PrometheusRule", StringComparison.Ordinal));
+        Assert.Equal(Read("docker/alerts.yml").Split("job=\"etcd\"").Length, rules.Split("job=\"test/store\"").Length);
+        Assert.DoesNotContain("haproxy_", rules);
+        using var directory = new TempDirectory();
+        await File.WriteAllTextAsync(directory.At("rules.yml"), rules.Split("\nspec:\n")[1]);
+        CommandResult result = await Command.RunAsync(
+            Require.Program("promtool"), ["check", "rules", directory.At("rules.yml")], limit: TimeSpan.FromMinutes(4));
+        Assert.True(result.ExitCode == 0, result.Output + result.Error);
+    }
+
+    [Theory]
+    [InlineData("replicaCount=3", "replicaCount")]
+    [InlineData("replicas=-1", "replicas")]
+    [InlineData("replicas=null", "replicas")]
+    [InlineData("tls.enabled=true", "enabled")]
+    [InlineData("persistence.size=8GB", "size")]
+    [InlineData("backup.interval=daily", "interval")]
+    [InlineData("backup.s3.bucket=s3://backups", "bucket")]
+    [InlineData("recovery=restore:", "recovery")]
+    [InlineData("fullnameOverride=a.b", "must start with a letter")]
+    [InlineData("tls.existingSecret=a,tls.issuerRef.name=b", "set only one")]
+    [InlineData("tls.clientCertAuth=true", "tls.clientCertAuth needs")]
+    [InlineData("tls.extraDnsNames={a.test}", "needs tls.issuerRef")]
+    [InlineData("backup.s3.region=eu-west-1", "need backup.s3.bucket")]
+    [InlineData("recovery=restore:0123456789abcdef", "a restore needs")]
+    [InlineData("flags.data-dir=/data", "flags.data-dir conflicts")]
+    [InlineData("flags.force-new-cluster=true", "flags.force-new-cluster conflicts")]
+    public async Task Mistakes_are_rejected(string values, string error)
+    {
+        CommandResult result = await Helm.TryRenderAsync("--set", values);
+        Assert.NotEqual(0, result.ExitCode);
+        Assert.Contains(error, result.Error);
+    }
+
+    private static string Read(string path) => File.ReadAllText(Path.Combine(DockerEngine.Repository, path));
+}

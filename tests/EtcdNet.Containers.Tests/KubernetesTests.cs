@@ -1,0 +1,65 @@
+using System.Diagnostics;
+using EtcdNet.Testing.Processes;
+using Xunit.Abstractions;
+
+namespace EtcdNet.Containers.Tests;
+
+/// <summary>
+/// Installs the chart into a real control plane with a stand-in node. The steps are in <c>kubernetes/steps.sh</c>.
+/// </summary>
+[Collection(nameof(DockerEngine))]
+public sealed class KubernetesTests(DockerEngine engine, ITestOutputHelper output)
+{
+    private static readonly Dictionary<string, string[]> s_scenarios = new()
+    {
+        ["short"] =
+        [
+            "validate_options", "install_with_defaults", "lose_volume", "restart_all", "scale_up 4",
+            "scale_down_to_three",
+        ],
+        ["full"] =
+        [
+            "install_one_secure_member", "scale_up 3", "scale_up 5", "scale_down_to_three", "scale_up 5",
+            "skip_scale_down", "delete_pod", "restart_all", "upgrade", "add_100_megabytes", "lose_volume",
+            "lose_all_volumes_and_restore", "lose_quorum",
+        ],
+        ["moves"] =
+            ["move_from_etcd", "install_and_roll_back_a_wrong_flag", "scale_with_kubectl", "reinstall_without_helm"],
+    };
+
+    public static TheoryData<string> Scenarios =>
+        [.. (Environment.GetEnvironmentVariable("ETCDNET_KUBERNETES") ?? "short").Split(',')];
+
+    [Theory]
+    [MemberData(nameof(Scenarios))]
+    public async Task The_chart_keeps_acknowledged_writes(string scenario)
+    {
+        Skip.IfNot(engine.IsPrivate, "needs the private Docker engine; unset ETCDNET_DOCKER_HOST");
+        Helm.Require();
+        Require.Program("/usr/bin/python3");
+        await using Shell shell = await Shell.OpenAsync(engine);
+        try
+        {
+            foreach (string step in s_scenarios[scenario].Prepend("start_cluster"))
+                await RunAsync(shell, step);
+        }
+        finally
+        {
+            await shell.RunAsync(ScriptOf("stop_cluster"));
+        }
+    }
+
+    private static string ScriptOf(string step) => $"source '{DockerEngine.Project}/kubernetes/steps.sh'\n{step}";
+
+    private async Task RunAsync(Shell shell, string step)
+    {
+        var watch = Stopwatch.StartNew();
+        CommandResult result = await shell.TryAsync(ScriptOf(step));
+        output.WriteLine($"== {step}: {watch.Elapsed.TotalSeconds:F0} s\n{result.Output}");
+        if (result.ExitCode != 0)
+        {
+            string error = string.Join('\n', result.Error.Split('\n').TakeLast(20));
+            Assert.Fail($"{step} failed:\n{error}\n{(await shell.TryAsync(ScriptOf("describe_cluster"))).Output}");
+        }
+    }
+}

@@ -1,0 +1,258 @@
+# shellcheck shell=bash
+# The steps of KubernetesTests. Where the manual has a procedure, they run its text.
+source "$(dirname "${BASH_SOURCE[0]}")/cluster.sh"
+release=app.kubernetes.io/instance=etcdnet
+
+follow() { local script; script=$(block "$@"); timeout 600 bash -e -o pipefail -c "$script"; }
+set_values() { helm upgrade etcdnet docker/chart --reuse-values --set "$1"; }
+pod_id() { kubectl get pod "$1" -o 'jsonpath={.metadata.uid}'; }
+members() { kubectl exec etcdnet-0 -- etcdctl member list; }
+member_id() { eventually members | grep ", $1," | cut -d, -f1; }
+writes() { wc -l < "$state/acknowledged"; }
+has_written() { [ "$(writes)" -ge "$1" ]; }
+start_writer() { touch "$state/acknowledged"; start writer python3 "$here/writer.py" "$state/acknowledged"; }
+
+# Succeeds if exactly the given number of pods and members exist, and all are ready voters.
+has_size() {
+  local list
+  list=$(kubectl get pods -l $release --no-headers | tee -a /dev/stderr) &&
+    [ "$(wc -l <<< "$list") $(grep -c ' 1/1 *Running' <<< "$list")" = "$1 $1" ] &&
+    list=$(members | tee -a /dev/stderr) &&
+    [ "$(wc -l <<< "$list") $(grep -c ', started, .*, false$' <<< "$list")" = "$1 $1" ]
+}
+
+# Waits for a cluster of the given size to accept writes. Each member must then have all acknowledged ones.
+verify() {
+  local i lost
+  eventually has_size "$1"
+  eventually has_written $(($(writes) + 5))
+  sort "$state/acknowledged" > "$state/expected"
+  for ((i = 0; i < $1; i++)); do
+    lost=$(eventually kubectl exec etcdnet-$i -- etcdnet get write/ --prefix --keys-only |
+      sort | comm -13 - "$state/expected" | wc -l)
+    [ "$lost" = 0 ] || fail "etcdnet-$i lacks $lost acknowledged writes"
+  done
+  [ ! -e "$state/restarts" ] || fail "containers exited or failed their probes: $(< "$state/restarts")"
+  echo "$(wc -l < "$state/expected") acknowledged writes are on $1 members"
+}
+
+# The stand-in definitions accept any content, so only the metadata of these kinds is validated.
+define_kind() {
+  kubectl apply -f - <<END
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata: {name: ${1,,}s.$2}
+spec:
+  group: $2
+  scope: Namespaced
+  names: {kind: $1, plural: ${1,,}s}
+  versions:
+    - name: v1
+      served: true
+      storage: true
+      schema: {openAPIV3Schema: {type: object, x-kubernetes-preserve-unknown-fields: true}}
+END
+  eventually kubectl get "${1,,}s"
+}
+
+# A violation of the Pod Security level is a warning.
+dry_run() {
+  helm template etcdnet docker/chart "$@" | kubectl apply --dry-run=server --warnings-as-errors -f -
+}
+
+validate_options() {
+  define_kind Certificate cert-manager.io
+  define_kind PodMonitor monitoring.coreos.com
+  define_kind PrometheusRule monitoring.coreos.com
+  dry_run -f "$here/options.yaml"
+  dry_run --set replicas=0,tls.existingSecret=tls,networkPolicy.enabled=true,monitoring.enabled=true
+  says 'would violate PodSecurity' dry_run --set podSecurityContext.runAsUser=0
+}
+
+install_with_defaults() {
+  helm install etcdnet docker/chart
+  start_writer
+  verify 3
+  eventually kubectl exec etcdnet-0 -- etcdnet doctor
+  eventually says '^1$' kubectl get pdb etcdnet -o 'jsonpath={.status.disruptionsAllowed}'
+}
+
+# Usage: issue FILE NAMES
+issue() {
+  openssl req -x509 -newkey rsa -days 90 -nodes -keyout "$1.key" -out "$1.crt" -subj / -CA ca.crt -CAkey ca.key \
+    -addext basicConstraints=CA:FALSE -addext "subjectAltName=critical,$2" 2> /dev/null
+}
+
+install_one_secure_member() {
+  export PASSWORD=secret
+  openssl req -x509 -newkey rsa -days 90 -nodes -keyout ca.key -out ca.crt -subj /CN=ca \
+    -addext keyUsage=keyCertSign 2> /dev/null
+  issue tls 'DNS:*.etcdnet-members.default.svc.cluster.local,DNS:etcdnet.default.svc.cluster.local'
+  issue client DNS:client.test
+  follow 'TLS and authentication'
+  kubectl apply -f - <<END
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata: {name: backups}
+spec: {accessModes: [ReadWriteMany], resources: {requests: {storage: 8Gi}}}
+END
+  block 'TLS and authentication' 2 |
+    helm install etcdnet docker/chart -f - --set replicas=1,backup.existingClaim=backups,policy.default.watches=1000
+  start_writer
+  verify 1
+  eventually kubectl exec etcdnet-0 -- etcdnet doctor
+  says 'permission denied' kubectl exec etcdnet-0 -- sh -c 'unset ETCDCTL_USER ETCDCTL_PASSWORD; etcdnet get key'
+  local peer=(curl -fsS --cacert ca.crt https://etcdnet-0.etcdnet-members.default.svc.cluster.local:2380/version)
+  "${peer[@]}" --cert tls.crt --key tls.key
+  ! "${peer[@]}" --cert client.crt --key client.key || fail "the peer port accepted a client's certificate"
+}
+
+scale_up() {
+  local before
+  before=$(pod_id etcdnet-0)
+  set_values "replicas=$1"
+  verify "$1"
+  [ "$(pod_id etcdnet-0)" = "$before" ] || fail "scaling restarted a pod"
+}
+
+scale_down_to_three() {
+  # On a busy machine, a member can briefly seem unhealthy.
+  eventually follow Scale 2
+  verify 3
+}
+
+skip_scale_down() {
+  set_values replicas=3
+  kubectl wait pod/etcdnet-{3,4} --for=delete --timeout=5m
+  scale_down_to_three
+  set_values replicas=1
+  eventually says '0/1' kubectl get pod etcdnet-0
+  scale_up 3
+}
+
+add_100_megabytes() {
+  local i
+  for i in {1..100}; do
+    head -c 1000000 /dev/urandom | docker exec -i pod_etcdnet-0 etcdnet put "large/$i" --command-timeout 1m
+  done
+}
+
+delete_pod() {
+  local before
+  before=$(member_id etcdnet-0)
+  kubectl delete pod etcdnet-0
+  verify 3
+  [ "$(member_id etcdnet-0)" = "$before" ] || fail "a member with data was replaced"
+}
+
+lose_volume() {
+  local before started=$SECONDS
+  before=$(member_id etcdnet-1)
+  follow 'One volume is lost'
+  eventually has_size 3
+  echo "the member voted again after $((SECONDS - started)) s"
+  verify 3
+  [ "$(member_id etcdnet-1)" != "$before" ] || fail "an empty member kept its ID"
+}
+
+restart_all() {
+  kubectl delete pod -l $release
+  verify 3
+}
+
+# The new version is the same image with another tag.
+upgrade() {
+  docker tag "etcdnet:$version" etcdnet:next
+  sed -i 's/^appVersion: .*/appVersion: next/' docker/chart/Chart.yaml
+  follow Upgrade
+  verify 3
+  says '^(etcdnet:next ?){3}$' kubectl get pods -o 'jsonpath={.items[*].spec.containers[0].image}'
+}
+
+lose_quorum() {
+  # The survivor must have all writes, or the procedure may lose some.
+  stop writer
+  eventually kubectl exec etcdnet-2 -- etcdnet get key
+  kubectl delete pvc/data-etcdnet-{0,1} pod/etcdnet-{0,1}
+  eventually says 'waiting to join a cluster' kubectl logs etcdnet-0
+  follow 'The quorum is lost' 1
+  follow 'The quorum is lost' 2
+  start_writer
+  verify 3
+}
+
+lose_all_volumes_and_restore() {
+  # A member archives the rest of its log when it stops.
+  stop writer
+  kubectl delete pvc,pod -l $release
+  eventually says 'restore:' kubectl exec etcdnet-0 -- etcdnet doctor
+  local choice
+  choice=$(eventually follow 'All volumes are lost' | tail -n 1)
+  start_writer
+  ID=${choice#restore:} follow 'All volumes are lost' 2
+  verify 3
+}
+
+# A real etcd, with the Service and the Secret that a release of Bitnami's chart has.
+start_old_etcd() {
+  docker build -q -f docker/Dockerfile -t etcd --target etcd .
+  kubectl create secret generic old-etcd --from-literal etcd-root-password=old
+  kubectl apply -f - <<END
+apiVersion: v1
+kind: Pod
+metadata: {name: old-etcd, labels: {app: old-etcd}}
+spec:
+  securityContext: {runAsNonRoot: true, runAsUser: 1001, seccompProfile: {type: RuntimeDefault}}
+  containers:
+    - name: etcd
+      image: etcd
+      command: [etcd, --data-dir=/data/etcd]
+      args: ["--listen-client-urls=http://0.0.0.0:2379", "--advertise-client-urls=http://old-etcd:2379"]
+      securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
+      volumeMounts: [{name: data, mountPath: /data}]
+  volumes: [{name: data, emptyDir: {}}]
+END
+  kubectl expose pod old-etcd --port 2379
+  eventually kubectl exec old-etcd -- etcdctl put key moved
+  kubectl exec old-etcd -- sh -ec 'etcdctl user add root:old; etcdctl user grant-role root root; etcdctl auth enable'
+}
+
+move_from_etcd() {
+  start_old_etcd
+  follow "Move from Bitnami's chart" 1
+  follow "Move from Bitnami's chart" 2
+  eventually has_size 3
+  eventually says '^moved$' kubectl exec etcdnet-2 -- etcdnet get key
+  helm uninstall etcdnet
+  kubectl delete pvc,pod --all
+}
+
+install_and_roll_back_a_wrong_flag() {
+  follow Install 2
+  start_writer
+  set_values flags.unknown=1
+  eventually grep etcdnet-2 "$state/restarts"
+  helm rollback etcdnet
+  kubectl delete pod etcdnet-2
+  eventually has_size 3
+  rm "$state/restarts"
+  verify 3
+}
+
+scale_with_kubectl() {
+  kubectl scale statefulset etcdnet --replicas 4
+  verify 4
+  eventually kubectl exec etcdnet-0 -- etcdnet scale-down 3
+  helm upgrade etcdnet docker/chart --reuse-values --force-conflicts
+  verify 3
+}
+
+reinstall_without_helm() {
+  helm uninstall etcdnet
+  kubectl wait pod -l $release --for=delete --timeout=5m
+  local replicas
+  for replicas in 3 4; do
+    helm template etcdnet docker/chart --set replicas=$replicas | kubectl apply -f -
+    verify $replicas
+  done
+}
