@@ -64,7 +64,7 @@ backup:
   # A ReadWriteMany claim, which all members mount at /backups.
   existingClaim: ""
   s3:
-    # BUCKET or BUCKET/PREFIX.
+    # BUCKET or BUCKET/PREFIX. Each release needs its own, as it does for the claim.
     bucket: ""
     endpoint: ""
     region: ""

@@ -13,6 +13,7 @@ using EtcdNet.Storage;
 using EtcdNet.Storage.Disk;
 using EtcdNet.Storage.Etcd;
 using EtcdNet.Storage.Progress;
+using Microsoft.AspNetCore.Http;
 using Prometheus;
 
 namespace EtcdNet.Hosting;
@@ -32,19 +33,22 @@ internal sealed class AutomaticJoin(EtcdOptions options, MemberTls tls, TimeProv
     public async Task<MemberOptions> PrepareAsync(IMemberHost owner, ProgressMeter progress)
     {
         FileDisk disk = FileDisk.Create();
-        string? kept = _last is { IsObsolete: true }
-            ? RemovedMemberData.SetAside(disk, _location)
-            : RemovedMemberData.Resume(disk, _location);
-        if (kept is not null)
-        {
-            _session.Log.With(("path", kept)).Warning(
-                "moved the data of a former member aside; delete that directory when you no longer need it");
-        }
+        if (_last is { IsConfirmed: false })
+            await ConfirmRemovalAsync(_last, owner).ConfigureAwait(false);
+        if (_last is { IsObsolete: true })
+            SetDataAside();
+        else if (RemovedMemberData.Resume(disk, _location) is { } kept)
+            LogKept(kept);
         if (options.Join!.Recovery.HasSource)
             NewDataDirectory.DiscardUnfinishedRestore(FileDisk.Create, _location);
         StorageCheck.Run(options.DataDir, options.WalDir, _session.Log);
         (bool isEmpty, bool staysOut) = (!_location.HasMember(disk), _last is { WasVoter: true });
         _last = null;
+        if (!isEmpty && options.Join.Recovery.Snapshot is not null)
+        {
+            _session.Log.Warning("remove snapshot:PATH from --etcdnet-join-recovery once the cluster runs; without "
+                + "backups, that old file would be restored again after a loss of all volumes");
+        }
         JoinStep? step = isEmpty ? await WaitAsync(owner, progress, staysOut).ConfigureAwait(false) : null;
         MemberOptions settings = MemberOptionsFactory.From(
             options, options.InitialCluster, (step as JoinStep.Join)?.Identity, _session.Log);
@@ -70,32 +74,59 @@ internal sealed class AutomaticJoin(EtcdOptions options, MemberTls tls, TimeProv
     public JoinedMember Attach(RunningMember member, CollectorRegistry registry) =>
         _last = new JoinedMember(_session, member, registry);
 
+    /// <summary>Makes room for a new member, after the last one has lost its membership and stopped.</summary>
+    public void SetDataAside() => LogKept(RemovedMemberData.SetAside(FileDisk.Create(), _location));
+
     public void Dispose() => _session.Dispose();
+
+    private void LogKept(string path) => _session.Log.With(("path", path)).Warning(
+        "moved the data of a former member aside; delete that directory when you no longer need it");
+
+    private Task ConfirmRemovalAsync(JoinedMember removed, IMemberHost owner)
+    {
+        WaitReporter reporter = NewReporter(owner);
+        reporter.Report(new JoinStep.Wait("removed", "a peer reports that this member was removed, which no member of "
+            + "its own history has confirmed yet; if this persists, as after 'etcdnet recover' on another member, stop "
+            + "this member and move its data directory away to let it join again"));
+        return ServeWhileAsync(owner, reporter, WaitReporter.RejectAsync, () => removed.ConfirmAsync(owner.Token));
+    }
 
     private async Task<JoinStep?> WaitAsync(IMemberHost owner, ProgressMeter progress, bool staysOut)
     {
-        var reporter = new WaitReporter(time, _session.Log)
-        {
-            Logged = reason => owner.Notify(SystemdNotifier.NoStatus + "Waiting to join a cluster: " + reason),
-        };
+        WaitReporter reporter = NewReporter(owner);
         using var member = new EmptyMember(_session, reporter, progress);
+        JoinStep? step = null;
+        await ServeWhileAsync(owner, reporter, member.HandleAsync, async () =>
+        {
+            if (staysOut)
+            {
+                reporter.Report(new JoinStep.Wait(
+                    "removed", "this member was removed from the cluster; stop it, or restart it to join again"));
+                await Task.Delay(Timeout.InfiniteTimeSpan, time, owner.Token).ConfigureAwait(false);
+            }
+            step = await member.RunAsync(owner.Token).ConfigureAwait(false);
+        }).ConfigureAwait(false);
+        return step;
+    }
+
+    private WaitReporter NewReporter(IMemberHost owner) => new(time, _session.Log)
+    {
+        Logged = reason => owner.Notify(SystemdNotifier.NoStatus + "Waiting to join a cluster: " + reason),
+    };
+
+    private async Task ServeWhileAsync(
+        IMemberHost owner, WaitReporter reporter, RequestDelegate peerHandler, Func<Task> wait)
+    {
         using var addresses = ListenAddresses.Bind(options, tls, servesGrpc: false);
         int connections = Listeners.ConnectionsMax();
         await using PeerListener peers = Listeners.ForPeers(options, addresses, connections, serverLog);
         await using GrpcHost probes =
             Listeners.ForProbes(options, addresses, connections, serverLog, reporter.HandleAsync);
-        await peers.ServeAsync(member.HandleAsync).ConfigureAwait(false);
+        await peers.ServeAsync(peerHandler).ConfigureAwait(false);
         await probes.StartAsync().ConfigureAwait(false);
         // The other members may be started only after this one has reported that it is ready.
         owner.Notify(SystemdNotifier.Ready);
-        if (staysOut)
-        {
-            reporter.Report(new JoinStep.Wait(
-                "removed", "this member was removed from the cluster; stop it, or restart it to join again"));
-            await Task.Delay(Timeout.InfiniteTimeSpan, time, owner.Token).ConfigureAwait(false);
-        }
-        JoinStep? step = await member.RunAsync(owner.Token).ConfigureAwait(false);
+        await wait().ConfigureAwait(false);
         owner.Notify(SystemdNotifier.NoStatus);
-        return step;
     }
 }

@@ -149,9 +149,16 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
         };
         while (true)
         {
-            int code = await RunMemberAsync(owner, tls, bootstrap, join).ConfigureAwait(false);
-            if (join is not { HasLeft: true } || _fatal.Task.IsCompleted)
-                return code;
+            try
+            {
+                int code = await RunMemberAsync(owner, tls, bootstrap, join).ConfigureAwait(false);
+                if (join is not { HasLeft: true } || _fatal.Task.IsCompleted)
+                    return code;
+            }
+            catch (DataDirectoryException error) when (error.IsRemovedMember && join is not null)
+            {
+                join.SetDataAside();
+            }
         }
     }
 
@@ -183,12 +190,10 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
             LogPeers();
             Task started = member.StartAsync(owner.Token);
             Task removed = WaitRemovedAsync(joined?.WatchAsync(started) ?? member.Removed);
-            // If no leader appears in time, serve clients anyway, so that they get status, local reads and useful
-            // errors. The exceptions include a joining member, which has no data yet, and the initial corruption check.
             Task patience = Task.Delay(ReadyTimeout, Time, owner.Token);
             Task first = await FirstAsync(started, removed, _fatal.Task, patience).ConfigureAwait(false);
             WarnIfClusterIsIgnored(settings, member);
-            bool early = first == patience && settings.Joins is null && !settings.InitialCorruptCheck && !member.AwaitsRoot && !owner.Token.IsCancellationRequested;
+            bool early = first == patience && MayServeEarly(settings, member) && !owner.Token.IsCancellationRequested;
             if (early)
             {
                 _log.Warning("timed out waiting for the ready notification: no leader after {Timeout}; serving clients anyway, writes will fail", ReadyTimeout);
@@ -219,6 +224,14 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
             await EndAsync(member, hasFailed, owner).ConfigureAwait(false);
         }
     }
+
+    /// <summary>
+    /// Whether to serve clients although no leader has appeared, so that they get status, local reads and useful
+    /// errors. A joining member lacks the data and the users until it has applied its own addition, even if restarted.
+    /// </summary>
+    private static bool MayServeEarly(MemberOptions settings, RunningMember member) =>
+        settings.Joins is null && !settings.InitialCorruptCheck && !member.AwaitsRoot
+        && member.Machine.Members.Members.Any(one => one.Id == member.Status.Current.MemberId);
 
     /// <summary>
     /// Waits for the outcome of a slow startup. Meanwhile it reports readiness, or systemd would time out the startup

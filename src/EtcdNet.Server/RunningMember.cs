@@ -133,6 +133,9 @@ public sealed class RunningMember : IAsyncDisposable, ICoreOwner
     /// </summary>
     public Task Removed => _removed.Task;
 
+    /// <inheritdoc cref="ConsensusState.WasVoter"/>
+    public bool WasVoter => _core.State.WasVoter;
+
     /// <summary>Called on the applier's thread for each checkpoint.</summary>
     internal Action<CheckpointResult>? Checkpointed { get; set; }
 

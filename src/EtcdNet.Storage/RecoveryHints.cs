@@ -6,10 +6,13 @@ namespace EtcdNet.Storage;
 /// </summary>
 public static class RecoveryHints
 {
+    /// <summary>Follows any advice that adds a member by hand.</summary>
+    public const string WithJoin = "With --etcdnet-join, skip the etcdctl commands: an empty member adds itself";
+
     /// <summary>How to replace a member of a cluster.</summary>
     public const string ReplaceMember =
         "run 'etcdctl member remove' and 'etcdctl member add' for this member, then start it with "
-        + "--initial-cluster-state=existing and an empty data directory (and --wal-dir, if any)";
+        + "--initial-cluster-state=existing and an empty data directory (and --wal-dir, if any). " + WithJoin;
 
     /// <summary>The advice for a member that cannot start because its data is damaged.</summary>
     public const string Text =

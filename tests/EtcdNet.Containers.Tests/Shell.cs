@@ -27,7 +27,7 @@ internal sealed class Shell : IAsyncDisposable
         await shell.RunAsync($"""
             export ETCDCTL_DIAL_TIMEOUT=30s ETCDCTL_COMMAND_TIMEOUT=30s
             tar -C '{DockerEngine.Repository}' --exclude docker/.env --exclude docker/tls --exclude 'docker/*.db' \
-                -c Directory.Build.props .editorconfig docker protos src | tar -x
+                --exclude docker/secrets -c Directory.Build.props .editorconfig docker protos src | tar -x
             """);
         return shell;
     }

@@ -38,7 +38,8 @@ internal static class JoinReader
             + "snapshot:PATH or discard:ID, with the ID that the waiting members log");
         var join = new JoinOptions([.. urls.Distinct()], values.Text(Token), choice);
         if (ReadToken(join) is null && (options.PeerTls is not { TrustedCaFile: [_, ..], IsEmpty: false }
-            || !urls.Concat(options.InitialAdvertisePeerUrls).All(static url => url.IsTls)))
+            || !urls.Concat([.. options.InitialAdvertisePeerUrls, .. options.ListenPeerUrls])
+                .All(static url => url.IsTls)))
         {
             throw new ConfigurationException($"--{Join} requires --{Token}, or https peer URLs with --peer-cert-file "
                 + "and --peer-trusted-ca-file, because a member that joins receives all data");

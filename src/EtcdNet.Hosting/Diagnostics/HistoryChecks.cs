@@ -1,4 +1,5 @@
 using EtcdNet.Protocol.Etcdnetpb;
+using EtcdNet.Storage;
 
 namespace EtcdNet.Hosting.Diagnostics;
 
@@ -16,8 +17,8 @@ internal static class HistoryChecks
         + "be the empty one. If the right side has a quorum, replace each other member there: run 'etcdctl member "
         + "remove' if its peer URL is listed, then 'etcdctl member add', and start it with an empty data directory. If "
         + "it has none, remove no member: stop all of them, run 'etcdnet recover' on one with the right data (in etcd, "
-        + "--force-new-cluster), start it and add the others. See \"Members belong to different histories\" in "
-        + "docs/operations/troubleshooting.md.";
+        + $"--force-new-cluster), start it and add the others. {RecoveryHints.WithJoin}. See \"Members belong to "
+        + "different histories\" in docs/operations/troubleshooting.md.";
 
     /// <summary>Whether the first measurements differ in a way that only a <see cref="Recheck"/> can explain.</summary>
     public static bool NeedsRecheck(ClusterReport report) => Pairs(report).Any(static pair =>
@@ -62,7 +63,8 @@ internal static class HistoryChecks
                     "The data of this member has diverged, so the cluster tolerates one failure fewer.",
                     $"Read the log on the host of {member.Name()}, and keep a copy of its data directory. If the "
                     + $"majority's data is right, replace the member: 'etcdctl member remove {member.HexId()}', an "
-                    + "empty data directory, 'etcdctl member add'. Otherwise restore all members from its snapshot.",
+                    + "empty data directory, 'etcdctl member add'. Otherwise restore all members from its snapshot. "
+                    + $"{RecoveryHints.WithJoin}.",
                     ShellCommand.Log(member))),
         ];
         if (findings.Count > 0)

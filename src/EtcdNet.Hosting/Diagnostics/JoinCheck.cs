@@ -28,7 +28,7 @@ internal static class JoinCheck
                 voters.SelectMany(static voter => voter.Member.PeerURLs.Take(1)).Order(StringComparer.Ordinal));
             findings.Add(Finding.Problem("join-list-short", Finding.Warning,
                 $"On {Wording.Names(outdated)}, --etcdnet-join omits a majority of the {voters.Length} voting members.",
-                "If the listed members all lose their volumes during a partition, they could start a second cluster.",
+                "If the listed members all lose their volumes, they could start a second cluster.",
                 "List all members in --etcdnet-join or its variable, and restart one member at a time.",
                 $"export ETCD_ETCDNET_JOIN={ShellCommand.Quote(urls)}"));
         }

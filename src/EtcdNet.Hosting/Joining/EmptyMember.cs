@@ -19,8 +19,8 @@ internal sealed class EmptyMember(JoinSession session, WaitReporter reporter, Pr
     private static readonly TimeSpan s_pause = TimeSpan.FromMilliseconds(500);
     private static readonly TimeSpan s_planLifetime = TimeSpan.FromSeconds(10);
 
-    // Members that are not listed need this long to make themselves known.
-    private static readonly TimeSpan s_bootstrapDelay = TimeSpan.FromSeconds(5);
+    // Members that are not listed need this long to miss the former member and make themselves known.
+    private readonly TimeSpan _bootstrapDelay = session.Options.RaftReadTimeout + TimeSpan.FromSeconds(5);
 
     private readonly BackupPlan? _backups =
         BackupTargets.Plan(session.Options.Name, session.Options.Backups, session.Log);
@@ -47,7 +47,7 @@ internal sealed class EmptyMember(JoinSession session, WaitReporter reporter, Pr
         long began = session.Time.GetTimestamp();
         while (!DataDirectoryProbe.IsIn(session.Options.DataDir))
         {
-            bool mayBootstrap = session.Time.GetElapsedTime(began) >= s_bootstrapDelay;
+            bool mayBootstrap = session.Time.GetElapsedTime(began) >= _bootstrapDelay;
             JoinStep step = await AskAsync(cancellation).ConfigureAwait(false);
             if (step is JoinStep.Bootstrap bootstrap)
                 step = await PlanAsync(bootstrap, mayBootstrap, cancellation).ConfigureAwait(false) ?? step;

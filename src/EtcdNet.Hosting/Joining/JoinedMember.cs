@@ -22,7 +22,7 @@ internal sealed class JoinedMember : IAsyncDisposable
     private readonly CancellationTokenSource _stopping = new();
     private readonly HashSet<string> _separate = [];
     private Task _watching = Task.CompletedTask;
-    private HistoryRecord? _judged;
+    private JoinCard? _judged;
 
     public JoinedMember(JoinSession session, RunningMember member, CollectorRegistry registry)
     {
@@ -36,20 +36,34 @@ internal sealed class JoinedMember : IAsyncDisposable
     /// <summary>Whether the member has served as a voter in this run.</summary>
     public bool WasVoter { get; private set; }
 
-    /// <summary>Whether the member has stopped because it must leave its data directory.</summary>
+    /// <summary>Whether the member has stopped because it has lost its membership.</summary>
     public bool HasLeft => _judged is not null;
 
-    /// <summary>Whether that is still so. A new member may have been admitted while it was stopping.</summary>
-    public bool IsObsolete => _judged is { } record && (record.IsAdmitted || record.Equals(_member.History.Record));
+    /// <summary>Whether its own history has confirmed that. Otherwise its data may be needed again.</summary>
+    public bool IsConfirmed { get; private set; }
+
+    /// <summary>Whether to set the data aside. A new member may have been admitted while it was stopping.</summary>
+    public bool IsObsolete => IsConfirmed && _judged?.Member.Record is { } record
+        && (record.IsAdmitted || record.Equals(_member.History.Record));
 
     private IReadOnlyList<Member> Members => _member.Machine.Members.Members;
 
     /// <summary>Handles a join card on the peer port.</summary>
     public Task HandleAsync(HttpContext context) => _session.Channel.HandleAsync(context, RespondAsync);
 
-    /// <summary>Completes when the member must leave its data directory. Call it once.</summary>
+    /// <summary>Completes when the member has lost its membership. Call it once.</summary>
     /// <param name="started">Completes when the member has caught up with its cluster.</param>
     public Task WatchAsync(Task started) => _watching = WatchAsync(started, _stopping.Token);
+
+    /// <summary>Asks the peers, after the member has stopped, until they confirm its removal.</summary>
+    public async Task ConfirmAsync(CancellationToken cancellation)
+    {
+        JoinCard own = _judged!;
+        (own.Member.Record, own.IsLeader) = (_member.History.Record, false);
+        while (!_session.Rules.MustLeave(own, await AskAsync(own, cancellation).ConfigureAwait(false)))
+            await Task.Delay(s_pause, _session.Time, cancellation).ConfigureAwait(false);
+        IsConfirmed = true;
+    }
 
     public async ValueTask DisposeAsync()
     {
@@ -65,23 +79,27 @@ internal sealed class JoinedMember : IAsyncDisposable
         while (true)
         {
             JoinCard own = Card();
-            WasVoter |= started.IsCompletedSuccessfully && !_member.Status.Current.IsLearner
-                && !_member.Removed.IsCompleted;
             Announce(own, announcements, cancellation);
             if (!started.IsCompleted || _member.Removed.IsCompleted || _member.Status.Current.Leader == 0)
             {
-                JoinResponse[] responses = await _session.Channel
-                    .ExchangeAsync(_session.Rules.UrlsToAsk(own), own, cancellation).ConfigureAwait(false);
+                // A removed member must stop serving at once, however slow its peers are.
+                Task<JoinResponse[]> asked = AskAsync(own, cancellation);
+                bool isRemoved = await Task.WhenAny(_member.Removed, asked).ConfigureAwait(false) != asked;
+                JoinResponse[] responses = isRemoved ? [] : await asked.ConfigureAwait(false);
                 own = Card();
-                if (_session.Rules.MustLeave(own, responses))
+                IsConfirmed = _session.Rules.MustLeave(own, responses);
+                if (IsConfirmed || isRemoved)
                 {
-                    _judged = own.Member.Record;
+                    (_judged, WasVoter) = (own, started.IsCompletedSuccessfully && _member.WasVoter);
                     return;
                 }
             }
             await Task.Delay(s_pause, _session.Time, cancellation).ConfigureAwait(false);
         }
     }
+
+    private Task<JoinResponse[]> AskAsync(JoinCard own, CancellationToken cancellation) =>
+        _session.Channel.ExchangeAsync(_session.Rules.UrlsToAsk(own), own, cancellation);
 
     /// <summary>Sends the card to the URLs at which an empty member might not know of this one.</summary>
     private void Announce(JoinCard own, Dictionary<string, Task<JoinResponse[]>> sent, CancellationToken cancellation)
@@ -107,6 +125,7 @@ internal sealed class JoinedMember : IAsyncDisposable
 
     private async Task<JoinCard> RespondAsync(JoinCard sender, CancellationToken cancellation)
     {
+        _session.Rules.Notice(sender);
         JoinStep.Wait? wait = sender is { AsksToJoin: true, CandidateId: > 0 and <= long.MaxValue }
             ? await _member.Sponsor.AddAsync(sender, () => CallBackAsync(sender, cancellation), cancellation)
                 .ConfigureAwait(false)

@@ -37,6 +37,9 @@ internal sealed class ConsensusState(ulong memberId, ulong clusterId) : IConsens
 
     public bool IsLearner => _configuration.Learners.Contains(memberId);
 
+    /// <summary>Whether this member has been a voter since it was opened.</summary>
+    public bool WasVoter { get; private set; }
+
     /// <summary>The Raft loop's configuration, which Raft uses for its decisions.</summary>
     public ConfState Configuration => _configuration;
 
@@ -97,7 +100,11 @@ internal sealed class ConsensusState(ulong memberId, ulong clusterId) : IConsens
     /// <summary>
     /// Publishes the applied configuration. Only the applier calls this, before the member list changes.
     /// </summary>
-    public void PublishAppliedConfiguration(ConfState configuration) => _appliedConfiguration = configuration;
+    public void PublishAppliedConfiguration(ConfState configuration)
+    {
+        WasVoter |= configuration.Voters.Contains(memberId);
+        _appliedConfiguration = configuration;
+    }
 
     /// <summary>Publishes the configuration that Raft uses. Raft loop only.</summary>
     public void PublishConfiguration(ConfState configuration) => _configuration = configuration;

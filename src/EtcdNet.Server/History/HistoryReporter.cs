@@ -1,4 +1,5 @@
 using EtcdNet.Protocol.Etcdnetpb;
+using EtcdNet.Storage;
 using Serilog;
 
 namespace EtcdNet.Server.History;
@@ -8,7 +9,7 @@ internal sealed class HistoryReporter(TimeProvider time, ILogger log)
 {
     private const string Replace =
         "run 'etcdctl member remove', move its data directory away, run 'etcdctl member add', and start it with "
-        + "--initial-cluster-state=existing";
+        + "--initial-cluster-state=existing. " + RecoveryHints.WithJoin;
 
     private static readonly TimeSpan s_interval = TimeSpan.FromSeconds(30);
     private static readonly TimeSpan s_patience = TimeSpan.FromSeconds(5);

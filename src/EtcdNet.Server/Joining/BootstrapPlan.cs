@@ -1,3 +1,4 @@
+using System.Security.Cryptography;
 using EtcdNet.Server.Backups;
 using EtcdNet.Server.Migration;
 using Serilog;
@@ -9,6 +10,9 @@ namespace EtcdNet.Server.Joining;
 public sealed record BootstrapPlan(string Text)
 {
     private const string Flag = "--etcdnet-join-recovery";
+
+    private const string OtherCluster = ". Only their member names match, as is usual after scaling, so check that no "
+        + "other cluster uses this destination";
 
     /// <summary>Why the cluster must not start yet, or null.</summary>
     public JoinStep.Wait? Wait { get; private init; }
@@ -22,27 +26,37 @@ public sealed record BootstrapPlan(string Text)
     {
         try
         {
+            if (backups?.Targets.OfType<DirectoryTarget>().FirstOrDefault() is { Location: var directory }
+                && !Directory.Exists(directory))
+            {
+                return Waiting("backups", $"all members are empty, but the backup directory {directory} is missing; "
+                    + "mount its volume, or create the directory if this is a new cluster");
+            }
             // A choice that was left in place after an earlier disaster must not decide about a newer history.
             if (await FindNewestAsync(cluster, backups, cancellation).ConfigureAwait(false) is { } newest
                 && IdOf(newest) is var id && id != choice.Restore && id != choice.Discard)
             {
                 return Waiting("choice", "all members are empty, but the cluster has backups, the last from "
                     + $"{RestoreTarget.Format(newest.Time)}; restart all members with {Flag}=restore:{id:x16} to "
-                    + $"restore them, or with {Flag}=discard:{id:x16} to start without that data");
+                    + $"restore them, or with {Flag}=discard:{id:x16} to start without that data"
+                    + (newest.Cluster == cluster.ClusterId ? "" : OtherCluster));
             }
             if (choice.Restore != 0)
                 return await FromBackupsAsync(choice, backups, cancellation).ConfigureAwait(false);
             if (choice.Snapshot is not { } path)
                 return new BootstrapPlan(JoinRules.EmptyPlan);
-            return !File.Exists(path) ? Waiting("restore", $"the snapshot file {path} does not exist")
-                : new BootstrapPlan($"a snapshot file of {new FileInfo(path).Length} bytes")
-                {
-                    Restore = (plan, _) => SnapshotRestore.Run(plan with { File = path }),
-                };
+            if (!File.Exists(path))
+                return Waiting("restore", $"the snapshot file {path} does not exist");
+            using FileStream file = File.OpenRead(path);
+            byte[] hash = await SHA256.HashDataAsync(file, cancellation).ConfigureAwait(false);
+            return new BootstrapPlan($"a snapshot file with the SHA-256 hash {Convert.ToHexStringLower(hash)}")
+            {
+                Restore = (plan, _) => SnapshotRestore.Run(plan with { File = path }),
+            };
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
-            return Waiting("backups", $"all members are empty, but the backups cannot be listed: {error.Message}");
+            return Waiting("backups", $"all members are empty, but the backups cannot be read: {error.Message}");
         }
     }
 
@@ -92,7 +106,12 @@ public sealed record BootstrapPlan(string Text)
             best = new BootstrapPlan($"the history of {history.Sources[^1].Backup} until {until}, as revision {safe}")
             {
                 Restore = (plan, log) =>
-                    DestinationRestore.Run(plan with { RevisionMin = safe }, target, all, point, log).Member,
+                {
+                    var state = DestinationRestore.Run(plan with { RevisionMin = safe }, target, all, point, log);
+                    log.ForContext("skipped-damaged-files", state.HasSkippedFiles)
+                        .Warning("the restored data ends at revision {Revision} of the old history", state.Revision);
+                    return state.Member;
+                },
             };
         }
         return best;

@@ -334,7 +334,12 @@ internal sealed class MemberStorage : IStateStore, IDisposable
     {
         WalMetadata self = store.Wal.Metadata;
         if (machine.Members.Removed.Contains(self.MemberId))
-            throw new DataDirectoryException($"{store.Directory.Root} belongs to member {self.MemberId:x}, which was removed from cluster {self.ClusterId:x} for good; to join again, remove the directory and add the member anew (etcdctl member add)");
+        {
+            string text = $"{store.Directory.Root} belongs to member {self.MemberId:x}, which was removed from cluster "
+                + $"{self.ClusterId:x} for good; to join again, remove the directory and add the member anew "
+                + "(etcdctl member add)";
+            throw new DataDirectoryException(text) { IsRemovedMember = true };
+        }
         ConfState configuration = ConfStateCodec.Decode(machine.ConfState);
         if (NeedsBootstrap(store, machine, options))
             return Bootstrap(store.Wal, options);

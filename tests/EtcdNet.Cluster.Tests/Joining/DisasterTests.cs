@@ -33,11 +33,31 @@ public sealed class DisasterTests
     }
 
     [Fact]
+    public async Task Members_that_return_after_a_recovery_stop_serving_and_keep_their_data()
+    {
+        await using var cluster = new JoinCluster(3, 3);
+        await cluster.LaunchAsync([0, 1, 2], cluster.Join);
+        await cluster.VotersAsync(3);
+        await cluster.KillAsync(0, 1, 2);
+        await Command.RunAsync(cluster[0].Target.Binary, ["recover", "--data-dir", cluster[0].DataDirectory, "--yes"]);
+        await cluster.LaunchAsync([0], cluster.Join);
+        await cluster.VotersAsync(1);
+
+        await cluster.LaunchAsync([1, 2], cluster.Join);
+
+        await cluster.WaitsAsync(1, "removed", "etcdnet recover");
+        await cluster.WaitsAsync(2, "removed", "etcdnet recover");
+        Assert.True(File.Exists(cluster.At("etcd-1/member/format")));
+    }
+
+    [Fact]
     public async Task Backups_are_restored_or_discarded_only_by_a_current_choice()
     {
         await using var cluster = new JoinCluster(3, 3);
         string[] flags = [.. cluster.Join, "--backup-dir", cluster.At("backups"), "--backup-interval", "1s"];
         await cluster.LaunchAsync([0, 1, 2], flags);
+        await cluster.WaitsAsync(0, "backups", "mount its volume");
+        Directory.CreateDirectory(cluster.At("backups"));
         (string first, long revision) = await BackUpAndLoseAsync(cluster, "first");
 
         await cluster.LaunchAsync([0, 1, 2], flags);

@@ -65,8 +65,8 @@ public sealed class JoinTests
         ulong[] before = await cluster.VotersAsync(3);
 
         await cluster.SucceedAsync(0, "scale-down", "1");
-        await cluster.WaitsAsync(1, "removed");
-        await cluster.WaitsAsync(2, "removed");
+        await cluster.WaitsAsync(1, "removed", "restart it");
+        await cluster.WaitsAsync(2, "removed", "restart it");
         await cluster.SucceedAsync(0, "put", "key", "value");
         await cluster.VotersAsync(1);
 
@@ -77,6 +77,25 @@ public sealed class JoinTests
         Assert.All(
             ["etcd-1/fixtures/etcdnet/removed-member", "etcd-2/fixtures/etcdnet/removed-member", "wal/removed-wal"],
             kept => Assert.NotEmpty(Directory.GetFiles(cluster.At(kept), "*", SearchOption.AllDirectories)));
+    }
+
+    [Fact]
+    public async Task A_member_joins_on_a_volume_that_records_its_removal()
+    {
+        await using var cluster = new JoinCluster(2, 2);
+        await cluster.LaunchAsync([0, 1], cluster.Static);
+        ulong[] before = await cluster.VotersAsync(2);
+        // Only a leader is sure to apply its own removal.
+        await cluster.EtcdctlAsync([0, 1], "move-leader", $"{before[1]:x}");
+        await cluster.UntilAsync(
+            () => EtcdCtl.TryAsync(cluster[0].ClientUrl.OriginalString, ["member", "remove", $"{before[1]:x}"]),
+            static result => result.ExitCode == 0 || result.Error.Contains("member not found"));
+        await cluster.UntilAsync(() => Task.FromResult(cluster[1].IsRunning), static isRunning => !isRunning);
+
+        await cluster.LaunchAsync([0, 1], cluster.Join);
+
+        Assert.Equal([before[0]], before.Intersect(await cluster.VotersAsync(2)));
+        Assert.True(File.Exists(cluster.At("etcd-1/fixtures/etcdnet/removed-member/format")));
     }
 
     [Fact]
@@ -95,7 +114,7 @@ public sealed class JoinTests
         Assert.DoesNotContain("the token of", cluster[0].Log + cluster[1].Log);
 
         await cluster.SucceedAsync(0, "scale-down", "1");
-        await cluster.WaitsAsync(1, "removed");
+        await cluster.WaitsAsync(1, "removed", "restart it");
         await cluster.VotersAsync(1);
     }
 

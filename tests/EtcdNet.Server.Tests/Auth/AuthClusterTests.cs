@@ -69,6 +69,24 @@ public sealed class AuthClusterTests
     }
 
     [Fact]
+    public async Task A_member_that_lacks_the_users_catches_up_before_it_authorizes_a_membership_change()
+    {
+        await using ClusterWorld world = await StartAsync(1);
+        await ClusterWorld.ChangeAsync(world[1], ClusterWorld.Adding(2, learner: true));
+        world.Network.Drops = static message => message.From == ClusterWorld.IdOf(2);
+        Task started = world.StartAsync(2, joins: true);
+        await world.UntilAsync(() => world[2].Status.Current.Leader != 0, "a heartbeat");
+        Assert.False(world[2].Machine.Auth.View.Enabled);
+
+        var update = new MemberUpdateRequest { ID = ClusterWorld.IdOf(2), PeerURLs = { "http://m3:2380" } };
+        Task denied = DeniedAsync(
+            EtcdError.UserEmpty, async () => await world[2].Services.Cluster.MemberUpdateAsync(update, As(null)));
+        world.Network.Drops = null;
+
+        await Task.WhenAll(denied, started);
+    }
+
+    [Fact]
     public async Task Leases_expire_with_keys_that_only_root_may_write()
     {
         await using ClusterWorld world = await StartAsync(1);
