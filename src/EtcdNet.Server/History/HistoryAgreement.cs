@@ -17,9 +17,13 @@ internal sealed class HistoryAgreement(
     // Requests can name any member ID, so the number of cards needs a limit.
     private const int PeersMax = 64;
 
+    // Two waiting members exchange this many cards in 5 to 10 seconds.
+    private const int SuccessorCardsIgnored = 50;
+
     private readonly Dictionary<ulong, HistoryCard?> _latest = [];
     private readonly Dictionary<ulong, (HistoryConflict Kind, bool IsConfirmed)> _conflicts = [];
     private volatile HistoryRecord _record = record;
+    private int _successorCards;
 
     // The record of a member that is older than the file says nothing that its next start could not infer again.
     private bool _needsStoring = !isStored && record is not { IsAdmitted: true, HistoryId: 0 };
@@ -64,6 +68,14 @@ internal sealed class HistoryAgreement(
         // A request and a response can overtake each other.
         if (known?.Record.Instance == card?.Record.Instance && known?.Record.Sequence > card?.Record.Sequence)
             return;
+        if (NeedsAllMembers && card is not null && _record is { IsAdmitted: false, Pledge: { } pledge }
+            && pledge.Proposer == peer)
+        {
+            // Giving up on a replaced proposer is final, so wait until its old process has fallen silent.
+            _successorCards = pledge.Participants.Names(card.Record) ? 0 : _successorCards + 1;
+            if (_successorCards is > 0 and <= SuccessorCardsIgnored)
+                return;
+        }
         _latest[peer] = card;
         HistoryConflict kind = card is null ? HistoryConflict.None : HistoryConflicts.Between(own, card);
         if (kind == HistoryConflict.None)
@@ -111,7 +123,7 @@ internal sealed class HistoryAgreement(
             card => next.HistoryId != 0 && card?.Record.HistoryId == next.HistoryId);
         if (!isDurable && !isAdoption)
             return false;
-        (_record, _needsStoring) = (next, !isDurable);
+        (_record, _needsStoring, _successorCards) = (next, !isDurable, 0);
         return true;
     }
 

@@ -21,7 +21,16 @@ internal static class HistoryProposals
         else if (pledge.Proposer == next.MemberId)
             Decide(next, pledge, peers);
         else if (IsWithdrawn(pledge, peers))
-            next.Pledge = null;
+            Release(next, pledge, peers, newId);
+    }
+
+    private static void Release(HistoryRecord next, HistoryProposal pledge, PeerCards peers, Func<ulong> newId)
+    {
+        next.Pledge = null;
+        // A replaced proposer may still run and complete its history, which must then not admit this member.
+        if (peers.NeedsAllMembers && !next.IsAdmitted
+            && !pledge.Participants.Names(peers.Latest[pledge.Proposer]!.Record))
+            next.Instance = newId();
     }
 
     private static HistoryProposal? FindProposal(HistoryRecord self, PeerCards peers) =>

@@ -102,11 +102,14 @@ public sealed class JoinRules
             return false;
         if (Array.FindAll(withData, static card => card.IsLeader) is [_, ..] leaders)
         {
-            return Array.TrueForAll(leaders, leader =>
-                HasRemovedSelf(leader) || HistoryConflicts.Between(own.Member, leader.Member) != HistoryConflict.None);
+            // The member was removed, or was added to an earlier history with the same cluster ID.
+            return Array.TrueForAll(leaders, leader => leader.Member.Members.All(one => one.Id != self.MemberId)
+                || HistoryConflicts.Between(own.Member, leader.Member) != HistoryConflict.None);
         }
+        // All are empty, but this directory cannot help to begin a history, or waits for a peer whose data is gone.
         return withData.Length == 0 && FindInitialMembers(own, responses) is JoinStep.Bootstrap bootstrap
-            && (bootstrap.ClusterId != self.ClusterId || self is { HasOrigin: false, Pledge: null });
+            && (bootstrap.ClusterId != self.ClusterId
+                || (self.Pledge is null && (!self.HasOrigin || self.PeersWithData.Count > 0)));
 
         bool HasRemovedSelf(JoinCard card) => card.RemovedMembers.Contains(self.MemberId);
     }

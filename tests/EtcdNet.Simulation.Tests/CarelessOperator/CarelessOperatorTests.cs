@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using EtcdNet.Raft;
+using EtcdNet.Simulation.Tests.Replicas;
 using EtcdNet.Testing;
 
 namespace EtcdNet.Simulation.Tests.CarelessOperator;
@@ -66,7 +67,7 @@ public sealed class CarelessOperatorTests
 
     private static void MountUpgraded(World world)
     {
-        var data = new Data([world.NewWrite()], [.. world.Ids]);
+        var data = Data.Of([world.NewWrite()], world.Ids.Length, haveStarted: true);
         Array.ForEach(world.Ids, id => world.Mount(id, new Volume(data, new EntryId(2, 20), new HardState(2, 0, 20))));
     }
 

@@ -1,10 +1,8 @@
 using EtcdNet.Protocol.Etcdnetpb;
 using EtcdNet.Raft;
+using EtcdNet.Simulation.Tests.Replicas;
 
 namespace EtcdNet.Simulation.Tests.CarelessOperator;
-
-/// <summary>An invariant of the careless operator's cluster does not hold.</summary>
-internal sealed class HistoryViolationException(string message, Exception? inner = null) : Exception(message, inner);
 
 /// <summary>
 /// The members of one cluster, whose flags never change, and a network that delays, reorders and drops messages.
@@ -12,13 +10,14 @@ internal sealed class HistoryViolationException(string message, Exception? inner
 internal sealed class World(Random random, int size, bool usesHistories)
 {
     private readonly List<Action> _inFlight = [];
-    private readonly List<Data> _snapshots = [];
     private readonly Dictionary<ulong, Machine> _running = [];
     private readonly Dictionary<ulong, Volume> _stopped = [];
     private readonly Dictionary<ulong, Data> _longest = [];
     private int _written;
 
     public Random Random => random;
+
+    public List<Data> Snapshots { get; } = [];
 
     /// <summary>False models EtcdNet 0.1.0, which only asks its peers once at its first start.</summary>
     public bool UsesHistories => usesHistories;
@@ -52,7 +51,7 @@ internal sealed class World(Random random, int size, bool usesHistories)
         if (_running.ContainsKey(id))
             return;
         // With histories, skip the question of the first start, as if no peer had answered it in time.
-        if (!usesHistories && _stopped[id].IsBlank && Running.Any(peer => peer.Data.Started.Contains(id)))
+        if (!usesHistories && _stopped[id].IsBlank && Running.Any(peer => peer.Data.HasStarted(id)))
             return;
         _running[id] = new Machine(this, id, _stopped[id]);
     }
@@ -96,14 +95,6 @@ internal sealed class World(Random random, int size, bool usesHistories)
             });
         });
     }
-
-    public byte[] Keep(Data data)
-    {
-        _snapshots.Add(data);
-        return BitConverter.GetBytes(_snapshots.Count - 1);
-    }
-
-    public Data Find(ReadOnlyMemory<byte> snapshot) => _snapshots[BitConverter.ToInt32(snapshot.Span)];
 
     public void Check(bool holds, Machine machine, string violation)
     {

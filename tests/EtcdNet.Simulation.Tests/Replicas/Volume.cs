@@ -2,15 +2,7 @@ using System.Collections.Immutable;
 using EtcdNet.Protocol.Etcdnetpb;
 using EtcdNet.Raft;
 
-namespace EtcdNet.Simulation.Tests.CarelessOperator;
-
-/// <summary>The replicated state: every write in order, and the members that have published themselves.</summary>
-internal sealed record Data(ImmutableList<int> Writes, ImmutableHashSet<ulong> Started)
-{
-    public static Data Empty { get; } = new([], []);
-
-    public bool Extends(Data other) => Writes.Take(other.Writes.Count).SequenceEqual(other.Writes);
-}
+namespace EtcdNet.Simulation.Tests.Replicas;
 
 /// <summary>The durable contents of a data directory. A copy of the directory is the same object.</summary>
 /// <param name="Base">The state at <paramref name="BaseEntry"/>.</param>
@@ -31,5 +23,6 @@ internal sealed record Volume(Data Base, EntryId BaseEntry, HardState State)
     public static Volume Bootstrapping(int members) => Restored([], members) with { IsBlank = true };
 
     public static Volume Restored(ImmutableList<int> writes, int members) =>
-        new(new Data(writes, []), new EntryId(1, (ulong)members), new HardState(1, 0, (ulong)members));
+        new(Data.Of(writes, members, haveStarted: false), new EntryId(1, (ulong)members),
+            new HardState(1, 0, (ulong)members));
 }
