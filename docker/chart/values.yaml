@@ -19,11 +19,10 @@ persistence:
   size: 8Gi
   storageClass: ""
 
-# The memory limit also bounds the size of the store.
+# The memory limit also bounds the size of the store. Kubernetes uses it as the request too.
 resources:
   requests:
     cpu: 100m
-    memory: 1Gi
   limits:
     memory: 1Gi
 

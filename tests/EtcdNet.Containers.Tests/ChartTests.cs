@@ -65,6 +65,7 @@ public sealed class ChartTests
     [InlineData("tls.extraDnsNames={a.test}", "needs tls.issuerRef")]
     [InlineData("backup.s3.region=eu-west-1", "need backup.s3.bucket")]
     [InlineData("recovery=restore:0123456789abcdef", "a restore needs")]
+    [InlineData("image.repository=registry.example.com/etcdnet:0.2.0", "repository")]
     [InlineData("flags.data-dir=/data", "flags.data-dir conflicts")]
     [InlineData("flags.force-new-cluster=true", "flags.force-new-cluster conflicts")]
     public async Task Mistakes_are_rejected(string values, string error)

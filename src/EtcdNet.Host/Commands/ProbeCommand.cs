@@ -34,18 +34,19 @@ internal static class ProbeCommand
     public static ClusterReport WithConnection(ClusterReport report, ClientOptions options, CommandCall call) =>
         report with
         {
-            ConnectionFlags = ConnectionFlags(options, call),
+            ConnectionFlags = ConnectionFlags(options, call, inVariables: false),
+            FlagsInVariables = ConnectionFlags(options, call, inVariables: true),
             HasEndpointsVariable = HasVariable(call, "endpoints"),
         };
 
     /// <summary>Returns the flags that suggested commands need. They never include the password.</summary>
-    private static List<string> ConnectionFlags(ClientOptions options, CommandCall call)
+    private static List<string> ConnectionFlags(ClientOptions options, CommandCall call, bool inVariables)
     {
         List<string> words = [];
         Add("cacert", options.TrustedCaFile);
         Add("cert", options.CertFile);
         Add("key", options.KeyFile);
-        if (options.SkipVerify && !HasVariable(call, "insecure-skip-tls-verify"))
+        if (options.SkipVerify && HasVariable(call, "insecure-skip-tls-verify") == inVariables)
             words.Add("--insecure-skip-tls-verify");
         Add("user", options.User);
         return words;
@@ -53,7 +54,7 @@ internal static class ProbeCommand
         // etcdctl rejects a flag whose variable is also set.
         void Add(string flag, string value)
         {
-            if (value.Length > 0 && !HasVariable(call, flag))
+            if (value.Length > 0 && HasVariable(call, flag) == inVariables)
                 words.AddRange("--" + flag, value);
         }
     }

@@ -24,7 +24,8 @@ internal static class ScaleDownPlan
                 throw NotYet($"no member with the ordinal {staying.Count} has started");
             staying.Add(found is [var only]
                 ? only
-                : throw Invalid($"one member must have the ordinal {staying.Count}, but {found.Count} have it"));
+                : throw Invalid($"the members numbered 0 to {size - 1} must stay, but {found.Count} names end in the "
+                    + $"ordinal {staying.Count}; for other names, use 'etcdctl member remove'"));
         }
         return staying;
     }

@@ -57,6 +57,9 @@ internal sealed record ClusterReport(DateTimeOffset Time, ulong ClusterId, IRead
     /// <summary>The TLS and user flags that suggested commands need, one word per item.</summary>
     public IReadOnlyList<string> ConnectionFlags { get; init; } = [];
 
+    /// <summary>The connection flags that ETCDCTL_* variables set. Other programs do not read those.</summary>
+    public IReadOnlyList<string> FlagsInVariables { get; init; } = [];
+
     /// <summary>Whether ETCDCTL_ENDPOINTS is set, in which case etcdctl rejects --endpoints.</summary>
     public bool HasEndpointsVariable { get; init; }
 }

@@ -15,7 +15,7 @@ internal static class ShellCommand
     /// <summary>Reads an HTTP resource of a member. curl has the same flags for TLS files as etcdctl.</summary>
     public static string Curl(ClusterReport report, MemberReport member, string path)
     {
-        IReadOnlyList<string> words = report.ConnectionFlags;
+        IReadOnlyList<string> words = [.. report.ConnectionFlags, .. report.FlagsInVariables];
         string flags = string.Concat(words.Select((word, at) => word switch
         {
             "--cacert" or "--cert" or "--key" => $" {word} {Quote(words[at + 1])}",

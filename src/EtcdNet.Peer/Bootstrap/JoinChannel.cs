@@ -102,6 +102,8 @@ public sealed class JoinChannel : IDisposable
         using HttpResponseMessage response = await _http.SendAsync(request, cancellation).ConfigureAwait(false);
         if (response.StatusCode == HttpStatusCode.NotFound)
             throw new IOException("this is not the peer URL of a member with --etcdnet-join");
+        if (response.StatusCode == HttpStatusCode.ServiceUnavailable)
+            throw new IOException("the member there is starting or was removed, or this is its client URL");
         if (response.StatusCode is not (HttpStatusCode.OK or HttpStatusCode.Forbidden))
             throw new IOException($"HTTP status {(int)response.StatusCode}");
         body = await response.Content.ReadAsByteArrayAsync(cancellation).ConfigureAwait(false);

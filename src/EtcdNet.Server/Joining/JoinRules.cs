@@ -52,6 +52,14 @@ public sealed class JoinRules
         if (Array.Find(withData, card => card.Member.Members.Any(one => one.Id == own.CandidateId)) is { } granted)
             return new JoinStep.Join(new WalMetadata(own.CandidateId, granted.Member.Record.ClusterId));
         JoinCard[] leaders = Array.FindAll(withData, static card => card.IsLeader);
+        if (leaders.Length == 0 && withData[0].Member.Members.Any(
+            one => one is { HasStarted: false, IsLearner: false } && one.PeerUrls.Equals(own.PeerUrls)))
+        {
+            return new JoinStep.Wait("leader", $"no leader responds{Failures(responses)}, and this member is listed as "
+                + "a voter that has never run. If you added it with 'etcdctl member add', start it once without "
+                + "--etcdnet-join and with the settings that the command printed. Otherwise start the other members, "
+                + "or, if their data is lost, stop a member with data and run 'etcdnet recover' there");
+        }
         if (leaders.Length == 0)
         {
             return new JoinStep.Wait("leader", $"the cluster's data is on {Names(withData)}, but no leader with "
@@ -73,14 +81,16 @@ public sealed class JoinRules
                 if (record.ClusterId == bootstrap.ClusterId && record.IsRestored() == (own.Plan != EmptyPlan))
                     continue;
                 return Misconfigured($"{peer.Name} was bootstrapped or restored differently, and has not started; "
-                    + "restore all members in the same way, or empty its data directory");
+                    + "restore all members in the same way, or restore that one again with "
+                    + $"--initial-cluster={peer.Name}={peer.PeerUrls[0]}. If its data is not needed, move it away");
             }
             if (peer.Plan.Length == 0)
                 return new JoinStep.Wait("peers", $"{peer.Name} is not ready to bootstrap; see its log");
             if (peer.Plan != own.Plan)
             {
                 return Misconfigured($"this member would start with {own.Plan}, but {peer.Name} with {peer.Plan}; give "
-                    + "all members the same --etcdnet-join-recovery and one shared backup destination");
+                    + "all members the same --etcdnet-join-recovery and one shared backup destination, or restore one "
+                    + "member as described in docs/operations/joining.md");
             }
         }
         return null;
