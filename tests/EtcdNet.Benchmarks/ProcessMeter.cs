@@ -18,6 +18,25 @@ internal static partial class ProcessMeter
             : throw new InvalidOperationException($"process {pid} has ended");
     }
 
+    /// <summary>Returns the CPU time of the running threads in seconds, by thread ID and name.</summary>
+    public static Dictionary<(string Id, string Name), double> ThreadSeconds(int pid)
+    {
+        var seconds = new Dictionary<(string, string), double>();
+        foreach (string task in Directory.GetDirectories($"/proc/{pid}/task"))
+        {
+            try
+            {
+                seconds[(task, File.ReadAllText($"{task}/comm").Trim())] =
+                    long.Parse(File.ReadAllText($"{task}/schedstat").Split(' ')[0], CultureInfo.InvariantCulture) / 1e9;
+            }
+            catch (IOException)
+            {
+                // The thread has exited.
+            }
+        }
+        return seconds;
+    }
+
     /// <summary>Resident memory in MiB.</summary>
     public static double ResidentMebibytes(int pid) => Status(pid, "VmRSS:");
 

@@ -1,5 +1,6 @@
 using EtcdNet.Benchmarks;
 using EtcdNet.Benchmarks.Costs;
+using EtcdNet.Benchmarks.Kubernetes;
 using EtcdNet.Benchmarks.Large;
 using EtcdNet.Benchmarks.Limits;
 using EtcdNet.Benchmarks.Profiles;
@@ -10,6 +11,8 @@ switch (args is [var word, ..] ? word : "rows")
 {
     case "rows":
         return await RowsComparison.RunAsync(args is [_, .. var rows] ? rows : []);
+    case "kubernetes":
+        return await KubernetesComparison.RunAsync(args[1..]);
     case "costs":
         return await CostProfile.RunAsync(args[1..]);
     case "start":
@@ -58,7 +61,7 @@ switch (args is [var word, ..] ? word : "rows")
         Console.Error.WriteLine(
             $"usage: [{RowsOptions.Usage} | costs [ROW...] | start | scale [KEYS [etcdnet]] | growth [OVERWRITES [KEYS]] | logins [SECONDS [etcd]] | maintenance [KEYS [etcdnet]] | " +
             "failover | faults [ROW...] | complexity | flood | usage [KEYS] | rejoin [MEGABYTES] | " +
-            $"{LargeComparison.Usage} | profile FILE | raft | " +
+            $"{KubernetesOptions.Usage} | {LargeComparison.Usage} | profile FILE | raft | " +
             $"limits [all|{LimitsComparison.Words} [ROUNDS [etcdnet]]]]");
         return 2;
 }

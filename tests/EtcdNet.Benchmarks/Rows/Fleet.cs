@@ -13,15 +13,12 @@ internal sealed class Fleet : IAsyncDisposable
     private static readonly TimeSpan _startLimit = TimeSpan.FromSeconds(60);
     private static readonly TimeSpan _afterwards = TimeSpan.FromMilliseconds(200);
     private readonly TestCertificates? _authority;
+    private readonly ClusterSecurity? _mutualTls;
     private readonly string[] _flags;
     private ServerProcess[] _members = [];
 
-    private Fleet(ServerTarget target, Row row, string? transport)
-    {
-        Target = target;
-        _flags = transport is null ? [.. row.Flags] : [.. row.Flags, "--etcdnet-transport", transport];
-        _authority = row.IsSecured ? new TestCertificates() : null;
-    }
+    private Fleet(ServerTarget target, string[] flags, TestCertificates? authority, ClusterSecurity? mutualTls) =>
+        (Target, _flags, _authority, _mutualTls) = (target, flags, authority, mutualTls);
 
     /// <summary>The server program.</summary>
     public ServerTarget Target { get; }
@@ -38,12 +35,21 @@ internal sealed class Fleet : IAsyncDisposable
     /// <summary>
     /// Starts the members and waits for a leader. <c>transport</c> selects EtcdNet's transport; null means the default.
     /// </summary>
-    public static async Task<Fleet> StartAsync(ServerTarget target, Row row, string? transport = null)
+    public static Task<Fleet> StartAsync(ServerTarget target, Row row, string? transport = null)
     {
-        var fleet = new Fleet(target, row, transport);
+        string[] flags = transport is null ? [.. row.Flags] : [.. row.Flags, "--etcdnet-transport", transport];
+        return StartAsync(new Fleet(target, flags, row.IsSecured ? new TestCertificates() : null, null), row.Members);
+    }
+
+    /// <summary>Starts the members, optionally with mutual TLS for peers and for <see cref="Urls"/>.</summary>
+    public static Task<Fleet> StartAsync(ServerTarget target, int members, ClusterSecurity? mutualTls) =>
+        StartAsync(new Fleet(target, mutualTls?.ServerFlags("127.0.0.1") ?? [], null, mutualTls), members);
+
+    private static async Task<Fleet> StartAsync(Fleet fleet, int members)
+    {
         try
         {
-            await fleet.StartAsync(row.Members);
+            await fleet.StartAsync(members);
         }
         catch
         {
@@ -125,20 +131,25 @@ internal sealed class Fleet : IAsyncDisposable
     {
         ServerPlace[] places = [.. Enumerable.Range(0, count)
             .Select(static number => ServerPlace.OnLoopback($"m{number}"))];
-        string all = string.Join(',', places.Select(static place => place.InitialCluster));
-        Uri? secured = _authority is null ? null : new Uri($"https://127.0.0.1:{FreePorts.Take(1)[0]}");
-        _members = [.. places.Select(place => ServerProcess.Create(Target, place with { InitialCluster = all }, null, Arguments(place, secured)))];
+        if (_mutualTls is not null)
+            places = [.. places.Select(static place => place with { PeerUrl = "https" + place.PeerUrl[4..] })];
+        string all = string.Join(',', places.Select(static place => $"{place.Name}={place.PeerUrl}"));
+        Dictionary<string, Uri>? secured = _authority is null && _mutualTls is null ? null : places.ToDictionary(
+            static place => place.Name, static _ => new Uri($"https://127.0.0.1:{FreePorts.Take(1)[0]}"));
+        _members = [.. places.Select(place => ServerProcess.Create(
+            Target, place with { InitialCluster = all }, null, Arguments(place, secured?[place.Name])))];
         foreach (ServerProcess member in _members)
             member.Launch();
         foreach (ServerProcess member in _members)
             await member.WaitUntilReadyAsync();
         // etcd reports readiness before its TLS listener is up.
-        if (secured is not null)
-            await Deadline.UntilAsync(() => Task.FromResult(_members[0].Log.Contains("serving client traffic securely", StringComparison.Ordinal)), _startLimit);
+        await Deadline.UntilAsync(
+            () => Task.FromResult(secured is null || _members.All(static member =>
+                member.Log.Contains("serving client traffic securely", StringComparison.Ordinal))), _startLimit);
         int leader = -1;
         await Deadline.UntilAsync(async () => (leader = await FindLeaderAsync()) >= 0, _startLimit);
         (_members[0], _members[leader]) = (_members[leader], _members[0]);
-        Urls = secured is null ? [.. _members.Select(static member => member.ClientUrl)] : [secured];
+        Urls = [.. _members.Select(member => secured?[member.Name] ?? member.ClientUrl)];
     }
 
     private string[] Arguments(ServerPlace place, Uri? secured)
@@ -146,8 +157,10 @@ internal sealed class Fleet : IAsyncDisposable
         string[] arguments = ["--quota-backend-bytes", "17179869184", .. _flags];
         if (secured is null)
             return arguments;
-        (string certificate, string key) = _authority!.Issue("server");
         string urls = $"http://{place.Endpoint},{secured.GetLeftPart(UriPartial.Authority)}";
+        if (_authority is null)
+            return [.. arguments, "--listen-client-urls", urls];
+        (string certificate, string key) = _authority.Issue("server");
         return [.. arguments, "--listen-client-urls", urls, "--cert-file", certificate, "--key-file", key];
     }
 
@@ -169,5 +182,6 @@ internal sealed class Fleet : IAsyncDisposable
         return await http.GetStringAsync(new Uri(member.ClientUrl, "metrics"));
     }
 
-    private double CpuSeconds() => _members.Sum(static member => ProcessMeter.CpuSeconds(member.Id));
+    /// <summary>Returns the CPU time of all members.</summary>
+    public double CpuSeconds() => _members.Sum(static member => ProcessMeter.CpuSeconds(member.Id));
 }

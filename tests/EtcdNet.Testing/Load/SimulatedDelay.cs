@@ -9,4 +9,7 @@ public static class SimulatedDelay
     /// <summary>Completes after the given time.</summary>
     public static Task PassAsync(TimeSpan time, CancellationToken cancellation = default) =>
         Task.Delay(time, cancellation);
+
+    /// <summary>Blocks for the given time, which is more precise than a timer.</summary>
+    public static void Pass(TimeSpan time) => Thread.Sleep(time);
 }

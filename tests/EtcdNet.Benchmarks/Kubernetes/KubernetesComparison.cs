@@ -1,0 +1,116 @@
+using System.Diagnostics;
+using System.Globalization;
+using System.Net.Security;
+using EtcdNet.Benchmarks.Rows;
+using EtcdNet.Testing.Certificates;
+using EtcdNet.Testing.Processes;
+
+namespace EtcdNet.Benchmarks.Kubernetes;
+
+/// <summary>Runs the <see cref="Workload"/> on fresh servers, and prints its course and a Markdown table.</summary>
+internal static class KubernetesComparison
+{
+    private const double MegabytesPerMebibyte = 1.048576;
+
+    /// <returns>The exit code: 1 if a run failed, and 2 for bad arguments.</returns>
+    public static async Task<int> RunAsync(string[] args)
+    {
+        if (KubernetesOptions.Parse(args) is not { } options)
+        {
+            Console.Error.WriteLine($"usage: {KubernetesOptions.Usage}\nNODES is at least 200.");
+            return 2;
+        }
+        using ClusterSecurity? security = options.UsesTls ? new ClusterSecurity() : null;
+        SslClientAuthenticationOptions? tls = security?.Root;
+        tls?.TargetHost = "127.0.0.1";
+        tls?.ApplicationProtocols = [SslApplicationProtocol.Http2];
+        ServerTarget[] targets =
+            options.Compares ? [ServerTarget.Baseline, ServerTarget.EtcdNet] : [ServerTarget.EtcdNet];
+        var rows = new List<string>();
+        var curves = new List<(string, Latencies)>();
+        foreach (ServerTarget target in targets)
+        {
+            await using Fleet fleet = await Fleet.StartAsync(target, options.Members, security);
+            using var load = new Workload(options, fleet.Urls, tls);
+            curves.Add((target.Name, load.Writes));
+            try
+            {
+                rows.Add($"| {target.Name} | {await MeasureAsync(fleet, load, options)} |");
+            }
+            catch (IOException error)
+            {
+                Console.WriteLine($"{target.Name} failed: {error.Message}");
+                Console.Error.WriteLine(string.Join('\n', fleet.Members[0].Log.Split('\n').TakeLast(5)));
+            }
+        }
+        Console.WriteLine("| Server | Updates/s | Cores | Generator's cores | Peak RSS, MB | Write p50 / p99 / max, ms "
+            + "| Read p99, ms | Page p99, ms | Device bytes per byte |\n|---|---:|---:|---:|---:|---:|---:|---:|---:|");
+        rows.ForEach(Console.WriteLine);
+        if (options.Svg is { } file)
+            await File.WriteAllTextAsync(file, LatencyChart.Of(options, curves));
+        return rows.Count == targets.Length ? 0 : 1;
+    }
+
+    private static async Task<string> MeasureAsync(Fleet fleet, Workload load, KubernetesOptions options)
+    {
+        var clock = Stopwatch.StartNew();
+        await OnOwnThread(load.Fill);
+        await Command.RunAsync("sync", []);
+        Console.WriteLine($"{fleet.Target.Name}: filled in {clock.Elapsed.TotalSeconds:0} s");
+        foreach (ServerProcess member in fleet.Members)
+            ProcessMeter.ResetPeak(member.Id);
+        double device = await DeviceBytesAsync(fleet.Members[0].DataDirectory);
+        var threads = fleet.Members.Select(static member => ProcessMeter.ThreadSeconds(member.Id)).ToArray();
+        (double cpu, TimeSpan own) = (fleet.CpuSeconds(), Environment.CpuUsage.TotalTime);
+        clock.Restart();
+        await ReportCourseAsync(OnOwnThread(load.Run), fleet, load.Writes, options.Seconds);
+        double seconds = clock.Elapsed.TotalSeconds;
+        (cpu, own) = (fleet.CpuSeconds() - cpu, Environment.CpuUsage.TotalTime - own);
+        foreach ((ServerProcess member, var before) in fleet.Members.Zip(threads))
+        {
+            Console.WriteLine("cores by thread: " + string.Join(", ", ProcessMeter.ThreadSeconds(member.Id)
+                .GroupBy(static thread => thread.Key.Name, (name, group) =>
+                    (Name: name, Cores: group.Sum(one => one.Value - before.GetValueOrDefault(one.Key)) / seconds))
+                .Where(static one => one.Cores >= 0.001).OrderByDescending(static one => one.Cores)
+                .Select(static one => $"{one.Name} {one.Cores:0.000}")));
+        }
+        device = await DeviceBytesAsync(fleet.Members[0].DataDirectory) - device;
+        double peak = fleet.Members.Sum(static member => ProcessMeter.PeakMebibytes(member.Id)) * MegabytesPerMebibyte;
+        return $"{load.Updates / seconds:N0} of {options.Nodes * 0.105:N0} | {cpu / seconds:0.00} | "
+            + $"{own.TotalSeconds / seconds:0.00} | {peak:N0} | {Quantiles(load.Writes, ..)} | "
+            + $"{load.Reads.Quantile(0.99, ..):N0} | {load.Pages.Quantile(0.99, ..):N0} | "
+            + $"{device / load.Bytes / options.Members:0.0}";
+    }
+
+    private static async Task ReportCourseAsync(Task run, Fleet fleet, Latencies writes, int seconds)
+    {
+        int period = seconds > 300 ? 60 : 10;
+        using var timer = new PeriodicTimer(TimeSpan.FromSeconds(period));
+        for (int end = period; end <= seconds && !run.IsFaulted; end += period)
+        {
+            await timer.WaitForNextTickAsync();
+            double resident = fleet.Members.Sum(static member => ProcessMeter.ResidentMebibytes(member.Id));
+            CommandResult disk = await Command.RunAsync("du", ["-s", "-B1MB", fleet.Members[0].DataDirectory]);
+            Console.WriteLine($"{end,5} s: writes {Quantiles(writes, (end - period)..end)} ms, RSS "
+                + $"{resident * MegabytesPerMebibyte:0} MB, disk of one member {disk.Output.Split('\t')[0]} MB");
+        }
+        await run;
+    }
+
+    private static string Quantiles(Latencies all, Range range) =>
+        $"{all.Quantile(0.5, range):N1} / {all.Quantile(0.99, range):N1} / {all.Quantile(1, range):N0}";
+
+    // The counters of a process overstate its writes. Those of the device include other processes.
+    private static async Task<double> DeviceBytesAsync(string path)
+    {
+        string device = (await Command.RunAsync("findmnt", ["-no", "MAJ:MIN", "-T", path])).Output.Trim();
+        string file = $"/sys/dev/block/{device}/stat";
+        if (!File.Exists(file))
+            return double.NaN;
+        string[] fields = (await File.ReadAllTextAsync(file)).Split(' ', StringSplitOptions.RemoveEmptyEntries);
+        return 512.0 * long.Parse(fields[6], CultureInfo.InvariantCulture);
+    }
+
+    private static Task OnOwnThread(Action work) =>
+        Task.Factory.StartNew(work, CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+}
