@@ -5,6 +5,9 @@ namespace EtcdNet.Raft;
 /// <summary>Follower behavior: accepts entries (Raft paper §5.3) and snapshots (§7) from the leader.</summary>
 public sealed partial class RaftNode
 {
+    // The term and index of the last append that this node accepted.
+    private (ulong Term, ulong Index) _acknowledged;
+
     /// <summary>A snapshot message that is deferred until all entries being applied have finished, or null.</summary>
     private Message? _heldSnapshot;
 
@@ -74,9 +77,16 @@ public sealed partial class RaftNode
         }
 
         var previous = new EntryId(message.LogTerm, message.Index);
+        ulong committed = _log.Committed;
         if (_log.TryAppend(previous, CheckedEntries(message), message.Commit, out var lastNew))
         {
-            Send(AppendResponse(message.From, lastNew));
+            // If the first response was lost, the leader asks again after a heartbeat. The commit index cannot pass
+            // lastNew, so it soon stops advancing and that request gets a response.
+            bool isRedundant = message.Entries.Count == 0 && _log.Committed > committed
+                && _acknowledged == (_term, lastNew);
+            _acknowledged = (_term, lastNew);
+            if (!isRedundant || _options.AcknowledgesCommits)
+                Send(AppendResponse(message.From, lastNew));
             return;
         }
 

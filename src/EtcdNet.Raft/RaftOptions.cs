@@ -34,6 +34,12 @@ public sealed class RaftOptions
     public bool AsyncStorageWrites { get; init; }
 
     /// <summary>
+    /// Whether a follower repeats its last response when an append only advances the commit index, as in etcd. At low
+    /// write rates, these responses are a quarter of all messages.
+    /// </summary>
+    public bool AcknowledgesCommits { get; init; } = true;
+
+    /// <summary>
     /// The maximum size of the entries in one append message, but at least one entry is sent. etcd uses 1 MiB.
     /// </summary>
     public ulong MaxSizePerMessage { get; init; } = 1 << 20;

@@ -70,7 +70,7 @@ public sealed class RunningMember : IAsyncDisposable, ICoreOwner
         _core = new MemberCore(
             recovered, options.ForCore(storage.MemberId, time, log), core => new StageRouter(core, this), time, log);
         StorageSizing.Report(storage, options, _log);
-        _threads = new ConsensusThreads(_core.Loop, _core.Writer, _core.Applier, _core.InlineWritePath, fatal, log);
+        _threads = new ConsensusThreads(_core.Loop, _core.Writer, _core.Applier, fatal, log);
         storage.WriteFailed = _threads.Fail;
         _parts = new MemberComponents(
             options, storage, _core, OnRemoved, result => Checkpointed?.Invoke(result), time, log, _stopping.Token);

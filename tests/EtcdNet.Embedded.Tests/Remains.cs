@@ -11,7 +11,7 @@ namespace EtcdNet.Embedded.Tests;
 /// </summary>
 internal static class Remains
 {
-    private static readonly string[] s_threads = ["raft-loop", "log-writer", "applier", "stand-in"];
+    private static readonly string[] s_threads = ["raft-loop", "log-writer", "applier"];
 
     /// <summary>
     /// Waits until all member threads have exited. The kernel may list a thread briefly after it exits.

@@ -64,6 +64,10 @@ internal sealed class BackgroundGcKeepAlive
     private void Run()
     {
         if (IsDue(GC.GetGCMemoryInfo(GCKind.Background).Index, GC.GetTotalMemory(forceFullCollection: false), GC.GetTotalAllocatedBytes()))
+        {
+            // Start with an empty gen0, so that it is less likely to fill up before the marking has finished.
+            GC.Collect(0);
             GC.Collect(GC.MaxGeneration, GCCollectionMode.Forced, blocking: false, compacting: false);
+        }
     }
 }

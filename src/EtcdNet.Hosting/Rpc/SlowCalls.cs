@@ -26,6 +26,7 @@ namespace EtcdNet.Hosting.Rpc;
 internal sealed class SlowCalls(TimeSpan read, TimeSpan unary, Counter slowReads, ILogger log)
 {
     private readonly ILogger _log = log.ForContext<SlowCalls>();
+    private readonly LogSampler _reads = new(TimeProvider.System), _others = new(TimeProvider.System);
 
     /// <summary>Logs a completed call if it was slow. A fast call costs only a few comparisons.</summary>
     public void Note(GrpcCall call, GrpcStatusCode code, string message, TimeSpan took)
@@ -34,9 +35,16 @@ internal sealed class SlowCalls(TimeSpan read, TimeSpan unary, Counter slowReads
         if ((took < read && took < unary && !every) || call.Method.Kind != MethodType.Unary)
             return;
         var context = call.State as GrpcCallContext;
+        string? readKind = took >= read ? ReadKind(context?.Request) : null;
+        if (readKind is not null)
+            slowReads.Inc();
+        // Reads are sampled apart, because the one that caused a stall would otherwise be lost among the writes.
+        if (!every && IsSlow(call, took) && !(readKind is null ? _others : _reads).ShouldLog())
+            return;
         if (took >= read && context?.Request is { } request)
         {
-            NoteRead(call, code, message, took, context);
+            if (readKind is not null)
+                NoteRead(call, code, message, took, context, readKind);
             RequestTrace.Write(_log, request, call.Answer, context, took, read);
         }
         if (took >= unary || every)
@@ -61,17 +69,16 @@ internal sealed class SlowCalls(TimeSpan read, TimeSpan unary, Counter slowReads
         _ => null,
     };
 
-    private void NoteRead(GrpcCall call, GrpcStatusCode code, string message, TimeSpan took, GrpcCallContext context)
+    private static string? ReadKind(IMessage? request) => request switch
     {
-        string? kind = context.Request switch
-        {
-            RangeRequest => "read-only range ",
-            TxnRequest txn when RequestChecks.IsReadOnly(txn) => "read-only txn ",
-            _ => null,
-        };
-        if (kind is null)
-            return;
-        slowReads.Inc();
+        RangeRequest => "read-only range ",
+        TxnRequest txn when RequestChecks.IsReadOnly(txn) => "read-only txn ",
+        _ => null,
+    };
+
+    private void NoteRead(
+        GrpcCall call, GrpcStatusCode code, string message, TimeSpan took, GrpcCallContext context, string kind)
+    {
         ILogger line = _log.With(
             ("took", took), ("expected-duration", read), ("prefix", kind), ("request", ContentOf(context.Request)), ("response", ResponseOf(call)));
         if (code != GrpcStatusCode.OK)

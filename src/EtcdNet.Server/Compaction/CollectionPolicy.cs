@@ -7,7 +7,14 @@ namespace EtcdNet.Server.Compaction;
 /// <param name="DeadBytes">Bytes that collection can reclaim.</param>
 /// <param name="DeadRecords">Number of compacted records that are still in the store.</param>
 /// <param name="IsDiskShort">The volume is close to its reserve.</param>
-internal readonly record struct StoreUsage(long InUseBytes, long DeadBytes, long DeadRecords, bool IsDiskShort);
+internal readonly record struct StoreUsage(long InUseBytes, long DeadBytes, long DeadRecords, bool IsDiskShort)
+{
+    /// <summary>The recent rate of writes, without those of collection.</summary>
+    public long BytesPerSecond { get; init; }
+
+    /// <summary>The free space on the volume above its reserve.</summary>
+    public long FreeBytes { get; init; }
+}
 
 /// <summary>
 /// Decides when dead records are collected and how fast. Collection scans the store from its oldest record and rewrites
@@ -23,12 +30,19 @@ internal sealed class CollectionPolicy(long deadBytesMin, long quotaBytes, Func<
     private const int RelaxedShare = 4;
     private const int StrictShare = 16;
 
+    // Under sustained writes, a tolerance of 1/4 copies up to four bytes of cold data for each written byte. From this
+    // rate, the tolerance is 3/4 instead, but at most a quarter of the free disk space.
+    private const long BusyBytesPerSecond = 1 << 20;
+
     // Dead records use memory: they stay in FASTER's hash index, and a recovery reads them. They may take up to 1/8 of
     // the memory quota.
     private const int DeadMemoryShare = 8;
 
     // Scanning 8 bytes for each written byte keeps the store below 8/7 of the bytes in use, whatever the write rate.
     private const int ScanRatioMax = 8;
+
+    // A tolerance above 1/2 needs a ratio between 2 and 3, which must not be rounded down.
+    private const int ScanRatioMin = 3;
 
     // Collection yields to writes only while its backlog of bytes to scan is small: at most this size or a quarter of
     // the bytes in use, whichever is larger.
@@ -65,7 +79,7 @@ internal sealed class CollectionPolicy(long deadBytesMin, long quotaBytes, Func<
 
         long tolerated = Math.Max(1, Tolerated(usage));
         long ratio = HasTooManyDeadRecords(usage) ? ScanRatioMax : 1 + (usage.InUseBytes / tolerated);
-        long owed = bytes * Math.Min(ratio, ScanRatioMax);
+        long owed = bytes * Math.Clamp(ratio, ScanRatioMin, ScanRatioMax);
         _backlog += owed;
         IsBehind = _backlog > Math.Max(BacklogBytesMin, usage.InUseBytes / BacklogShare);
         // Scan twice what these writes require, to also reduce the backlog that built up while collection could not
@@ -79,7 +93,9 @@ internal sealed class CollectionPolicy(long deadBytesMin, long quotaBytes, Func<
     private long Tolerated(in StoreUsage usage)
     {
         long headroom = usage.IsDiskShort ? 0 : quotaBytes < 0 ? long.MaxValue : quotaBytes - usage.InUseBytes;
-        return Math.Clamp(headroom / 2, usage.InUseBytes / StrictShare, usage.InUseBytes / RelaxedShare);
+        long busy = usage.BytesPerSecond < BusyBytesPerSecond ? 0 : Math.Min(3 * usage.InUseBytes, usage.FreeBytes);
+        long most = Math.Max(busy, usage.InUseBytes) / RelaxedShare;
+        return Math.Clamp(headroom / 2, usage.InUseBytes / StrictShare, most);
     }
 
     private bool HasTooManyDeadRecords(in StoreUsage usage) =>

@@ -50,8 +50,10 @@ internal sealed class CompactionHasher(MvccStore store, Action wake, ILogger log
             {
                 CancellationToken cancellation = _pending.Token;
                 int pending = Interlocked.Increment(ref _hashing);
+                // A hash can take seconds, and watches need the pool's threads. The priority stays normal, because a
+                // garbage collection has to wait for this thread.
                 _running = _running.ContinueWith(
-                    _ => Run(compaction, cancellation), CancellationToken.None, TaskContinuationOptions.None,
+                    _ => Run(compaction, cancellation), CancellationToken.None, TaskContinuationOptions.LongRunning,
                     TaskScheduler.Default);
                 // Compactions that arrive faster than they are hashed would otherwise block the compactor forever.
                 if (pending > PendingMax)

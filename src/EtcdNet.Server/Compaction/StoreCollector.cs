@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using EtcdNet.Server.Persistence;
 using EtcdNet.StateMachine;
 using EtcdNet.Storage;
@@ -21,6 +22,8 @@ internal sealed class StoreCollector
     // reaches 1/8 of the disk reserve.
     private const int UnreleasedReserveShare = 8;
 
+    private static readonly TimeSpan s_rateWindow = TimeSpan.FromSeconds(10);
+
     private readonly MemberStorage _storage;
     private readonly CollectionPolicy _policy;
     private readonly RecordLiveness _isLive;
@@ -28,6 +31,9 @@ internal sealed class StoreCollector
     private Exception? _damage;
     private FasterBackend _backend;
     private long _appendedBytes;
+    private (long Start, long Bytes) _window = (Stopwatch.GetTimestamp(), 0);
+    private long _bytesPerSecond;
+    private long _freeBytes;
 
     // The cumulative number of bytes collected, followed by its value when each of three checkpoints began: the running
     // one and the two that are kept.
@@ -77,7 +83,11 @@ internal sealed class StoreCollector
 
     private StoreUsage Usage => new(
         _backend.SizeInUseInBytes, _backend.ReclaimableBytes,
-        _backend.StoredRecords - _storage.Machine.Store.Footprint.Revisions, !HasEnoughFreeSpace);
+        _backend.StoredRecords - _storage.Machine.Store.Footprint.Revisions, !HasEnoughFreeSpace)
+    {
+        BytesPerSecond = _bytesPerSecond,
+        FreeBytes = _freeBytes,
+    };
 
     /// <summary>Whether a checkpoint should begin in order to release collected space. Thread-safe.</summary>
     /// <param name="intervalBytes">The amount that justifies a checkpoint while the disk has ample space.</param>
@@ -124,6 +134,12 @@ internal sealed class StoreCollector
         }
 
         long appended = _backend.AppendedBytes;
+        _window.Bytes += appended - _appendedBytes;
+        if (Stopwatch.GetElapsedTime(_window.Start) is var elapsed && elapsed >= s_rateWindow)
+        {
+            (_bytesPerSecond, _window) = ((long)(_window.Bytes / elapsed.TotalSeconds), (Stopwatch.GetTimestamp(), 0));
+            _freeBytes = _storage.Space.SpareStoreBytes;
+        }
         _policy.OnWritten(Usage, appended - _appendedBytes);
         _appendedBytes = appended;
     }

@@ -6,9 +6,8 @@ using Serilog;
 namespace EtcdNet.Server.Consensus;
 
 /// <summary>
-/// Owns a member's threads: one per stage (Raft loop, WAL writer, applier) and one for the inline write path. An
-/// unhandled exception leaves the member in an unknown state and is reported as fatal, because only a restart from disk
-/// is safe.
+/// Owns a member's threads: one per stage (Raft loop, WAL writer, applier). An unhandled exception leaves the member
+/// in an unknown state and is reported as fatal, because only a restart from disk is safe.
 /// </summary>
 internal sealed class ConsensusThreads
 {
@@ -17,7 +16,6 @@ internal sealed class ConsensusThreads
     private readonly RaftLoop _loop;
     private readonly WalWriter _writer;
     private readonly Applier _applier;
-    private readonly InlineWritePath _inlinePath;
     private readonly Action<Exception> _fatal;
     private readonly ILogger _log;
     private readonly List<Thread> _threads = [];
@@ -25,14 +23,11 @@ internal sealed class ConsensusThreads
     private volatile bool _isAbandoned;
     private volatile bool _hasApplierEnded;
 
-    public ConsensusThreads(
-        RaftLoop loop, WalWriter writer, Applier applier, InlineWritePath inlinePath, Action<Exception> fatal,
-        ILogger log)
+    public ConsensusThreads(RaftLoop loop, WalWriter writer, Applier applier, Action<Exception> fatal, ILogger log)
     {
         _loop = loop;
         _writer = writer;
         _applier = applier;
-        _inlinePath = inlinePath;
         _fatal = fatal;
         _log = log.ForContext<ConsensusThreads>();
     }
@@ -58,20 +53,12 @@ internal sealed class ConsensusThreads
         _threads.Add(Start("raft-loop", _loop.Run));
         _threads.Add(Start("log-writer", _writer.Run));
         _threads.Add(Start("applier", RunApplier, EntryReader.StackBytes));
-        // This thread is never joined: it may be running a client continuation that waits for this member to stop, and
-        // it cannot run a stage that has stopped.
-        Start(InlineWritePath.ThreadName, _inlinePath.Run);
     }
 
     /// <summary>Stops the threads in pipeline order, letting each finish its queued work.</summary>
     /// <returns>False if a thread has failed, before or during the call. Call <see cref="Abandon"/> then.</returns>
-    public bool Stop()
-    {
-        if (!Stop("raft-loop", _loop.Stop) || !Stop("log-writer", _writer.Stop) || !Stop("applier", _applier.Stop))
-            return false;
-        _inlinePath.Stop();
-        return true;
-    }
+    public bool Stop() =>
+        Stop("raft-loop", _loop.Stop) && Stop("log-writer", _writer.Stop) && Stop("applier", _applier.Stop);
 
     /// <summary>Responds to the clients of a batch that the applier did not finish, if its thread has ended.</summary>
     public void FailClientsOfApplier()
@@ -89,7 +76,6 @@ internal sealed class ConsensusThreads
         _loop.Stop();
         _writer.Stop();
         _applier.Abandon();
-        _inlinePath.Stop();
         bool haveEnded = _threads.TrueForAll(thread => thread.Join(patience));
         FailClientsOfApplier();
         return haveEnded;

@@ -41,7 +41,6 @@ internal sealed class MemberCore : IDisposable
         ILogger log)
     {
         StageRouter router = createRouter(this);
-        var inlineThread = new InlineThread();
         _members = parts.Machine.Members;
         _time = time;
         _entries = parts.Entries;
@@ -58,7 +57,7 @@ internal sealed class MemberCore : IDisposable
         CatchUps = new FollowerCatchUps(parts.Wal, parts.Entries, State, work => Loop!.Post(work), settings, time, log);
         var node = new RaftNode(settings.ForRaft(identity.MemberId, machine.AppliedIndex, CatchUps), parts.Entries);
         EntryLimits limits = settings.Entries;
-        Loop = new RaftLoop(node, State, Pending, router, inlineThread, settings.TickInterval, limits, time, log)
+        Loop = new RaftLoop(node, State, Pending, router, settings.TickInterval, limits, time, log)
         {
             Stopped = Stopped,
             Forwarded = { ExpiryTicks = 2 * settings.ElectionTicks, Dropped = settings.ProposalDropped },
@@ -66,14 +65,13 @@ internal sealed class MemberCore : IDisposable
         // Like request IDs, the numbers of ReadIndex rounds start at a random value, so that responses meant for a
         // previous process or another member are not mistaken for ours.
         Reads = new ReadIndexGate(BitOperations.RotateLeft(settings.FirstRequestId, 32), State, Loop.ReadIndex, settings.Proposals.RequestTimeout, time);
-        Writer = new WalWriter(parts.Wal, parts.Entries, Loop.Incoming, router, inlineThread);
+        Writer = new WalWriter(parts.Wal, parts.Entries, Loop.Incoming, router);
         ulong committed = parts.Entries.InitialState().HardState.Commit;
-        Applier = new Applier(machine, State, Pending, Loop, router, inlineThread, committed, time, log)
+        Applier = new Applier(machine, State, Pending, Loop, router, committed, time, log)
         {
             SlowApply = settings.SlowApply,
         };
-        InlineWritePath = new InlineWritePath(Loop, Writer, Applier, inlineThread);
-        Proposer = new Proposer(State, Pending, Ids, Loop, InlineWritePath, settings.Proposals, time)
+        Proposer = new Proposer(State, Pending, Ids, Loop, settings.Proposals, time)
         {
             AbandonedMax = limits.AbandonedMax,
         };
@@ -115,8 +113,6 @@ internal sealed class MemberCore : IDisposable
     public WalWriter Writer { get; }
 
     public Applier Applier { get; }
-
-    public InlineWritePath InlineWritePath { get; }
 
     /// <summary>Provides snapshots for peers.</summary>
     public OutgoingSnapshots Outgoing { get; }
@@ -340,6 +336,7 @@ internal sealed record CoreSettings
         HeartbeatTick = 1,
         Applied = applied,
         AsyncStorageWrites = true,
+        AcknowledgesCommits = false,
         CheckQuorum = CheckQuorum,
         PreVote = PreVote,
         MaxSizePerMessage = MessageBytesMax,

@@ -18,7 +18,6 @@ public sealed class Mailbox<T>
 {
     private readonly Lock _gate = new();
     private readonly ThreadParking _parking = ThreadParking.Create();
-    private readonly InlineThread? _inlineThread;
     private List<T> _incoming = [];
     private Urgency _urgency;
     private Urgency _wakesAt;
@@ -26,15 +25,6 @@ public sealed class Mailbox<T>
     private bool _isRunningInline;
     private bool _closed;
     private ExceptionDispatchInfo? _failure;
-
-    /// <summary>Creates a mailbox whose consumer is woken by the posts of every thread.</summary>
-    public Mailbox()
-    {
-    }
-
-    /// <summary>Creates the mailbox of a stage that the inline write path can run.</summary>
-    /// <param name="inlineThread">A thread whose posts do not wake the consumer, because it handles them.</param>
-    internal Mailbox(InlineThread inlineThread) => _inlineThread = inlineThread;
 
     /// <summary>Whether the queue is currently empty.</summary>
     internal bool IsEmpty
@@ -189,10 +179,8 @@ public sealed class Mailbox<T>
         }
     }
 
-    /// <summary>
-    /// Wakes the consumer if items that were posted without a wake-up require it. Returns whether it did.
-    /// </summary>
-    internal bool WakeWhenDue()
+    /// <summary>Wakes the consumer if items that were posted without a wake-up require it.</summary>
+    private void WakeWhenDue()
     {
         bool wakes;
         lock (_gate)
@@ -202,7 +190,6 @@ public sealed class Mailbox<T>
         }
         if (wakes)
             _parking.Unpark();
-        return wakes;
     }
 
     /// <summary>Wakes the consumer if any item is queued, regardless of its urgency.</summary>
@@ -253,7 +240,7 @@ public sealed class Mailbox<T>
     {
         if (urgency > _urgency)
             _urgency = urgency;
-        if (!_consumerWaits || _isRunningInline || urgency < _wakesAt || _inlineThread is { IsCurrentThread: true })
+        if (!_consumerWaits || _isRunningInline || urgency < _wakesAt)
             return false;
         _consumerWaits = false;
         return true;

@@ -11,7 +11,9 @@ internal sealed class RecentBatches(int revisionsMax, WatchMemory memory)
     // large cache costs GC time because the cached events survive gen0 collections.
     private const int RevisionsMaxWhileSynced = 128;
 
-    private readonly Queue<EventBatch> _batches = new();
+    // Keyed by revision, so that a watcher that is slightly behind does not walk the whole cache.
+    private readonly Dictionary<long, EventBatch> _batches = [];
+    private long _next;
     private long _bytes;
 
     /// <summary>Number of revisions.</summary>
@@ -22,7 +24,8 @@ internal sealed class RecentBatches(int revisionsMax, WatchMemory memory)
     {
         int countMax = isAnyoneBehind ? revisionsMax : Math.Min(revisionsMax, RevisionsMaxWhileSynced);
         batch.Hold();
-        _batches.Enqueue(batch);
+        _batches.Add(batch.Revision, batch);
+        _next = batch.Revision + 1;
         _bytes += batch.ApproximateSize;
         // Leave room for the streams' queues.
         while (_batches.Count > 0 && (_batches.Count > countMax || _bytes > Math.Min(memory.BufferBytes, memory.Room)))
@@ -37,22 +40,21 @@ internal sealed class RecentBatches(int revisionsMax, WatchMemory memory)
     }
 
     /// <summary>Returns whether every revision from <paramref name="from"/> to the newest is cached.</summary>
-    public bool Covers(long from) => _batches.TryPeek(out EventBatch? oldest) && oldest.Revision <= from;
+    public bool Covers(long from) => Count > 0 && _next - Count <= from;
 
     /// <summary>Returns the cached revisions, starting at <paramref name="from"/>, for the caller to release.</summary>
     public EventBatch[] From(long from)
     {
-        int skip = checked((int)(from - _batches.Peek().Revision));
-        EventBatch[] batches = [.. _batches.Skip(skip)];
-        foreach (EventBatch batch in batches)
-            batch.Hold();
+        var batches = new EventBatch[Math.Max(0, _next - from)];
+        for (int i = 0; i < batches.Length; i++)
+            (batches[i] = _batches[from + i]).Hold();
         return batches;
     }
 
     private void Evict()
     {
-        EventBatch oldest = _batches.Dequeue();
-        _bytes -= oldest.ApproximateSize;
+        _batches.Remove(_next - Count, out EventBatch? oldest);
+        _bytes -= oldest!.ApproximateSize;
         oldest.Release();
     }
 }

@@ -42,15 +42,16 @@ public sealed class WatchOptions
     public int QueuedControlMax { get; init; } = 4096;
 
     /// <summary>
-    /// The maximum number of recent revisions whose events are cached while watchers are behind. Default 1024.
+    /// The maximum number of recent revisions whose events are cached while watchers are behind. They must
+    /// outlast a read of the history, which visits every key of the range. The byte limit usually applies first.
     /// </summary>
-    public int RecentRevisionsMax { get; init; } = 1024;
+    public int RecentRevisionsMax { get; init; } = 32 * 1024;
 
     /// <summary>
     /// The number of revisions that can wait in the hub's inbox for delivery. Above this limit, they are dropped and
-    /// all watchers catch up from the history. Default 1024.
+    /// all watchers catch up from the history. The byte limit usually applies first.
     /// </summary>
-    public int InboxRevisionsMax { get; init; } = 1024;
+    public int InboxRevisionsMax { get; init; } = 32 * 1024;
 
     /// <summary>The maximum number of historical revisions per response. Default 1000, as in etcd.</summary>
     public int ResponseRevisionsMax { get; init; } = 1000;

@@ -75,6 +75,9 @@ public sealed class DiskSpaceGuard(IDisk disk, IReadOnlyList<DiskReserve> reserv
     /// <summary>The number of bytes that must stay free in the store's directory.</summary>
     public long StoreReserveBytes => reserves[0].Bytes + (ExtraStoreBytes?.Invoke() ?? 0);
 
+    /// <summary>The free space of the store's volume above its reserve.</summary>
+    public long SpareStoreBytes => FreeBytes(reserves[0]) - StoreReserveBytes;
+
     /// <summary>Whether half of the store's reserve is free right now, so that collection may move records.</summary>
     public bool HasSpaceToCollect => HasBytes(StoreReserveBytes / 2);
 

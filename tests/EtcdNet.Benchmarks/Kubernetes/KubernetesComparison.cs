@@ -44,7 +44,7 @@ internal static class KubernetesComparison
             }
         }
         Console.WriteLine("| Server | Updates/s | Cores | Generator's cores | Peak RSS, MB | Write p50 / p99 / max, ms "
-            + "| Read p99, ms | Page p99, ms | Device bytes per byte |\n|---|---:|---:|---:|---:|---:|---:|---:|---:|");
+            + "| p99 of events / reads / pages, ms | Device bytes per byte |\n|---|---:|---:|---:|---:|---:|---:|---:|");
         rows.ForEach(Console.WriteLine);
         if (options.Svg is { } file)
             await File.WriteAllTextAsync(file, LatencyChart.Of(options, curves));
@@ -74,16 +74,18 @@ internal static class KubernetesComparison
                 .Where(static one => one.Cores >= 0.001).OrderByDescending(static one => one.Cores)
                 .Select(static one => $"{one.Name} {one.Cores:0.000}")));
         }
+        await Command.RunAsync("sync", []);
         device = await DeviceBytesAsync(fleet.Members[0].DataDirectory) - device;
         double peak = fleet.Members.Sum(static member => ProcessMeter.PeakMebibytes(member.Id)) * MegabytesPerMebibyte;
         return $"{load.Updates / seconds:N0} of {options.Nodes * 0.105:N0} | {cpu / seconds:0.00} | "
             + $"{own.TotalSeconds / seconds:0.00} | {peak:N0} | {Quantiles(load.Writes, ..)} | "
-            + $"{load.Reads.Quantile(0.99, ..):N0} | {load.Pages.Quantile(0.99, ..):N0} | "
-            + $"{device / load.Bytes / options.Members:0.0}";
+            + $"{load.Events.Quantile(0.99, ..):N0} / {load.Reads.Quantile(0.99, ..):N0} / "
+            + $"{load.Pages.Quantile(0.99, ..):N0} | {device / load.Bytes / options.Members:0.0}";
     }
 
     private static async Task ReportCourseAsync(Task run, Fleet fleet, Latencies writes, int seconds)
     {
+        double device = await DeviceBytesAsync(fleet.Members[0].DataDirectory);
         int period = seconds > 300 ? 60 : 10;
         using var timer = new PeriodicTimer(TimeSpan.FromSeconds(period));
         for (int end = period; end <= seconds && !run.IsFaulted; end += period)
@@ -91,8 +93,10 @@ internal static class KubernetesComparison
             await timer.WaitForNextTickAsync();
             double resident = fleet.Members.Sum(static member => ProcessMeter.ResidentMebibytes(member.Id));
             CommandResult disk = await Command.RunAsync("du", ["-s", "-B1MB", fleet.Members[0].DataDirectory]);
+            (double before, device) = (device, await DeviceBytesAsync(fleet.Members[0].DataDirectory));
             Console.WriteLine($"{end,5} s: writes {Quantiles(writes, (end - period)..end)} ms, RSS "
-                + $"{resident * MegabytesPerMebibyte:0} MB, disk of one member {disk.Output.Split('\t')[0]} MB");
+                + $"{resident * MegabytesPerMebibyte:0} MB, disk of one member {disk.Output.Split('\t')[0]} MB, "
+                + $"device {(device - before) / period / 1e6:0} MB/s");
         }
         await run;
     }

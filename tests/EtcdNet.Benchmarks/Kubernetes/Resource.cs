@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.Mvccpb;
 using Google.Protobuf;
@@ -9,6 +10,9 @@ internal sealed class Resource
 {
     private readonly string _prefix;
     private readonly ByteString _value;
+
+    // When each update was due whose event has not arrived, by its key and previous revision.
+    private readonly ConcurrentDictionary<(ByteString, long), double> _due = [];
 
     // Acknowledged updates minus events, as a count and as a sum of their revisions.
     private long _missing;
@@ -34,8 +38,10 @@ internal sealed class Resource
     public bool HasAllEvents => Volatile.Read(ref _missing) == 0 && Volatile.Read(ref _missingRevisions) == 0;
 
     /// <summary>Returns a key. As in a real cluster, the order of the keys is not that of their creation.</summary>
-    public ByteString Key(long number) =>
-        ByteString.CopyFromUtf8($"{_prefix}default/{unchecked((uint)number * 2654435761):x8}-object");
+    public ByteString Key(long number) => Name(unchecked((uint)number * 2654435761));
+
+    /// <summary>Returns a key that sorts after about this share of the keys.</summary>
+    public ByteString KeyAt(double share) => Name((uint)(share * uint.MaxValue));
 
     public RequestOp Put(long number, long lease = 0) =>
         new() { RequestPut = new PutRequest { Key = Key(number), Value = _value, Lease = lease } };
@@ -61,13 +67,15 @@ internal sealed class Resource
             new() { Key = ByteString.CopyFromUtf8(_prefix), RangeEnd = End, PrevKv = true, StartRevision = from },
     };
 
+    public void OnSent(long number, long previous, double due) => _due[(Key(number), previous)] = due;
+
     public void OnUpdated(long number, long revision)
     {
         Volatile.Write(ref Revisions[number], revision);
         Expect(1, revision);
     }
 
-    public void OnWatchResponse(ReadOnlySpan<byte> message)
+    public void OnEvents(ReadOnlySpan<byte> message, Action<double> arrived)
     {
         WatchResponse response = WatchResponse.Parser.ParseFrom(message);
         if (response.Canceled)
@@ -75,11 +83,15 @@ internal sealed class Resource
         foreach (Event change in response.Events)
         {
             if (change.Kv.ModRevision <= _watchedUntil || change.PrevKv?.Version != change.Kv.Version - 1
-                || change.Kv.Value != _value || change.PrevKv.Value != _value)
+                || change.Kv.Value != _value || change.PrevKv.Value != _value
+                || !_due.TryRemove((change.Kv.Key, change.PrevKv.ModRevision), out double due))
                 throw new IOException($"the event at revision {change.Kv.ModRevision} is wrong or out of order");
+            arrived(due);
             Expect(-1, _watchedUntil = change.Kv.ModRevision);
         }
     }
+
+    private ByteString Name(uint position) => ByteString.CopyFromUtf8($"{_prefix}default/{position:x8}-object");
 
     private void Expect(int sign, long revision)
     {

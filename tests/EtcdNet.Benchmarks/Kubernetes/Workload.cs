@@ -3,7 +3,6 @@ using System.Net.Security;
 using EtcdNet.Benchmarks.Http2;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Testing.Load;
-using Google.Protobuf;
 
 namespace EtcdNet.Benchmarks.Kubernetes;
 
@@ -34,6 +33,7 @@ internal sealed class Workload : IDisposable
         _options = options;
         (_nodes, _pods) = (new("leases", options.Nodes, 480), new("pods", options.Nodes * 10, 2000));
         (Writes, Reads, Pages) = (new(options.Seconds), new(options.Seconds), new(options.Seconds));
+        Events = new(options.Seconds);
         _writes = [.. urls.Select(url => Connect(url, "KV/Txn"))];
         _reads = [.. urls.Select(url => Connect(url, "KV/Range"))];
         _watches = [Connect(urls[^1], "Watch/Watch"), Connect(urls[0], "Watch/Watch")];
@@ -51,6 +51,9 @@ internal sealed class Workload : IDisposable
     public Latencies Reads { get; }
 
     public Latencies Pages { get; }
+
+    /// <summary>The time from when an update was due until its watch event arrived.</summary>
+    public Latencies Events { get; }
 
     /// <summary>The number of updates of nodes and pods that were sent.</summary>
     public long Updates { get; private set; }
@@ -74,8 +77,9 @@ internal sealed class Workload : IDisposable
         }
         Drain();
         _compactTo = _revision = Math.Max(_nodes.Revisions.Max(), _pods.Revisions.Max());
-        _watches[0].Start(_nodes.Watch(_revision + 1), _nodes.OnWatchResponse, isStream: true);
-        _watches[1].Start(_pods.Watch(_revision + 1), _pods.OnWatchResponse, isStream: true);
+        Action<double> arrived = due => Events.Add(due, Now);
+        foreach ((PipelinedCalls calls, Resource resource) in _watches.Zip([_nodes, _pods]))
+            calls.Start(resource.Watch(_revision + 1), message => resource.OnEvents(message, arrived), isStream: true);
     }
 
     /// <summary>Runs the load. An overloaded server receives only a part of it.</summary>
@@ -120,6 +124,7 @@ internal sealed class Workload : IDisposable
         if (revision == 0)
             return false;
         Updates++;
+        resource.OnSent(number, revision, due);
         return Write(resource.Write(number, revision), sequence, due, next => resource.OnUpdated(number, next));
     }
 
@@ -152,7 +157,7 @@ internal sealed class Workload : IDisposable
 
     private RangeRequest NextPage() => new()
     {
-        Key = ByteString.CopyFromUtf8($"/registry/pods/default/{_random.Next():x8}"),
+        Key = _pods.KeyAt(_random.NextDouble() * (1 - (2.0 * PageKeys / _pods.Revisions.Length))),
         RangeEnd = _pods.End,
         Limit = PageKeys,
         Revision = Volatile.Read(ref _revision),

@@ -21,7 +21,11 @@ public sealed class RequestBudgetTests(BudgetServer server) : IClassFixture<Budg
     private static readonly Dictionary<string, Dictionary<string, double>> _wakes = new()
     {
         ["Range"] = new() { [BudgetServer.SocketThread] = 1.2, [OtherThreads] = 0.3 },
-        ["Put"] = new() { [BudgetServer.SocketThread] = 1.2, ["stand-in"] = 1.2, ["raft-loop"] = 0.3, ["log-writer"] = 0.3, ["applier"] = 0.3, [OtherThreads] = 0.3 },
+        ["Put"] = new()
+        {
+            [BudgetServer.SocketThread] = 2.5, ["log-writer"] = 1.5, ["applier"] = 1.5, ["raft-loop"] = 0.5,
+            [OtherThreads] = 0.3,
+        },
     };
 
     [Theory]

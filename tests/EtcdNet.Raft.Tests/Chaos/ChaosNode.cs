@@ -52,7 +52,7 @@ internal sealed class ChaosNode
                 Id = Id, ElectionTick = 10, HeartbeatTick = 1, Applied = _applied, AsyncStorageWrites = _options.Async,
                 PreVote = _options.PreVote, CheckQuorum = _options.CheckQuorum, MaxSizePerMessage = 64, MaxInflightMessages = 3,
                 MaxUncommittedEntriesSize = 256, MaxCommittedSizePerReady = 128, Random = new Random(_random.Next()),
-                StepDownOnRemoval = _options.StepDown,
+                StepDownOnRemoval = _options.StepDown, AcknowledgesCommits = Id % 2 == 0,
             },
             _disk);
     }

@@ -6,6 +6,39 @@ namespace EtcdNet.Raft.Tests.Rules;
 /// <summary>Raft paper §5.3 and §5.4.2; thesis §10.2.1 (pipelining and its limits).</summary>
 public sealed class ReplicationTests
 {
+    [Theory]
+    [InlineData(true, 4)]
+    [InlineData(false, 2)]
+    public void A_new_commit_index_needs_no_response(bool acknowledgesCommits, int responses)
+    {
+        var cluster = new Cluster(3, settings => settings with { AcknowledgesCommits = acknowledgesCommits });
+        Member leader = cluster.Elect(1);
+        cluster.Delivered.Clear();
+        cluster.Propose(1, "a");
+
+        Assert.Equal(responses, cluster.Delivered.Count(static message => message.Type == MessageType.AppResp));
+        Assert.All(cluster.Members, member => Assert.Equal(leader.Raft.CommitIndex, member.Raft.CommitIndex));
+    }
+
+    [Fact]
+    public void A_lost_response_is_repeated_even_if_commits_are_not_acknowledged()
+    {
+        var cluster = new Cluster(3, static settings => settings with { AcknowledgesCommits = false });
+        Member leader = cluster.Elect(1);
+        leader.Raft.Propose("a"u8.ToArray());
+        foreach (Message append in leader.Work())
+            cluster[append.To].Raft.Step(append);
+        Message lost = Assert.Single(cluster[3].Work());
+        cluster.Settle();
+        Assert.DoesNotContain(cluster.Delivered, IsRepetition);
+
+        cluster.Tick(1);
+
+        Assert.Contains(cluster.Delivered, IsRepetition);
+
+        bool IsRepetition(Message one) => one is { Type: MessageType.AppResp, From: 3 } && one.Index == lost.Index;
+    }
+
     [Fact]
     public void What_a_quorum_holds_is_applied_by_all_in_order()
     {

@@ -5,6 +5,8 @@ internal sealed record RaftSettings
 {
     public bool Async { get; init; }
 
+    public bool AcknowledgesCommits { get; init; } = true;
+
     public bool PreVote { get; init; }
 
     public bool CheckQuorum { get; init; }
@@ -35,6 +37,6 @@ internal sealed record RaftSettings
         CheckQuorum = CheckQuorum, StepDownOnRemoval = StepDownOnRemoval, DisableProposalForwarding = DisableProposalForwarding,
         ReadOnlyOption = Reads, MaxSizePerMessage = MaxSizePerMessage, MaxUncommittedEntriesSize = MaxUncommitted,
         MaxInflightMessages = MaxInflight, MaxInflightBytes = MaxInflightBytes, MaxCommittedSizePerReady = MaxCommitted,
-        Random = new Random(Seed + (int)id), Logger = Logger,
+        Random = new Random(Seed + (int)id), Logger = Logger, AcknowledgesCommits = AcknowledgesCommits,
     };
 }

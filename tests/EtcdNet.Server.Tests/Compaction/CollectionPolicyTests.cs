@@ -24,6 +24,26 @@ public sealed class CollectionPolicyTests
         Assert.False(policy.IsWorthwhile(usage with { DeadBytes = usage.DeadBytes - 1 }));
     }
 
+    [Theory]
+    [InlineData(200, 10_000, false, 150)]
+    [InlineData(200, 400, false, 100)]
+    [InlineData(200, 0, false, 50)]
+    [InlineData(160, 10_000, true, 10)]
+    [InlineData(600, 10_000, false, 200)]
+    public void Sustained_writes_raise_the_tolerance_only_if_the_disk_and_the_quota_have_room(
+        long inUse, long free, bool isDiskShort, long threshold)
+    {
+        var policy = new CollectionPolicy(4 * MiB, Quota, memoryQuotaBytes: () => -1);
+        var usage = new StoreUsage(inUse * MiB, threshold * MiB, DeadRecords: 1, isDiskShort)
+        {
+            BytesPerSecond = MiB,
+            FreeBytes = free * MiB,
+        };
+        Assert.True(policy.IsWorthwhile(usage));
+        Assert.False(policy.IsWorthwhile(usage with { DeadBytes = usage.DeadBytes - 1 }));
+        Assert.True(policy.IsWorthwhile(usage with { DeadBytes = inUse * MiB / 4, BytesPerSecond = MiB - 1 }));
+    }
+
     [Fact]
     public void Many_small_dead_records_are_collected_for_their_memory()
     {

@@ -1,6 +1,5 @@
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Server.Calls;
-using EtcdNet.Server.Consensus.Loop;
 using EtcdNet.Server.Consensus.Proposals;
 using EtcdNet.Server.Tests.Cluster;
 using EtcdNet.StateMachine.Errors;
@@ -36,23 +35,6 @@ public sealed class FailedApplyTests
 
         await AssertStoppedAsync(world);
         await Task.WhenAll(puts).WaitAsync(Deadline.Limit);
-    }
-
-    [Fact]
-    public async Task The_client_whose_entry_fails_under_a_stand_in_is_told()
-    {
-        await using var world = new ClusterWorld(1) { RequestTimeout = 3 * Deadline.Limit };
-        await world.StartAllAsync();
-        Task writing = WriteUntilItFailsAsync(world[1]);
-
-        await AssertStoppedAsync(world, writing);
-
-        static async Task WriteUntilItFailsAsync(RunningMember member)
-        {
-            while (true)
-                await PutAsync(
-                    member, new FailingCall(static () => Thread.CurrentThread.Name == InlineWritePath.ThreadName));
-        }
     }
 
     private static Task<PutResponse> PutAsync(RunningMember member, CallContext call) => member.Services.Kv.PutAsync(s_put, call).AsTask();

@@ -87,7 +87,7 @@ public sealed class GivenUpWritesTests
     }
 
     private static Proposer NewProposer(LoopOfThree member) =>
-        new(member.State, member.Pending, new RequestIdGenerator(100), member.Loop, null, new ProposerLimits(), member.Time);
+        new(member.State, member.Pending, new RequestIdGenerator(100), member.Loop, new ProposerLimits(), member.Time);
 
     private static InternalRaftRequest Put() =>
         new() { Put = new PutRequest { Key = ByteString.CopyFromUtf8("k"), Value = ByteString.CopyFrom(new byte[ValueBytes]) } };

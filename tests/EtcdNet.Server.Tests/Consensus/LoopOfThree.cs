@@ -24,7 +24,7 @@ internal sealed class LoopOfThree : IRaftLoopOutput
             Id = 1, ElectionTick = 10, HeartbeatTick = 1, AsyncStorageWrites = true, MaxInflightMessages = 1000, Random = new Random(1),
         };
         Loop = new RaftLoop(
-            new RaftNode(options, _log), State, Pending, this, new InlineThread(), TickInterval,
+            new RaftNode(options, _log), State, Pending, this, TickInterval,
             limits ?? EntryLimits.None, Time, Logger.None);
     }
 

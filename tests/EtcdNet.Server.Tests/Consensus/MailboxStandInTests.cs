@@ -79,15 +79,6 @@ public sealed class MailboxStandInTests(ITestOutputHelper output)
         Assert.Equal("the disk is gone", Assert.IsType<IOException>(consumer.Failure).Message);
     }
 
-    [Fact]
-    public void What_the_stand_in_posts_wakes_nobody_until_it_says_so()
-    {
-        using var consumer = new Consumer();
-        consumer.Inline.Enter();
-        Assert.True(SpinWait.SpinUntil(() => consumer.Box.Post(1) && consumer.Box.WakeWhenDue(), _long));
-        Assert.False(consumer.Box.WakeWhenDue());
-    }
-
     /// <summary>A pipeline stage whose items are handled by its consumer or inline by the posting threads.</summary>
     private sealed class Stage
     {
@@ -179,14 +170,12 @@ public sealed class MailboxStandInTests(ITestOutputHelper output)
 
         public Consumer()
         {
-            Box = new Mailbox<int>(Inline);
+            Box = new Mailbox<int>();
             Thread = new Thread(Run);
             Thread.Start();
         }
 
         public Mailbox<int> Box { get; }
-
-        public InlineThread Inline { get; } = new();
 
         public Thread Thread { get; }
 

@@ -13,7 +13,7 @@ public sealed class ProposalBatchTests
     private readonly List<IThreadPoolWorkItem> _atTheEnd = [];
     private readonly ProposalBatch _batch;
 
-    public ProposalBatchTests() => _batch = new ProposalBatch(_member.Loop, null, _member.Pending);
+    public ProposalBatchTests() => _batch = new ProposalBatch(_member.Loop, _member.Pending);
 
     [Fact]
     public void They_share_one_message_to_each_member()

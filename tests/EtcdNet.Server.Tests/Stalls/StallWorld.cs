@@ -128,7 +128,7 @@ internal sealed class StallWorld
             State.PublishConfiguration(configuration);
             Loop = new RaftLoop(
                 new RaftNode(settings.ForRaft(id, 0, null!), _log), State, new PendingProposals(), this,
-                new InlineThread(), settings.TickInterval, settings.Entries, world.Time, Logger.None);
+                settings.TickInterval, settings.Entries, world.Time, Logger.None);
             Progress = new MemberProgress(State, settings.ProgressUnit, world.Time, Logger.None);
             Progress.Changed = () => Redirections += Progress.Redirect == Redirect.None ? 0 : 1;
             _monitor = new ProgressMonitor(State, settings, Progress, world.Time);

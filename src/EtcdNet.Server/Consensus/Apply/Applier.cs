@@ -31,12 +31,9 @@ internal sealed class Applier
     // waiting, one batch exceeds this size and wakes it.
     private const int QuietBytesMax = 128 << 10;
 
-    // Housekeeping runs only on the applier's thread, so that thread is woken after this many inline runs.
-    private const int InlineRunsMax = 32;
-
     private const int CalmBatchesMin = 32;
 
-    private readonly Mailbox<ApplierWork> _inbox;
+    private readonly Mailbox<ApplierWork> _inbox = new();
     private readonly List<Message> _messages = [];
     private readonly List<AppliedProposal> _settled = [];
     private readonly CompletionDispatcher _answers = new();
@@ -48,31 +45,22 @@ internal sealed class Applier
     private bool _isBatchPublished;
     private volatile bool _isAbandoned;
     private TimeSpan _requestTime;
-    private readonly Func<List<ApplierWork>, bool> _isInlineEntry;
-    private readonly Func<Urgency> _turn;
-    private ReadOnlyMemory<byte> _inlineEntry;
-    private int _inlineRuns;
     private long _calmBatches; // consecutive single-entry batches
-    private AppliedProposal? _appliedInline;
     private PendingProposal? _applying; // no longer pending, but not yet completed
 
     public Applier(
         StateMachine.StateMachine machine, ConsensusState state, PendingProposals pending, RaftLoop loop,
-        IApplierOutput output, InlineThread inlineThread, ulong committedAtStart, TimeProvider time, ILogger log)
+        IApplierOutput output, ulong committedAtStart, TimeProvider time, ILogger log)
     {
         _machine = machine;
         _state = state;
         _pending = pending;
         _loop = loop;
         _output = output;
-        _inbox = new Mailbox<ApplierWork>(inlineThread);
         _catchUpTo = committedAtStart;
         _configuration = state.Configuration;
         _time = time;
         _log = log.ForContext<Applier>();
-        _isInlineEntry = waiting =>
-            waiting is [{ Message.Entries: [{ Type: EntryType.Normal } entry] }] && entry.Data.Equals(_inlineEntry);
-        _turn = RunInline;
     }
 
     /// <summary>The duration above which an apply is logged as slow (<c>--warning-apply-duration</c>).</summary>
@@ -149,26 +137,6 @@ internal sealed class Applier
     }
 
     /// <summary>
-    /// Applies the inline write path's entry on the calling thread, if the applier is asleep and has no other work.
-    /// </summary>
-    /// <param name="entry">The only entry that may be applied. It is small and needs little stack.</param>
-    /// <param name="settled">
-    /// The proposal to complete once the caller owns no stage; null if its client has left.
-    /// </param>
-    public InlineRunResult TryRunInline(ReadOnlyMemory<byte> entry, out AppliedProposal? settled)
-    {
-        _inlineEntry = entry;
-        _appliedInline = null;
-        InlineRunResult turn = _inbox.TryRunInline(ref _batch, _isInlineEntry, _turn);
-        _inlineEntry = default;
-        settled = _appliedInline;
-        return turn;
-    }
-
-    /// <summary>Wakes the applier if the inline write path has left work for it.</summary>
-    public bool WakeWhenDue() => _inbox.WakeWhenDue();
-
-    /// <summary>
     /// Applies all queued work, then runs one slice of housekeeping. Returns false if there was nothing to do.
     /// </summary>
     public bool RunOnce()
@@ -190,17 +158,7 @@ internal sealed class Applier
         return _output.Housekeeping.Step() || worked;
     }
 
-    private Urgency RunInline()
-    {
-        _messages.Add(_batch[0].Message!);
-        ApplyBatch(settles: false);
-        if (_settled.Count != 0)
-            _appliedInline = _settled[0];
-        _settled.Clear();
-        return ++_inlineRuns % InlineRunsMax == 0 ? Urgency.Lazy : Urgency.Soon;
-    }
-
-    private void ApplyBatch(bool settles = true)
+    private void ApplyBatch()
     {
         if (_messages.Count == 0)
             return;
@@ -228,8 +186,7 @@ internal sealed class Applier
         Observer?.Committed(_time.GetElapsedTime(started));
         _state.PublishApplied(index, term);
         _isBatchPublished = true;
-        if (settles)
-            Settle();
+        Settle();
         _output.OnApplied();
         foreach (Message message in _messages)
             Respond(message);

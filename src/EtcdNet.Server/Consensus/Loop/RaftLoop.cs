@@ -12,8 +12,8 @@ namespace EtcdNet.Server.Consensus.Loop;
 /// Owns and drives the <see cref="RaftNode"/>. Each iteration feeds it all queued input (proposals, messages, reads,
 /// storage responses and ticks) and routes its output: writes to the <see cref="WalWriter"/>, committed entries to the
 /// <see cref="Applier"/>, and messages to peers. The loop does no I/O, so a slow disk never delays heartbeats. A thread
-/// drives it with <see cref="Run"/> and a simulator with <see cref="RunOnce"/>. While the thread sleeps, the
-/// <see cref="InlineWritePath"/> may run an iteration.
+/// drives it with <see cref="Run"/> and a simulator with <see cref="RunOnce"/>. While the thread sleeps, another
+/// thread may run an iteration.
 /// </summary>
 public sealed class RaftLoop
 {
@@ -22,15 +22,11 @@ public sealed class RaftLoop
     private readonly TimeProvider _time;
     private readonly ILogger _log;
     private readonly TimeSpan _tickInterval;
-    // The most queued inputs for an inline run. More indicate several clients, which justifies waking the loop's
-    // thread.
-    private const int InlineItemsMax = 8;
     private const int ReadContextBytes = 3 * sizeof(ulong);
 
-    private readonly Mailbox<RaftInput> _inbox;
+    private readonly Mailbox<RaftInput> _inbox = new();
     private readonly IRaftLoopOutput _output;
     private readonly Func<List<RaftInput>, bool> _isRoutine;
-    private readonly Func<List<RaftInput>, bool> _canRunInline;
     private readonly Func<Urgency> _turn;
     private readonly ProposalQueue _proposals;
     private readonly EntryLimits _limits;
@@ -46,9 +42,8 @@ public sealed class RaftLoop
 
     internal RaftLoop(
         RaftNode node, ConsensusState state, PendingProposals pending, IRaftLoopOutput output,
-        InlineThread inlineThread, TimeSpan tickInterval, EntryLimits limits, TimeProvider time, ILogger log)
+        TimeSpan tickInterval, EntryLimits limits, TimeProvider time, ILogger log)
     {
-        _inbox = new Mailbox<RaftInput>(inlineThread);
         _output = output;
         _node = node;
         _state = state;
@@ -61,7 +56,6 @@ public sealed class RaftLoop
         _lastTick = time.GetTimestamp();
         Predicate<RaftInput> isRoutine = IsRoutine;
         _isRoutine = waiting => waiting.TrueForAll(isRoutine);
-        _canRunInline = waiting => waiting.Count <= InlineItemsMax && waiting.TrueForAll(isRoutine);
         _turn = () =>
         {
             Work(ticked: false);
@@ -126,13 +120,6 @@ public sealed class RaftLoop
     /// Runs the loop inline if it is asleep and has work. The caller must not hold a lock or own a stage.
     /// </summary>
     internal void RunInlineWhenDue() => _inbox.TryRunInline(ref _batch, _isRoutine, _turn);
-
-    /// <summary>
-    /// Queues a proposal like <see cref="Propose(ulong, ReadOnlyMemory{byte})"/>, but does not wake the loop. Instead,
-    /// <c>wouldWake</c> reports whether the loop needs waking.
-    /// </summary>
-    internal bool ProposeWithoutWake(ulong id, ReadOnlyMemory<byte> data, out bool wouldWake) =>
-        _inbox.PostWithoutWake(RaftInput.Proposal(id, data), Urgency.Soon, out wouldWake);
 
     /// <summary>
     /// Queues a proposal that fails with NotLeader unless this member leads in the given term. Returns false if the
@@ -203,18 +190,10 @@ public sealed class RaftLoop
     }
 
     /// <summary>
-    /// Runs one iteration inline if the loop is asleep and has little work. Only the loop's own thread ticks.
-    /// </summary>
-    internal InlineRunResult TryRunInline() => _inbox.TryRunInline(ref _batch, _canRunInline, _turn);
-
-    /// <summary>
     /// Like <see cref="Wake"/>, but runs one iteration inline if the loop is asleep. The WAL writer calls this when it
     /// is idle, which saves two wake-ups. Non-routine work, such as an election, stays on the loop's thread.
     /// </summary>
     internal void WakeOrRunInline() => _inbox.TryRunInline(ref _batch, _isRoutine, _turn, Urgency.Now);
-
-    /// <summary>Wakes the loop if the inline write path has left work for it.</summary>
-    internal bool WakeWhenDue() => _inbox.WakeWhenDue();
 
     /// <summary>Makes <see cref="Run"/> return after it has processed the queue.</summary>
     public void Stop() => _inbox.Close();

@@ -15,15 +15,11 @@ internal sealed class WalWriter
     // The writer calls OnWalGrew after this many bytes, which is a small fraction of the smallest disk reserve.
     private const long UnreportedBytesMax = 1 << 20;
 
-    // Limits for an inline run, enough for one small write from one client.
-    private const int InlineItemsMax = 4;
-    private const int InlineBytesMax = 64 << 10;
-
     private readonly Wal _wal;
     private readonly RaftEntryLog _entries;
     private readonly IncomingSnapshots _snapshots;
     private readonly IWalWriterOutput _output;
-    private readonly Mailbox<LogWork> _inbox;
+    private readonly Mailbox<LogWork> _inbox = new();
     private readonly List<Entry> _toWrite = [];
     private readonly List<Message> _responses = [];
     private List<LogWork> _batch = [];
@@ -32,28 +28,18 @@ internal sealed class WalWriter
     private long _reportedBytes;
     private int _releases;
     private (ulong Term, ulong Vote) _promised;
-    private readonly Func<Urgency> _turn;
 
     /// <param name="wal">The WAL to write.</param>
     /// <param name="entries">The in-memory log that Raft reads. It receives entries once they are durable.</param>
     /// <param name="snapshots">Holds the state of an accepted snapshot.</param>
     /// <param name="output">Receives the responses and installs snapshots.</param>
-    /// <param name="inlineThread">The thread that may run this stage inline.</param>
-    public WalWriter(
-        Wal wal, RaftEntryLog entries, IncomingSnapshots snapshots, IWalWriterOutput output, InlineThread inlineThread)
+    public WalWriter(Wal wal, RaftEntryLog entries, IncomingSnapshots snapshots, IWalWriterOutput output)
     {
-        _inbox = new Mailbox<LogWork>(inlineThread);
         _wal = wal;
         _promised = (wal.HardState.Term, wal.HardState.Vote);
         _entries = entries;
         _snapshots = snapshots;
         _output = output;
-        _turn = () =>
-        {
-            Work();
-            _output.OnResponded(isIdle: false);
-            return Urgency.Soon;
-        };
     }
 
     /// <summary>The number of writes that the Raft loop has requested and waits for. Raft loop only.</summary>
@@ -101,16 +87,6 @@ internal sealed class WalWriter
     /// <summary>Makes <see cref="Run"/> return after it has processed the queue.</summary>
     public void Stop() => _inbox.Close();
 
-    /// <summary>
-    /// Writes the queued work on the calling thread if it is small and the writer is asleep. Blocks until it is
-    /// durable.
-    /// </summary>
-    public InlineRunResult TryRunInline() =>
-        _inbox.TryRunInline(ref _batch, static waiting => CanRunInline(waiting), _turn);
-
-    /// <summary>Wakes the writer if the inline write path has left work for it.</summary>
-    public bool WakeWhenDue() => _inbox.WakeWhenDue();
-
     /// <summary>Writes all queued work. Returns false if there was none.</summary>
     public bool RunOnce()
     {
@@ -119,18 +95,6 @@ internal sealed class WalWriter
         Work();
         _output.OnResponded(isIdle: _inbox.IsEmpty);
         return true;
-    }
-
-    private static bool CanRunInline(List<LogWork> waiting)
-    {
-        long entries = 0, bytes = 0;
-        foreach (LogWork work in waiting)
-        {
-            if (work.Append is not { Snapshot: null } message || (entries += message.Entries.Count) > InlineItemsMax)
-                return false;
-            bytes += work.Bytes;
-        }
-        return waiting.Count <= InlineItemsMax && bytes <= InlineBytesMax;
     }
 
     private void Work()

@@ -9,12 +9,10 @@ namespace EtcdNet.Server.Consensus.Proposals;
 /// message per peer. Thread-safe.
 /// </summary>
 /// <param name="loop">Receives batches.</param>
-/// <param name="inlinePath">Receives single proposals; may be null.</param>
 /// <param name="pending">
 /// The proposals that are waiting for a result. Used to fail them if the member has stopped.
 /// </param>
-internal sealed class ProposalBatch(
-    RaftLoop loop, InlineWritePath? inlinePath, PendingProposals pending) : IThreadPoolWorkItem
+internal sealed class ProposalBatch(RaftLoop loop, PendingProposals pending) : IThreadPoolWorkItem
 {
     /// <summary>
     /// A batch of this size is submitted at once, so that the disk works while more requests are read.
@@ -27,7 +25,6 @@ internal sealed class ProposalBatch(
     private readonly List<Action<IThreadPoolWorkItem>> _asked = []; // schedulers this batch was posted to
     private List<RaftInput> _waiting = [];
     private List<RaftInput>? _spare;
-    private PendingProposal? _last;
     private int _bytes;
 
     /// <summary>Adds a proposal to the batch.</summary>
@@ -39,7 +36,6 @@ internal sealed class ProposalBatch(
         lock (_gate)
         {
             _waiting.Add(RaftInput.Proposal(proposal.Id, proposal.Data));
-            _last = proposal;
             _bytes += proposal.Data.Length;
             // Connections may use different schedulers (the post callbacks). Schedule the batch once on each, so that
             // slow work on one scheduler does not delay the proposals from another.
@@ -58,16 +54,15 @@ internal sealed class ProposalBatch(
     public void Execute()
     {
         List<RaftInput> batch;
-        PendingProposal last;
         lock (_gate)
         {
             if (_waiting.Count == 0)
                 return;
             (batch, _waiting, _spare) = (_waiting, _spare ?? [], null);
-            (last, _last, _bytes) = (_last!, null, 0);
+            _bytes = 0;
             _asked.Clear();
         }
-        if (!(batch.Count == 1 && inlinePath is not null ? inlinePath.Propose(last) : loop.ProposeInline(batch)))
+        if (!loop.ProposeInline(batch))
         {
             foreach (RaftInput proposal in batch)
                 pending.Remove(proposal.Number)?.Fail(EtcdError.Stopped.ToException());

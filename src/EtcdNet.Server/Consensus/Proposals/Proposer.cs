@@ -41,7 +41,6 @@ internal sealed class Proposer : IProposer, IDisposable
     private readonly PendingProposals _pending;
     private readonly RequestIdGenerator _ids;
     private readonly RaftLoop _loop;
-    private readonly InlineWritePath? _inlinePath;
     private readonly ProposalBatch _batch;
     private readonly TimeProvider _time;
     private readonly ProposerLimits _limits;
@@ -51,14 +50,13 @@ internal sealed class Proposer : IProposer, IDisposable
 
     public Proposer(
         ConsensusState state, PendingProposals pending, RequestIdGenerator ids, RaftLoop loop,
-        InlineWritePath? inlinePath, ProposerLimits limits, TimeProvider time)
+        ProposerLimits limits, TimeProvider time)
     {
         _state = state;
         _pending = pending;
         _ids = ids;
         _loop = loop;
-        _inlinePath = inlinePath;
-        _batch = new ProposalBatch(loop, inlinePath, pending);
+        _batch = new ProposalBatch(loop, pending);
         _limits = limits;
         _time = time;
         _timeoutTicks = (long)(limits.RequestTimeout.TotalSeconds * time.TimestampFrequency);
@@ -120,9 +118,7 @@ internal sealed class Proposer : IProposer, IDisposable
             _deadlines.Expect(deadline);
         if (term == 0 && client?.PostBatch is { } post)
             _batch.Add(pending, post);
-        else if (!(term != 0
-            ? _loop.ProposeAsLeader(id, data, term)
-            : _inlinePath?.Propose(pending) ?? _loop.Propose(id, data)))
+        else if (!(term != 0 ? _loop.ProposeAsLeader(id, data, term) : _loop.Propose(id, data)))
             _pending.Remove(id)?.Fail(EtcdError.Stopped.ToException());
         return pending;
     }

@@ -1,7 +1,5 @@
-using System.Collections.Concurrent;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Server.Calls;
-using EtcdNet.Server.Consensus.Loop;
 using EtcdNet.Server.Tests.Cluster;
 using EtcdNet.StateMachine.Errors;
 using EtcdNet.Testing.Processes;
@@ -9,36 +7,10 @@ using Google.Protobuf;
 
 namespace EtcdNet.Server.Tests.Consensus;
 
-/// <summary>Tests writes that one thread logs and applies while the consensus threads sleep.</summary>
-public sealed class InlineWritePathTests
+/// <summary>Tests that a WAL sync blocks only the WAL writer.</summary>
+public sealed class BlockedSyncTests
 {
     private static readonly TimeSpan _limit = TimeSpan.FromMinutes(1);
-
-    [Fact]
-    public async Task The_writes_of_a_client_that_is_alone_wake_no_thread_of_the_consensus()
-    {
-        await using var world = new ClusterWorld(1);
-        await world.StartAllAsync();
-        var syncs = new ConcurrentQueue<string>();
-        world.DiskOf(1).BeforeChange = (operation, path) =>
-        {
-            if (IsLogSync(operation, path))
-                syncs.Enqueue(Thread.CurrentThread.Name!);
-        };
-        int written = 0;
-        await Testing.Processes.Deadline.UntilAsync(
-            async () =>
-            {
-                for (int i = 0; i < 100; i++)
-                    await ClusterWorld.PutAsync(world[1], "k", $"{++written}");
-                return syncs.Count(static thread => thread == InlineWritePath.ThreadName) > 50;
-            },
-            _limit);
-
-        Assert.Equal($"{written}", await ClusterWorld.GetAsync(world[1], "k"));
-        Assert.Equal(written, syncs.Count);
-        Assert.Equal(written + 1, world[1].Machine.Store.CurrentRevision);
-    }
 
     [Fact]
     public async Task A_client_hears_of_its_deadline_while_the_disk_stands_still_under_its_write()
@@ -86,31 +58,9 @@ public sealed class InlineWritePathTests
         await world.AgreeAsync();
     }
 
-    [Fact]
-    public async Task A_member_ends_while_the_code_of_a_client_keeps_the_thread()
-    {
-        await using var world = new ClusterWorld(1);
-        await world.StartAllAsync();
-        using ThreadKeeper keeper = await ThreadKeeper.StartAsync(world[1]);
-        await world.StopAsync(1);
-        keeper.Dispose();
-
-        Assert.True(await keeper.Client, "the member has waited for its client, and its client for the member");
-    }
-
-    [Fact]
-    public async Task A_client_that_keeps_the_thread_does_not_keep_an_abandoned_member()
-    {
-        await using var world = new ClusterWorld(1);
-        await world.StartAllAsync();
-        using ThreadKeeper keeper = await ThreadKeeper.StartAsync(world[1]);
-
-        Assert.True(await world.AbandonAsync(1));
-    }
-
     private static bool IsLogSync(string operation, string path) => operation == "fdatasync" && path.Contains("/wal/", StringComparison.Ordinal);
 
-    /// <summary>Stalls a member's disk from the first inline write that uses it until disposal.</summary>
+    /// <summary>Stalls a member's disk from the first write that uses it until disposal.</summary>
     private sealed class HeldDisk : IDisposable
     {
         private static readonly PutRequest _put = new() { Key = ByteString.CopyFromUtf8("k"), Value = ByteString.CopyFromUtf8("v") };
@@ -123,7 +73,7 @@ public sealed class InlineWritePathTests
             _member = world[number];
             world.DiskOf(number).BeforeChange = (operation, path) =>
             {
-                if (!IsLogSync(operation, path) || Thread.CurrentThread.Name != InlineWritePath.ThreadName)
+                if (!IsLogSync(operation, path))
                     return;
                 _isHeld = true;
                 _released.Wait(_limit);

@@ -1,7 +1,5 @@
-using System.Diagnostics;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Server.Calls;
-using EtcdNet.Server.Consensus.Loop;
 using EtcdNet.Server.Tests.Cluster;
 using EtcdNet.Testing;
 using Google.Protobuf;
@@ -13,7 +11,7 @@ namespace EtcdNet.Server.Tests.Consensus;
 /// Tests clients that alternate between uncontended and concurrent writes. Ticks are disabled, so a lost wake-up hangs
 /// the write.
 /// </summary>
-public sealed class StandInWakeTests(ITestOutputHelper output)
+public sealed class WakeUpTests(ITestOutputHelper output)
 {
     private const int Clients = 4;
     private static readonly TimeSpan _tick = TimeSpan.FromHours(1);
@@ -26,12 +24,6 @@ public sealed class StandInWakeTests(ITestOutputHelper output)
         output.WriteLine($"ETCDNET_SEED={seed}");
         await using ClusterWorld world = Ticking();
         await world.StartAllAsync();
-        int stoodIn = 0;
-        world.DiskOf(1).BeforeChange = (operation, path) =>
-        {
-            if (operation == "fdatasync" && path.Contains("/wal/", StringComparison.Ordinal) && Thread.CurrentThread.Name == InlineWritePath.ThreadName)
-                Interlocked.Increment(ref stoodIn);
-        };
         var random = new Random(seed);
         int[] written = new int[Clients];
         for (int round = 0; round < Rounds; round++)
@@ -41,8 +33,6 @@ public sealed class StandInWakeTests(ITestOutputHelper output)
             await Task.WhenAll(Enumerable.Range(0, active).Select(client => Task.Run(() => WriteAsync(world[1], client, each, written)))).WaitAsync(Deadline.Limit);
         }
 
-        output.WriteLine($"{written.Sum()} writes, {stoodIn} by the stand-in");
-        Assert.InRange(stoodIn, 1, int.MaxValue);
         Assert.Equal(written.Sum() + 1, world[1].Machine.Store.CurrentRevision);
     }
 
@@ -55,18 +45,6 @@ public sealed class StandInWakeTests(ITestOutputHelper output)
         Assert.True(await world.AbandonAsync(1));
         await world.StartAsync(1);
         Assert.Equal("v", await ClusterWorld.GetAsync(world[1], "k"));
-    }
-
-    [Fact]
-    public async Task A_write_does_not_wait_for_the_code_of_another_client()
-    {
-        await using ClusterWorld world = Ticking();
-        await world.StartAllAsync();
-        using ThreadKeeper keeper = await ThreadKeeper.StartAsync(world[1]);
-        long kept = Stopwatch.GetTimestamp();
-        await Deadline.UntilAsync(() => Stopwatch.GetElapsedTime(kept) > TimeSpan.FromMilliseconds(100), "longer than an answer takes");
-        await ClusterWorld.PutOnceAsync(world[1], "k", "v").WaitAsync(Deadline.Limit / 2);
-        Assert.False(keeper.Client.IsCompleted);
     }
 
     private static ClusterWorld Ticking() =>
