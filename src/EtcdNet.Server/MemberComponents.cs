@@ -86,7 +86,10 @@ internal sealed class MemberComponents : IDisposable
         if (_tokens is SimpleTokens simple && storage.Tokens is { } kept)
             simple.Remember(new TokenPersistence(kept, machine.ConsistentIndex, () => machine.Auth.View.Revision));
         machine.Auth.Observer = _tokens as IAuthObserver;
-        Guard = new AuthGuard(machine.Auth, machine.Leases, _tokens);
+        Guard = new AuthGuard(machine.Auth, machine.Leases, _tokens)
+        {
+            CatchUp = cancellation => storage.History.IsCurrent ? default : core.Reads.WaitAsync(cancellation),
+        };
         Memory.RequiresVerification = () => Guard.IsOn;
         Keys = new KeyInspector(machine, core, Guard);
         _passwords = new Passwords(options.BcryptCost);
@@ -112,7 +115,7 @@ internal sealed class MemberComponents : IDisposable
             options, storage, SnapshotsForBackups(machine, core, time, log), core.State,
             () => storage.History.Identity, Memory, time, log);
         _serving = CancellationTokenSource.CreateLinkedTokenSource(stopping, core.State.Divergence.Found);
-        Services = MakeServices(options, storage, core, time, log, _serving.Token);
+        Services = MakeServices(options, machine, core, time, log, _serving.Token);
         Receiver = new PeerReceiver(
             core.Inbox, removed, _leaseRouter, Services.Cluster.PromoteForwardedAsync, machine, Integrity.Hasher,
             core.Applier.Run, () => storage.Capture(core.Applier.Configuration), core.Stopped)
@@ -229,10 +232,8 @@ internal sealed class MemberComponents : IDisposable
     }
 
     private MemberServices MakeServices(
-        MemberOptions options, MemberStorage storage, MemberCore core, TimeProvider time, ILogger log,
-        CancellationToken stopping)
+        MemberOptions options, StateMachine.StateMachine machine, MemberCore core, TimeProvider time, ILogger log, CancellationToken stopping)
     {
-        StateMachine.StateMachine machine = storage.Machine;
         var audit = new AuditLog(log);
         var kv = new KvService(machine, core.Proposer, core.Reads, Guard, Headers, Quota, Housekeeping.Compactions, options.TxnOpsMax, time);
         var watch = new WatchService(WatchHub, machine.Store, Headers, _leaderMonitor, time, Guard, stopping);
@@ -254,8 +255,7 @@ internal sealed class MemberComponents : IDisposable
             kv,
             watch,
             lease,
-            new ClusterService(
-                machine.Members, core.Reads, Guard, Headers, _changes, audit, () => storage.History.IsCurrent),
+            new ClusterService(machine.Members, core.Reads, Guard, Headers, _changes, audit),
             new MaintenanceService(
                 machine, machine.Backend, core.State, core.Proposer, core.Reads, Guard, Headers, Quota,
                 core.Applier.Run, Housekeeping.DefragmentAsync, Leadership, health, Snapshots, audit, core.Stopped)

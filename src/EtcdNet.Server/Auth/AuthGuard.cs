@@ -17,6 +17,9 @@ public sealed class AuthGuard(AuthStore store, LeaseStore leases, ITokenProvider
     /// <summary>Maximum number of authorization attempts while the auth state keeps changing.</summary>
     private const int AttemptsMax = 5;
 
+    /// <summary>Waits until the member has caught up with its cluster once since it was opened.</summary>
+    internal Func<CancellationToken, ValueTask> CatchUp { get; init; } = static _ => default;
+
     /// <summary>Whether authentication is enabled. If it is not, callers can skip all checks.</summary>
     public bool IsOn => store.View.Enabled;
 
@@ -52,6 +55,16 @@ public sealed class AuthGuard(AuthStore store, LeaseStore leases, ITokenProvider
         AuthorizationResult admission = await AdmitAsync(call).ConfigureAwait(false);
         admission.Auth.CheckAdmin(admission.Caller);
         return admission.Caller;
+    }
+
+    /// <summary>
+    /// Like <see cref="RequireAdminAsync"/>, for a change that is not authorized again when it is applied. A member
+    /// that is still starting may not even know that authentication is enabled, so it catches up first.
+    /// </summary>
+    public async ValueTask<Caller> RequireAdminForChangeAsync(CallContext call)
+    {
+        await CatchUp(call.Cancellation).ConfigureAwait(false);
+        return await RequireAdminAsync(call).ConfigureAwait(false);
     }
 
     /// <summary>

@@ -51,7 +51,7 @@ public sealed class MemberHistory
     public HistoryRecord Record => _agreement.Record;
 
     /// <summary>Whether the member has caught up with its cluster since it was opened.</summary>
-    internal bool IsCurrent => _isCurrent;
+    public bool IsCurrent => _isCurrent;
 
     /// <summary>Completes when the member may take part in Raft.</summary>
     public Task Admitted => _admitted.Task;

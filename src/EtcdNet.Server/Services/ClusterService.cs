@@ -23,13 +23,9 @@ public sealed class ClusterService
     private readonly AuthGuard _guard;
     private readonly MembershipChanges _changes;
     private readonly AuditLog _audit;
-    private readonly Func<bool> _hasCaughtUp;
 
-    internal ClusterService(
-        MembershipStore members, IReadIndexGate reads, AuthGuard guard, HeaderSource headers, MembershipChanges changes,
-        AuditLog audit, Func<bool> hasCaughtUp)
+    internal ClusterService(MembershipStore members, IReadIndexGate reads, AuthGuard guard, HeaderSource headers, MembershipChanges changes, AuditLog audit)
     {
-        _hasCaughtUp = hasCaughtUp;
         _audit = audit;
         _guard = guard;
         _changes = changes;
@@ -46,7 +42,7 @@ public sealed class ClusterService
     public async ValueTask<MemberAddResponse> MemberAddAsync(MemberAddRequest request, CallContext call)
     {
         MembershipChanges.ThrowUnlessUrls(request.PeerURLs);
-        Caller caller = await AuthorizeChangeAsync(call).ConfigureAwait(false);
+        Caller caller = await _guard.RequireAdminForChangeAsync(call).ConfigureAwait(false);
         Task<StateMachine.Cluster.Member> adding = _changes.AddAsync(request.PeerURLs, request.IsLearner, call.Cancellation).AsTask();
         await _audit.WatchAsync(new ValueTask(adding), "MemberAdd", string.Join(',', request.PeerURLs), caller, call).ConfigureAwait(false);
         StateMachine.Cluster.Member added = await adding.ConfigureAwait(false);
@@ -62,7 +58,7 @@ public sealed class ClusterService
     /// </exception>
     public async ValueTask<MemberRemoveResponse> MemberRemoveAsync(MemberRemoveRequest request, CallContext call)
     {
-        Caller caller = await AuthorizeChangeAsync(call).ConfigureAwait(false);
+        Caller caller = await _guard.RequireAdminForChangeAsync(call).ConfigureAwait(false);
         string subject = $"{request.ID:x}";
         await _audit.WatchAsync(_changes.RemoveAsync(request.ID, call.Cancellation), "MemberRemove", subject, caller, call).ConfigureAwait(false);
         _audit.Note("MemberRemove", subject, caller, call);
@@ -77,7 +73,7 @@ public sealed class ClusterService
     /// </exception>
     public async ValueTask<MemberUpdateResponse> MemberUpdateAsync(MemberUpdateRequest request, CallContext call)
     {
-        Caller caller = await AuthorizeChangeAsync(call).ConfigureAwait(false);
+        Caller caller = await _guard.RequireAdminForChangeAsync(call).ConfigureAwait(false);
         string subject = $"{request.ID:x} {string.Join(',', request.PeerURLs)}";
         await _audit.WatchAsync(_changes.UpdateAsync(request.ID, request.PeerURLs, call.Cancellation), "MemberUpdate", subject, caller, call).ConfigureAwait(false);
         _audit.Note("MemberUpdate", subject, caller, call);
@@ -93,7 +89,7 @@ public sealed class ClusterService
     /// </exception>
     public async ValueTask<MemberPromoteResponse> MemberPromoteAsync(MemberPromoteRequest request, CallContext call)
     {
-        Caller caller = await AuthorizeChangeAsync(call).ConfigureAwait(false);
+        Caller caller = await _guard.RequireAdminForChangeAsync(call).ConfigureAwait(false);
         ForwardedUser user = caller.IsAnonymous ? default : new ForwardedUser(call.Token, caller.Name);
         IReadOnlyList<StateMachine.Cluster.Member> members = await AuditPromotionAsync(
             _changes.PromoteAsync(request.ID, user, call.Cancellation).AsTask(), request.ID, caller, call)
@@ -122,18 +118,9 @@ public sealed class ClusterService
         {
             Token = user.Token, CertificateUser = user.Name, Remote = remote, Cancellation = cancellation,
         };
-        Caller caller = await AuthorizeChangeAsync(call).ConfigureAwait(false);
+        Caller caller = await _guard.RequireAdminForChangeAsync(call).ConfigureAwait(false);
         return await AuditPromotionAsync(_changes.PromoteHereAsync(id, cancellation).AsTask(), id, caller, call)
             .ConfigureAwait(false);
-    }
-
-    // Unlike a write, a membership change is not authorized again when it is applied. A member that is still starting
-    // may not even know that authentication is enabled.
-    private async ValueTask<Caller> AuthorizeChangeAsync(CallContext call)
-    {
-        if (!_hasCaughtUp())
-            await _reads.WaitAsync(call.Cancellation).ConfigureAwait(false);
-        return await _guard.RequireAdminAsync(call).ConfigureAwait(false);
     }
 
     private async Task<T> AuditPromotionAsync<T>(Task<T> promotion, ulong id, Caller caller, CallContext call)

@@ -146,7 +146,7 @@ public sealed partial class KvService
     /// <exception cref="EtcdException">Compacted, FutureRev, or any error of a proposal, such as a timeout.</exception>
     public async ValueTask<CompactionResponse> CompactAsync(CompactionRequest request, CallContext call)
     {
-        await _guard.RequireAdminAsync(call).ConfigureAwait(false);
+        await _guard.RequireAdminForChangeAsync(call).ConfigureAwait(false);
         var response = (CompactionResponse)await _guard
             .ProposeAsync(_proposer, new InternalRaftRequest { Compaction = request }, call, NotCancelled).ConfigureAwait(false);
         if (request.Physical)

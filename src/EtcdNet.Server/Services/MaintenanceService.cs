@@ -113,7 +113,7 @@ public sealed class MaintenanceService
         if (request.Action == AlarmRequest.Types.AlarmAction.Get)
             await _guard.RequireUserAsync(call).ConfigureAwait(false);
         else
-            await _guard.RequireAdminAsync(call).ConfigureAwait(false);
+            await _guard.RequireAdminForChangeAsync(call).ConfigureAwait(false);
         var proposal = new InternalRaftRequest { Alarm = request };
         var response = (AlarmResponse)await _audit.WatchAsync(_guard.ProposeAsync(_proposer, proposal, call, call.Cancellation), proposal, call).ConfigureAwait(false);
         _audit.Note(proposal, call);

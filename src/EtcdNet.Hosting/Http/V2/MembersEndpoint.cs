@@ -35,6 +35,13 @@ internal sealed class MembersEndpoint(
         CallContext? call = null;
         if (context.Request.Method != "GET")
         {
+            // A member that is still starting may not know the v2 users yet.
+            if (!member.History.IsCurrent)
+            {
+                await V2Responses.WriteErrorAsync(context, StatusCodes.Status503ServiceUnavailable,
+                    "the member has not caught up with its cluster").ConfigureAwait(false);
+                return;
+            }
             if (await authorizer.HasRootAccessAsync(context).ConfigureAwait(false))
                 call = await credentials.AuthorizeAsync(context).ConfigureAwait(false);
             if (call is null)
