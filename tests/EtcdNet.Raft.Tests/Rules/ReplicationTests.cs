@@ -25,7 +25,7 @@ public sealed class ReplicationTests
     {
         var cluster = new Cluster(3, static settings => settings with { AcknowledgesCommits = false });
         Member leader = cluster.Elect(1);
-        leader.Raft.Propose("a"u8.ToArray());
+        leader.Raft.Propose(["a"u8.ToArray()]);
         foreach (Message append in leader.Work())
             cluster[append.To].Raft.Step(append);
         Message lost = Assert.Single(cluster[3].Work());
