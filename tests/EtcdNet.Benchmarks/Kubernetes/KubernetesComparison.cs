@@ -44,7 +44,8 @@ internal static class KubernetesComparison
             }
         }
         Console.WriteLine("| Server | Updates/s | Cores | Generator's cores | Peak RSS, MB | Write p50 / p99 / max, ms "
-            + "| p99 of events / reads / pages, ms | Device bytes per byte |\n|---|---:|---:|---:|---:|---:|---:|---:|");
+            + "| p99 of events / reads / pages, ms | Device bytes per byte |\n"
+            + "|---|---:|---:|---:|---:|---:|---:|---:|");
         rows.ForEach(Console.WriteLine);
         if (options.Svg is { } file)
             await File.WriteAllTextAsync(file, LatencyChart.Of(options, curves));
