@@ -23,7 +23,8 @@ public sealed class RequestBudgetTests(BudgetServer server) : IClassFixture<Budg
         ["Range"] = new() { [BudgetServer.SocketThread] = 1.2, [OtherThreads] = 0.3 },
         ["Put"] = new()
         {
-            [BudgetServer.SocketThread] = 2.5, ["log-writer"] = 1.5, ["applier"] = 1.5, ["raft-loop"] = 0.5,
+            // The Raft loop wakes up if the WAL write finishes while the socket's thread is still running the loop.
+            [BudgetServer.SocketThread] = 2.5, ["log-writer"] = 1.5, ["applier"] = 1.5, ["raft-loop"] = 1.5,
             [OtherThreads] = 0.3,
         },
     };
