@@ -13,6 +13,7 @@ internal sealed class ConsensusState(ulong memberId, ulong clusterId) : IConsens
 {
     private volatile Leadership _leadership = new(0, 0, 0, 0, new CancellationTokenSource());
     private ulong _commit;
+    private ulong _sharedCommit;
     private ulong _applied;
     private volatile ConfState _configuration = new();
     private volatile ConfState _appliedConfiguration = new();
@@ -53,13 +54,16 @@ internal sealed class ConsensusState(ulong memberId, ulong clusterId) : IConsens
     public bool IsOnlyVoter =>
         _configuration is { Voters.Count: 1, VotersOutgoing.Count: 0 } configuration && configuration.Voters[0] == memberId;
 
-    /// <summary>
-    /// Whether this member is the leader and only voter, and has applied an entry of its own term. Local reads are then
-    /// linearizable, because only this member can acknowledge writes and it applies them first. A second voter needs
-    /// this member's vote to become leader, and the loop publishes the new term before sending that vote. A third voter
-    /// cannot be added until the configuration with the second is published here.
-    /// </summary>
+    /// <summary>Whether this member is the leader and only voter, and has applied an entry of its own term.</summary>
     public bool IsSoleLeader => IsLeader && IsOnlyVoter && Volatile.Read(ref _appliedTerm) == Term;
+
+    /// <summary>
+    /// Whether local reads are linearizable without a confirmation. A peer, such as a voter that was just removed, can
+    /// acknowledge any write whose commit it has heard of, so the sole leader must have applied those. A second voter
+    /// needs this member's vote to become leader, and the loop publishes the new term before sending that vote. A third
+    /// voter cannot be added until the configuration with the second is published here.
+    /// </summary>
+    public bool CanReadLocally => IsSoleLeader && Volatile.Read(ref _sharedCommit) <= AppliedIndex;
 
     public ConsensusStatus Current
     {
@@ -105,6 +109,9 @@ internal sealed class ConsensusState(ulong memberId, ulong clusterId) : IConsens
         WasVoter |= configuration.Voters.Contains(memberId);
         _appliedConfiguration = configuration;
     }
+
+    /// <summary>Publishes the commit index before a message can tell it to a peer. Raft loop only.</summary>
+    public void PublishSharedCommit(ulong index) => Volatile.Write(ref _sharedCommit, index);
 
     /// <summary>Publishes the configuration that Raft uses. Raft loop only.</summary>
     public void PublishConfiguration(ConfState configuration) => _configuration = configuration;

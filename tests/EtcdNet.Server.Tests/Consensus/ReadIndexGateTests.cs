@@ -65,6 +65,18 @@ public sealed class ReadIndexGateTests
     }
 
     [Fact]
+    public void A_sole_leader_first_applies_what_a_removed_peer_may_have_acknowledged()
+    {
+        _state.PublishConfiguration(new ConfState { Voters = [1] });
+        _state.PublishLeadership(term: 2, leader: 1, commit: 6);
+        _state.PublishSharedCommit(5);
+        _state.PublishApplied(4, term: 2);
+        Assert.False(_gate.WaitAsync(CancellationToken.None).AsTask().IsCompleted);
+        _state.PublishApplied(5, term: 2);
+        Assert.True(_gate.WaitAsync(CancellationToken.None).AsTask().IsCompletedSuccessfully);
+    }
+
+    [Fact]
     public async Task Time_and_leader_changes_end_a_round_with_etcds_errors()
     {
         Task lost = _gate.WaitAsync(CancellationToken.None).AsTask();

@@ -397,6 +397,8 @@ public sealed class RaftLoop
 
     private void Route(Message message)
     {
+        if (message.To != LocalThreads.Append && message.To != LocalThreads.Apply)
+            _state.PublishSharedCommit(_node.CommitIndex);
         if (message.To == LocalThreads.Append)
         {
             if (message.Responses is [.., { Type: MessageType.StorageAppendResp }])

@@ -54,10 +54,10 @@ internal sealed class ReadIndexGate : IReadIndexGate
     /// <inheritdoc/>
     public ValueTask WaitAsync(CancellationToken cancellation)
     {
-        // A sole voter's state is always current, so it needs no confirmation. This holds while a voter is being added:
+        // A sole voter's state is usually current, so it needs no confirmation. This holds while a voter is being added:
         // KvService reads the state after this check, and the new voter cannot count toward a quorum before
-        // IsSoleLeader becomes false.
-        if (_state.IsSoleLeader)
+        // CanReadLocally becomes false.
+        if (_state.CanReadLocally)
             return ValueTask.CompletedTask;
         Task done;
         lock (_gate)
@@ -73,7 +73,7 @@ internal sealed class ReadIndexGate : IReadIndexGate
     /// <inheritdoc/>
     public ValueTask WaitAsync(IWaitingClient client)
     {
-        if (_state.IsSoleLeader)
+        if (_state.CanReadLocally)
             return ValueTask.CompletedTask;
         if (client is not { PostCompletion: { } answer, PostBatch: { } batch })
             return WaitAsync(client.Cancellation);
