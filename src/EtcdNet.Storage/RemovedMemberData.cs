@@ -19,7 +19,7 @@ public static class RemovedMemberData
         return Resume(disk, location)!;
     }
 
-    /// <summary>Finishes a move that has begun. Returns the data's new path, or null if there is none.</summary>
+    /// <summary>Finishes an interrupted move. Returns the data's new path, or null if no move had begun.</summary>
     public static string? Resume(IDisk disk, MemberLocation location)
     {
         string staged = Path.Combine(location.Root, StagingName);

@@ -12,7 +12,7 @@ namespace EtcdNet.Server.Joining;
 public sealed record JoinResponse(string Url, JoinCard? Card, string Error = "");
 
 /// <summary>
-/// Decides from one round of responses whether a member bootstraps, joins or gives up its data directory. It has no
+/// Decides from one round of responses whether a member bootstraps, joins or abandons its data directory. It has no
 /// clock or network. Thread-safe.
 /// </summary>
 public sealed class JoinRules
@@ -151,7 +151,7 @@ public sealed class JoinRules
             return new JoinStep.Wait("peers", "no member with data responds, and a new cluster needs every member "
                 + $"to confirm that it is empty{Failures(responses)}" + (silent.Any(own.ListedUrls.Contains)
                     ? ""
-                    : ". If those members are gone for good, restart this one"));
+                    : ". If those members are permanently lost, restart this one"));
         }
         List<JoinCard> members = [own];
         foreach ((string url, JoinCard? card, _) in responses)

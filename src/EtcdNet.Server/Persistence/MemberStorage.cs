@@ -336,7 +336,7 @@ internal sealed class MemberStorage : IStateStore, IDisposable
         if (machine.Members.Removed.Contains(self.MemberId))
         {
             string text = $"{store.Directory.Root} belongs to member {self.MemberId:x}, which was removed from cluster "
-                + $"{self.ClusterId:x} for good; to join again, remove the directory and add the member anew "
+                + $"{self.ClusterId:x} permanently; to rejoin, remove the directory and add the member again "
                 + "(etcdctl member add)";
             throw new DataDirectoryException(text) { IsRemovedMember = true };
         }
