@@ -219,7 +219,7 @@ public sealed class MaintenanceService
     /// </exception>
     public async ValueTask<DowngradeResponse> DowngradeAsync(DowngradeRequest request, CallContext call)
     {
-        await _guard.RequireAdminAsync(call).ConfigureAwait(false);
+        await _guard.RequireAdminForChangeAsync(call).ConfigureAwait(false);
         string version = await _downgrade.RunAsync(request, call.Cancellation).ConfigureAwait(false);
         return new DowngradeResponse { Header = _headers.Header(_machine.Store.CurrentRevision), Version = version };
     }
