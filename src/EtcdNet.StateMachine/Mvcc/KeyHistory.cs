@@ -10,7 +10,7 @@ namespace EtcdNet.StateMachine.Mvcc;
 /// only has to check afterwards that its revision is not below the compact revision.
 /// </para>
 /// <para>
-/// Most keys are put only once. Their single version is stored in this object, which takes 48 bytes plus the key.
+/// Most keys have one version after a compaction. It is stored in this object, which takes 56 bytes plus the key.
 /// </para>
 /// </summary>
 internal sealed class KeyHistory
@@ -25,10 +25,17 @@ internal sealed class KeyHistory
 
     private const long Removed = -1;
 
-    private readonly VersionTable _table;
-    private readonly uint _firstSub;
+    // A key with a higher version number keeps its array.
+    private const int VersionBits = 14;
+    private const long InlineVersionMax = (1 << VersionBits) - 1;
 
-    // Holds one of three things. While the only version is stored inline: its packed revision and size. Once the
+    private readonly VersionTable _table;
+
+    // The rest of the inline version. These fields change only while the versions are in an array.
+    private uint _firstSub;
+    private ulong _firstCreateAndVersion;
+
+    // Holds one of three things. While the only version is stored inline: its packed revision and size. While the
     // versions are in an array: the NoVersion marker bits plus the array's index in the version table. After compaction
     // has removed the key: Removed.
     private long _firstOrNumber;
@@ -41,13 +48,8 @@ internal sealed class KeyHistory
     {
         Key = key;
         _table = table;
-        _state = 1;
-        if (first.Version == 1 && first.Create == first.Main)
-        {
-            _firstOrNumber = PackedVersion.PackMain(first);
-            _firstSub = PackedVersion.PackSub(first);
+        if (TryStoreInline(first))
             return;
-        }
         var items = new PackedVersion[1];
         Store(items, 0, first);
         Replace(items, 1);
@@ -73,7 +75,7 @@ internal sealed class KeyHistory
     public bool IsPrunable => Count > 1 || Last.IsTombstone;
 
     /// <summary>Returns the version at an index. Writer thread only.</summary>
-    public KeyVersion At(int index) => ReadItems(out long first) is { } items ? items[Dropped + index].Unpack(items[Dropped + index].MainAndSize) : First(first);
+    public KeyVersion At(int index) => Versions[Dropped + index];
 
     private int Places => (int)(_state & ~(QueuedFlag | DroppedMask));
 
@@ -83,12 +85,9 @@ internal sealed class KeyHistory
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public bool TryGet(long revision, out KeyVersion version)
     {
-        PackedVersion[]? items = ReadItems(out long first);
+        PackedVersion[]? items = ReadItems(out version);
         if (items is null)
-        {
-            version = First(first);
-            return PackedVersion.MainOf(first) <= revision;
-        }
+            return version.Main <= revision;
         int index = LastAtOrBefore(items, revision);
         version = index < 0 ? default : items[index].Unpack(items[index].MainAndSize);
         return index >= 0;
@@ -97,15 +96,15 @@ internal sealed class KeyHistory
     /// <summary>Returns true if the key exists at a main revision. Thread-safe.</summary>
     public bool IsLiveAt(long revision)
     {
-        PackedVersion[]? items = ReadItems(out long first);
+        PackedVersion[]? items = ReadItems(out KeyVersion first);
         if (items is null)
-            return PackedVersion.MainOf(first) <= revision;
+            return first.Main <= revision;
         int index = LastAtOrBefore(items, revision);
         return index >= 0 && !items[index].IsTombstone;
     }
 
     /// <summary>A stable view of the versions, for iteration. Thread-safe.</summary>
-    public VersionList Versions => ReadItems(out long first) is { } items ? new(items, default) : new(null, First(first));
+    public VersionList Versions => new(ReadItems(out KeyVersion first), first);
 
     /// <summary>Appends a version, which readers at older revisions do not see. Writer thread only.</summary>
     public void Append(in KeyVersion version)
@@ -155,6 +154,13 @@ internal sealed class KeyHistory
         int left = Count - count;
         PackedVersion[]? items = ReadItems(out _);
         Invariant.Check(left > 0 && items is not null);
+        int number = (int)_firstOrNumber;
+        if (left == 1 && TryStoreInline(Last))
+        {
+            _table.Free(number);
+            return;
+        }
+
         int dropped = Dropped;
         if (dropped + count > DroppedMax)
         {
@@ -180,24 +186,45 @@ internal sealed class KeyHistory
 
     private static bool IsNumber(long word) => (word & PackedVersion.NoVersion) == PackedVersion.NoVersion;
 
-    /// <summary>
-    /// Returns the version array, or null if the only version is stored inline. In that case, <paramref name="word"/>
-    /// holds its revision and size.
-    /// </summary>
+    /// <summary>Returns the version array, or null and the only version if that is stored inline.</summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    private PackedVersion[]? ReadItems(out long word)
+    private PackedVersion[]? ReadItems(out KeyVersion first)
     {
-        word = Volatile.Read(ref _firstOrNumber);
-        if (!IsNumber(word))
-            return null;
-        PackedVersion[]? items = word == Removed ? null : _table[(int)word];
-        // Recheck for removal: if compaction has just removed this key, its table slot may hold another key's array.
-        return Volatile.Read(ref _firstOrNumber) == Removed ? [] : items;
+        while (true)
+        {
+            long freed = _table.FreedCount;
+            long word = Volatile.Read(ref _firstOrNumber);
+            if (IsNumber(word))
+            {
+                first = default;
+                PackedVersion[]? items = word == Removed ? [] : _table[(int)word];
+                // If compaction has just freed this key's table slot, it may hold another key's array.
+                if (_table.FreedCount == freed)
+                    return items;
+                continue;
+            }
+            uint sub = Volatile.Read(ref _firstSub);
+            ulong rest = Volatile.Read(ref _firstCreateAndVersion);
+            first = new(
+                PackedVersion.MainOf(word), PackedVersion.SubOf(sub), (long)(rest >> VersionBits),
+                (long)rest & InlineVersionMax, PackedVersion.HasLeaseIn(sub), PackedVersion.SizeOf(word));
+            // A version that replaces a published one has a higher revision, so an equal word means no change.
+            if (Volatile.Read(ref _firstOrNumber) == word)
+                return null;
+        }
     }
 
-    [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    private KeyVersion First(long word) => new(
-        PackedVersion.MainOf(word), PackedVersion.SubOf(_firstSub), PackedVersion.MainOf(word), 1, PackedVersion.HasLeaseIn(_firstSub), PackedVersion.SizeOf(word));
+    private bool TryStoreInline(in KeyVersion only)
+    {
+        if (only.IsTombstone || only.Version > InlineVersionMax)
+            return false;
+        Invariant.Check(only.Create <= only.Main);
+        Volatile.Write(ref _firstSub, PackedVersion.PackSub(only));
+        Volatile.Write(ref _firstCreateAndVersion, (ulong)only.Create << VersionBits | (ulong)only.Version);
+        Volatile.Write(ref _firstOrNumber, PackedVersion.PackMain(only));
+        _state = (_state & QueuedFlag) | 1;
+        return true;
+    }
 
     private PackedVersion[] Grow(in KeyVersion next)
     {
@@ -211,10 +238,10 @@ internal sealed class KeyHistory
     {
         int count = Count;
         var grown = new PackedVersion[capacity];
-        if (ReadItems(out long first) is { } items)
+        if (ReadItems(out KeyVersion first) is { } items)
             items.AsSpan(Dropped, count).CopyTo(grown);
         else
-            Store(grown, 0, First(first));
+            Store(grown, 0, first);
         Replace(grown, count);
         return grown;
     }

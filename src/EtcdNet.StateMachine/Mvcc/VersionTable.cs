@@ -16,6 +16,12 @@ internal sealed class VersionTable
     private readonly Stack<int> _free = new();
     private PackedVersion[]?[][] _chunks = [];
     private int _used;
+    private long _freed;
+
+    /// <summary>
+    /// Counts the calls of <see cref="Free"/>. A reader compares it before reading an index and after using it.
+    /// </summary>
+    public long FreedCount => Volatile.Read(ref _freed);
 
     /// <summary>Gets or sets the array at an index. A freed index yields null or another key's array.</summary>
     public PackedVersion[]? this[int number]
@@ -32,10 +38,11 @@ internal sealed class VersionTable
         return number;
     }
 
-    /// <summary>Frees an index for reuse.</summary>
+    /// <summary>Frees an index for reuse. Its key must no longer refer to it.</summary>
     public void Free(int number)
     {
         Invariant.Check(this[number] is not null);
+        Volatile.Write(ref _freed, _freed + 1);
         this[number] = null;
         _free.Push(number);
     }

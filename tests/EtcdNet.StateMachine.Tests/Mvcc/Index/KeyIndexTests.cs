@@ -131,7 +131,8 @@ public sealed class KeyIndexTests
         var removed = new KeyHistory([1], new KeyVersion(2, 0, 2, 1, false), table);
         removed.Append(new KeyVersion(3, 0, 0, 0, false));
         removed.Remove();
-        var next = new KeyHistory([2], new KeyVersion(5, 0, 4, 2, false), table);
+        var next = new KeyHistory([2], new KeyVersion(4, 0, 4, 1, false), table);
+        next.Append(new KeyVersion(5, 0, 4, 2, false));
         Assert.NotNull(table[0]);
         Assert.True(next.IsLiveAt(5));
         Assert.False(removed.IsLiveAt(5) || removed.TryGet(5, out _));
