@@ -40,8 +40,9 @@ public static class DataDirectoryBuilder
         IncomingStore incoming = files.BeginInstall();
         try
         {
-            StateImage image = Fill(incoming.Backend, source, options.Progress);
+            StateImage image = Fill(incoming, source, options.Progress);
             options.Progress?.Begin("writing the checkpoint");
+            incoming.Checkpointer.WaitForWorkAhead();
             incoming.Checkpointer.Begin(image).GetAwaiter().GetResult();
             var last = new EntryId(image.AppliedTerm, image.AppliedIndex);
             (HardState state, IReadOnlyList<Entry> entries) = log(last);
@@ -79,10 +80,13 @@ public static class DataDirectoryBuilder
         throw new DataDirectoryException($"{files.Directory.Root} already holds a member's data");
     }
 
-    private static StateImage Fill(FasterBackend backend, StateSource source, ProgressMeter? progress)
+    private static StateImage Fill(IncomingStore incoming, StateSource source, ProgressMeter? progress)
     {
+        FasterBackend backend = incoming.Backend;
         var machine = new StateMachine.StateMachine(backend, minLeaseTtl: 1);
         StateImage image = source(backend);
+        // Verify and sync the records on another thread while this one builds the key index.
+        incoming.Checkpointer.WorkAhead();
         machine.Import(image, new MeteredRecords(backend, backend.AppendedBytes, progress));
         return machine.Capture();
     }

@@ -57,8 +57,6 @@ public static class SnapshotRestore
         }
         using NewDataDirectory made =
             NewDataDirectory.Begin(FileDisk.Create, plan.DataDirectory, plan.LogDirectory, isForEtcd: false);
-        if (!plan.SkipHashCheck)
-            file.VerifyChecksum();
         Member[] members = [.. plan.Cluster.Select(founder => New(founder.Key, founder.Value, plan.ClusterToken)).OrderBy(static member => member.Id)];
         var identity = new WalMetadata(members.First(member => member.Name == plan.Name).Id, MemberIds.OfCluster(members.Select(static member => member.Id)));
         var last = new EntryId(BootstrapTerm, (ulong)members.Length);
@@ -71,9 +69,10 @@ public static class SnapshotRestore
             Wal = new WalOptions { SegmentBytes = options.LogSegmentBytes },
             Progress = plan.Progress,
         };
-        StateImage image = Make(
+        StateImage Build() => Make(
             made, files, identity, backend => Fill(backend, file, plan, members, last, options.LeaseTtlMin, advance),
             members[0].Id);
+        StateImage image = plan.SkipHashCheck ? Build() : file.VerifyChecksumDuring(Build);
         made.Complete();
         return new RestoredMember(identity.MemberId, identity.ClusterId, image.Revision, image.RecordCount);
     }

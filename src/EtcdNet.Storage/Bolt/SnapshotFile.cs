@@ -55,7 +55,29 @@ public sealed class SnapshotFile : IDisposable
 
     /// <summary>Hashes the database and compares the result with the SHA-256 trailer.</summary>
     /// <exception cref="InvalidDataException">The trailer is missing or does not match.</exception>
-    public void VerifyChecksum()
+    public void VerifyChecksum() => Hash(LengthBeforeChecksum(), Progress);
+
+    /// <summary>
+    /// Verifies the checksum on another thread while the caller reads the database. The work must not take effect
+    /// before this method returns. A mismatch replaces an error of the work, because it is the likely cause.
+    /// </summary>
+    /// <exception cref="InvalidDataException">The trailer is missing or does not match.</exception>
+    public T VerifyChecksumDuring<T>(Func<T> work)
+    {
+        long content = LengthBeforeChecksum();
+        Task hashing = Task.Factory.StartNew(
+            () => Hash(content, null), CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+        try
+        {
+            return work();
+        }
+        finally
+        {
+            hashing.GetAwaiter().GetResult();
+        }
+    }
+
+    private long LengthBeforeChecksum()
     {
         if (IsPlainDatabase)
         {
@@ -67,8 +89,12 @@ public sealed class SnapshotFile : IDisposable
             throw new InvalidDataException($"the file is truncated or has extra bytes: its {_file.Length} bytes are "
                 + "not complete pages followed by a SHA-256");
         }
-        long content = _file.Length - SHA256.HashSizeInBytes;
-        Progress?.Begin("verifying the checksum", content);
+        return _file.Length - SHA256.HashSizeInBytes;
+    }
+
+    private void Hash(long content, ProgressMeter? progress)
+    {
+        progress?.Begin("verifying the checksum", content);
         using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
         byte[] piece = new byte[ChunkBytes];
         for (long offset = 0; offset < content;)
@@ -78,7 +104,7 @@ public sealed class SnapshotFile : IDisposable
                 throw new InvalidDataException($"the file became shorter while it was read, at {offset} bytes");
             hash.AppendData(piece, 0, read);
             offset += read;
-            Progress?.Report(offset);
+            progress?.Report(offset);
         }
         Span<byte> expected = stackalloc byte[SHA256.HashSizeInBytes];
         _file.Read(content, expected);
