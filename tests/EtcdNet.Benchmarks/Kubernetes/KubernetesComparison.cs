@@ -32,7 +32,7 @@ internal static class KubernetesComparison
         {
             await using Fleet fleet = await Fleet.StartAsync(target, options.Members, security);
             using var load = new Workload(options, fleet.Urls, tls);
-            curves.Add((target.Name, load.Writes));
+            curves.Add((target == ServerTarget.EtcdNet ? "EtcdNet" : target.Name, load.Writes));
             try
             {
                 rows.Add($"| {target.Name} | {await MeasureAsync(fleet, load, options)} |");
@@ -69,7 +69,7 @@ internal static class KubernetesComparison
         (cpu, own) = (fleet.CpuSeconds() - cpu, Environment.CpuUsage.TotalTime - own);
         foreach ((ServerProcess member, var before) in fleet.Members.Zip(threads))
         {
-            Console.WriteLine("cores by thread: " + string.Join(", ", ProcessMeter.ThreadSeconds(member.Id)
+            Console.WriteLine("cores by remaining thread: " + string.Join(", ", ProcessMeter.ThreadSeconds(member.Id)
                 .GroupBy(static thread => thread.Key.Name, (name, group) =>
                     (Name: name, Cores: group.Sum(one => one.Value - before.GetValueOrDefault(one.Key)) / seconds))
                 .Where(static one => one.Cores >= 0.001).OrderByDescending(static one => one.Cores)
