@@ -72,7 +72,10 @@ public static class SnapshotRestore
         StateImage Build() => Make(
             made, files, identity, backend => Fill(backend, file, plan, members, last, options.LeaseTtlMin, advance),
             members[0].Id);
-        StateImage image = plan.SkipHashCheck ? Build() : file.VerifyChecksumDuring(Build);
+        // Verify before a replay, so that the caller can distinguish a corrupt backup from a corrupt log.
+        if (!plan.SkipHashCheck && advance is not null)
+            file.VerifyChecksum();
+        StateImage image = !plan.SkipHashCheck && advance is null ? file.VerifyChecksumDuring(Build) : Build();
         made.Complete();
         return new RestoredMember(identity.MemberId, identity.ClusterId, image.Revision, image.RecordCount);
     }
