@@ -25,6 +25,15 @@ public sealed class DestinationRestoreTests
     }
 
     [Fact]
+    public async Task A_readable_backup_with_a_wrong_checksum_is_replaced_by_an_older_one()
+    {
+        await using BackupWorld world = await CreateAsync();
+        world.Target.Files[$"{world.Target.Backups[1]}"][^1]++;
+        RestoredState fallback = Restore(world, new RestoreTarget());
+        Assert.Equal((world.Revision, world.Target.Backups[0]), (fallback.Member.Revision, fallback.Source.Backup));
+    }
+
+    [Fact]
     public async Task The_index_selects_among_states_with_the_same_revision()
     {
         await using BackupWorld world = await CreateAsync();
