@@ -1,4 +1,4 @@
-using EtcdNet.Hosting.Client;
+using EtcdNet.Host.Client;
 using EtcdNet.Protocol.Etcdserverpb;
 using Google.Protobuf;
 

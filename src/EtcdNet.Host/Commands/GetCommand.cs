@@ -1,4 +1,4 @@
-using EtcdNet.Hosting.Client;
+using EtcdNet.Host.Client;
 using EtcdNet.Hosting.Common;
 using EtcdNet.Hosting.Configuration.Flags;
 using EtcdNet.Protocol.Etcdserverpb;

@@ -1,4 +1,5 @@
 using System.Net;
+using EtcdNet.Host.Client;
 using EtcdNet.Host.LocalCluster;
 using EtcdNet.Hosting.Client;
 using EtcdNet.Hosting.Common;

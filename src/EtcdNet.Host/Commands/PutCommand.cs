@@ -1,6 +1,6 @@
 using System.Globalization;
 using System.Text;
-using EtcdNet.Hosting.Client;
+using EtcdNet.Host.Client;
 using EtcdNet.Hosting.Common;
 using EtcdNet.Hosting.Configuration.Flags;
 using EtcdNet.Hosting.Configuration.Options;

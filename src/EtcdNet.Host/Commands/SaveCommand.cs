@@ -1,5 +1,5 @@
+using EtcdNet.Host.Client;
 using EtcdNet.Host.Terminal;
-using EtcdNet.Hosting.Client;
 using EtcdNet.Hosting.Common;
 using EtcdNet.Hosting.Configuration.Flags;
 using EtcdNet.Hosting.Configuration.Options;

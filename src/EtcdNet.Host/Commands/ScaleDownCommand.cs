@@ -1,5 +1,5 @@
 using System.Globalization;
-using EtcdNet.Hosting.Client;
+using EtcdNet.Host.Client;
 using EtcdNet.Hosting.Common;
 using EtcdNet.Hosting.Configuration.Flags;
 

@@ -1,5 +1,5 @@
 using System.Globalization;
-using EtcdNet.Hosting.Client;
+using EtcdNet.Host.Client;
 using EtcdNet.Hosting.Configuration.Flags;
 using EtcdNet.Storage.Bolt;
 using EtcdNet.Storage.Snapshots;

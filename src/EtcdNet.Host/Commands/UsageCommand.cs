@@ -1,3 +1,4 @@
+using EtcdNet.Host.Client;
 using EtcdNet.Host.Terminal;
 using EtcdNet.Hosting.Client;
 using EtcdNet.Hosting.Common;

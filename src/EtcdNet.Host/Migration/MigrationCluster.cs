@@ -1,4 +1,5 @@
 using System.Net.Security;
+using EtcdNet.Host.Client;
 using EtcdNet.Hosting.Client;
 using EtcdNet.Hosting.Configuration;
 using EtcdNet.Hosting.Configuration.Options;

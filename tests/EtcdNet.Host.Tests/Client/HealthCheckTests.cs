@@ -1,6 +1,6 @@
 using System.Net;
 using System.Net.Security;
-using EtcdNet.Hosting.Client;
+using EtcdNet.Host.Client;
 using EtcdNet.Hosting.Configuration.Options;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;

@@ -1,6 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
 using System.Text.Json;
+using EtcdNet.Host.Client;
 using EtcdNet.Host.Commands;
 using EtcdNet.Hosting.Client;
 using EtcdNet.Hosting.Configuration;

@@ -1,3 +1,4 @@
+using EtcdNet.Host.Client;
 using EtcdNet.Hosting.Client;
 using EtcdNet.Protocol.Etcdserverpb;
 using Grpc.Core;

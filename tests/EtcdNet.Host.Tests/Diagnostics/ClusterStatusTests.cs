@@ -1,6 +1,6 @@
+using EtcdNet.Host.Client;
 using EtcdNet.Host.Commands;
 using EtcdNet.Host.Terminal;
-using EtcdNet.Hosting.Client;
 using EtcdNet.Hosting.Diagnostics;
 using EtcdNet.Protocol.Etcdnetpb;
 using EtcdNet.Protocol.Etcdserverpb;

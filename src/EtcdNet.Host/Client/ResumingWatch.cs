@@ -1,10 +1,11 @@
+using EtcdNet.Hosting.Client;
 using EtcdNet.Hosting.Configuration.Options;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.StateMachine.Errors;
 using Grpc.Core;
 using Metadata = Grpc.Core.Metadata;
 
-namespace EtcdNet.Hosting.Client;
+namespace EtcdNet.Host.Client;
 
 /// <summary>
 /// Watches a key range. After a disconnect it continues on the next endpoint, from the first revision that it has not

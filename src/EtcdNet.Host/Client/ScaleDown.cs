@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using System.Net.Security;
+using EtcdNet.Hosting.Client;
 using EtcdNet.Hosting.Common;
 using EtcdNet.Hosting.Configuration;
 using EtcdNet.Hosting.Configuration.Options;
@@ -9,7 +10,7 @@ using Google.Protobuf;
 using Grpc.Core;
 using Metadata = Grpc.Core.Metadata;
 
-namespace EtcdNet.Hosting.Client;
+namespace EtcdNet.Host.Client;
 
 /// <summary>
 /// Shrinks a cluster. Each step checks all members again and makes at most one change, so a change with an unknown

@@ -2,7 +2,7 @@ using System.Security.Cryptography;
 using EtcdNet.Server.Backups;
 using Google.Protobuf;
 
-namespace EtcdNet.Hosting.Client;
+namespace EtcdNet.Host.Client;
 
 /// <summary>
 /// Writes a snapshot to an output that cannot be read back, such as a pipe. It withholds the end of the database until

@@ -1,3 +1,4 @@
+using EtcdNet.Hosting.Client;
 using EtcdNet.Protocol.Etcdnetpb;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.Mvccpb;
@@ -7,7 +8,7 @@ using EtcdNet.StateMachine.Usage;
 using Google.Protobuf;
 using Grpc.Core;
 
-namespace EtcdNet.Hosting.Client;
+namespace EtcdNet.Host.Client;
 
 /// <summary>
 /// Obtains usage from a member. If the member lacks the Inspection service, as etcd does, the client computes the same

@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using System.Net.Security;
+using EtcdNet.Hosting.Client;
 using EtcdNet.Hosting.Common;
 using EtcdNet.Hosting.Configuration.Options;
 using EtcdNet.Protocol.Etcdserverpb;
@@ -7,7 +8,7 @@ using EtcdNet.StateMachine.Errors;
 using Google.Protobuf;
 using Grpc.Core;
 
-namespace EtcdNet.Hosting.Client;
+namespace EtcdNet.Host.Client;
 
 /// <summary>The result of a member's health check.</summary>
 /// <param name="Endpoint">The member's endpoint.</param>

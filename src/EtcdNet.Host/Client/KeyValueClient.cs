@@ -1,9 +1,10 @@
+using EtcdNet.Hosting.Client;
 using EtcdNet.Hosting.Configuration.Options;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.StateMachine.Errors;
 using Grpc.Core;
 
-namespace EtcdNet.Hosting.Client;
+namespace EtcdNet.Host.Client;
 
 /// <summary>
 /// Sends single key-value requests. A read moves to the next endpoint if a member is unavailable. A write is sent again

@@ -1,6 +1,6 @@
 using System.Globalization;
 
-namespace EtcdNet.Hosting.Client;
+namespace EtcdNet.Host.Client;
 
 /// <summary>Formats byte counts as etcd's tools do: <c>820 B</c>, <c>2.1 MB</c>, <c>25 kB</c>.</summary>
 internal static class ByteSizeFormatter

@@ -6,7 +6,7 @@ using EtcdNet.Protocol.Etcdserverpb;
 using Grpc.Core;
 using Metadata = Grpc.Core.Metadata;
 
-namespace EtcdNet.Hosting.Client;
+namespace EtcdNet.Host.Client;
 
 /// <summary>
 /// Discovers the members of an etcd or EtcdNet cluster and measures them in parallel. It uses only etcd's API and

@@ -1,10 +1,11 @@
 using System.Net.Security;
+using EtcdNet.Hosting.Client;
 using EtcdNet.Hosting.Common;
 using EtcdNet.Hosting.Configuration.Options;
 using EtcdNet.Protocol.Etcdserverpb;
 using Grpc.Core;
 
-namespace EtcdNet.Hosting.Client;
+namespace EtcdNet.Host.Client;
 
 /// <summary>Selects the endpoint of a client command.</summary>
 internal static class ClientDialer

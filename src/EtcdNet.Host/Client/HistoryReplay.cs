@@ -1,11 +1,12 @@
 using System.Diagnostics;
+using EtcdNet.Hosting.Client;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.Mvccpb;
 using EtcdNet.StateMachine.Usage;
 using Google.Protobuf;
 using Grpc.Core;
 
-namespace EtcdNet.Hosting.Client;
+namespace EtcdNet.Host.Client;
 
 /// <summary>
 /// Reads the history of a key range up to a revision with a watch.

@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Net.Security;
 using System.Security.Cryptography.X509Certificates;
+using EtcdNet.Hosting.Client;
 using EtcdNet.Hosting.Common;
 using EtcdNet.Hosting.Configuration.Options;
 using EtcdNet.Hosting.Diagnostics;
@@ -11,7 +12,7 @@ using Google.Protobuf;
 using Grpc.Core;
 using Metadata = Grpc.Core.Metadata;
 
-namespace EtcdNet.Hosting.Client;
+namespace EtcdNet.Host.Client;
 
 /// <summary>Measures whichever member responds at one URL. Each step has its own timeout.</summary>
 internal sealed class EndpointProbe : IDisposable

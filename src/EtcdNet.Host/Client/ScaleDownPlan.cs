@@ -1,8 +1,9 @@
 using System.Globalization;
+using EtcdNet.Hosting.Client;
 using EtcdNet.Protocol.Etcdserverpb;
 using Grpc.Core;
 
-namespace EtcdNet.Hosting.Client;
+namespace EtcdNet.Host.Client;
 
 /// <summary>Decides which member to remove next. An error with the code Unavailable may be temporary.</summary>
 internal static class ScaleDownPlan

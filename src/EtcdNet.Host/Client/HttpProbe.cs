@@ -5,13 +5,14 @@ using System.Security.Authentication;
 using System.Security.Cryptography.X509Certificates;
 using System.Text;
 using System.Text.Json;
+using EtcdNet.Hosting.Client;
 using EtcdNet.Hosting.Configuration;
 using EtcdNet.Hosting.Diagnostics;
 using EtcdNet.Hosting.Tls;
 using EtcdNet.Peer.Transport;
 using Grpc.Core;
 
-namespace EtcdNet.Hosting.Client;
+namespace EtcdNet.Host.Client;
 
 /// <summary>Reads what an endpoint reports over HTTP without credentials: its version, time and metrics.</summary>
 internal sealed class HttpProbe

@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using EtcdNet.Hosting.Client;
 using EtcdNet.Hosting.Configuration.Options;
 using EtcdNet.Hosting.Logging;
 using EtcdNet.Protocol.Etcdserverpb;
@@ -9,7 +10,7 @@ using Google.Protobuf;
 using Grpc.Core;
 using Serilog;
 
-namespace EtcdNet.Hosting.Client;
+namespace EtcdNet.Host.Client;
 
 /// <summary>
 /// Downloads a snapshot from a running member. The file gets its final name only after it is complete and verified.

@@ -2,7 +2,7 @@ using EtcdNet.Hosting.Configuration;
 using EtcdNet.Hosting.Platform;
 using Serilog;
 
-namespace EtcdNet.Hosting.Client;
+namespace EtcdNet.Host.Client;
 
 /// <summary>Finds client URLs in the SRV records <c>_etcd-client-ssl._tcp</c> and <c>_etcd-client._tcp</c>.</summary>
 internal sealed class EndpointDiscovery(DnsLookup dns, ILogger log)
