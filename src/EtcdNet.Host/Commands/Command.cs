@@ -43,6 +43,9 @@ internal sealed record Command(string Name, string Words, string Help, IReadOnly
             ? []
             : Letters.Where(letter => letter.Value == flag.Name).Select(static letter => letter.Key);
 
+    /// <summary>Creates a flag that is off by default.</summary>
+    public static Flag Switch(string name, string help) => Flag(name, FlagKind.Bool, "false", help);
+
     /// <summary>Creates a flag for a command.</summary>
     public static Flag Flag(string name, FlagKind kind, string byDefault, string help) => new(name, kind, byDefault, FlagGroup.Member, FlagStatus.Built, help);
 }

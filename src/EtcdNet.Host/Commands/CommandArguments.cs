@@ -63,5 +63,6 @@ internal static class CommandArguments
         command.FlagsByName.GetValueOrDefault(name)
         ?? throw Wrong($"unknown flag: --{name}{DidYouMean.Hint(name, command.Flags.Select(static flag => flag.Name), "--")}");
 
-    private static ConfigurationException Wrong(string message) => new(message, exitCode: 2);
+    /// <summary>Returns the error for an invalid command line.</summary>
+    public static ConfigurationException Wrong(string message) => new(message, exitCode: 2);
 }

@@ -36,12 +36,13 @@ internal static class CommandHelp
     private static string List(IReadOnlyList<Command> commands)
     {
         var text = new StringBuilder();
-        int width = commands.Max(static command => command.Name.Length) + 2;
         foreach (CommandGroup group in CommandTable.Groups)
         {
             Command[] listed = [.. group.Commands.Where(command => commands.Contains(command))];
-            if (listed.Length > 0)
-                text.Append('\n').Append(group.Title).Append(":\n");
+            if (listed.Length == 0)
+                continue;
+            int width = listed.Max(static command => command.Name.Length) + 2;
+            text.Append('\n').Append(group.Title).Append(":\n");
             foreach (Command command in listed)
                 text.Append($"  etcdnet {command.Name.PadRight(width)}{command.Help.Split('\n')[0]}\n");
         }

@@ -121,6 +121,8 @@ internal static class CommandRunner
         string hint = named.Length > 0
             ? DidYouMean.Hint(unknown, named.Select(static command => command.Name.Split(' ')[1]), $"etcdnet {before}")
             : CommandSuggestion.For(unknown, FirstWords);
+        if (words is ["endpoint", "status" or "health", ..])
+            hint = $". Did you mean etcdnet {unknown}?";
         terminal.ErrorStream.WriteLine(Redactor.Of($"Error: unknown command \"{before}{unknown}\"{hint}"));
         terminal.Error.WriteLine("Run 'etcdnet help' for all commands.");
         return 1;

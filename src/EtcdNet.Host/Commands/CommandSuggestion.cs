@@ -15,14 +15,12 @@ internal static class CommandSuggestion
             return StartServer;
         if (word is "grpc-proxy" or "gateway")
             return $". EtcdNet has no {word}; run that command of etcd's own executable in front of EtcdNet.";
-        if (word is "alarm" or "auth" or "compaction" or "defrag" or "elect" or "endpoint" or "lease" or "lock"
-            or "make-mirror" or "member" or "move-leader" or "role" or "txn" or "user")
-        {
+        if (word is "downgrade" or "elect" or "lock" or "make-mirror" or "txn")
             return $". Use 'etcdctl {word}', which works with EtcdNet.";
-        }
         string? name = word switch
         {
             "set" => "put",
+            "compact" => "compaction",
             "delete" or "remove" or "rm" => "del",
             "list" or "ls" => "get --prefix",
             "backup" => "snapshot save",

@@ -1,3 +1,5 @@
+using EtcdNet.Host.Commands.Admin;
+
 namespace EtcdNet.Host.Commands;
 
 /// <summary>Commands that the help lists under one heading.</summary>
@@ -20,6 +22,10 @@ internal static class CommandTable
             VerifyCommand.Definition, RestoreCommand.Definition, ExportCommand.Definition, RecoverCommand.Definition,
         ]),
         new("Migration", [MigrateCommands.Plan, MigrateConfigCommand.Definition, MigrateCommands.Run]),
+        new("Members", MemberCommands.All),
+        new("Users and roles", [.. UserCommands.All, .. RoleCommands.All]),
+        new("Leases", LeaseCommands.All),
+        new("Maintenance", MaintenanceCommands.All),
         new("Setup",
         [
             ConfigCheckCommand.Definition, LocalClusterCommand.Definition, ScaleDownCommand.Definition,

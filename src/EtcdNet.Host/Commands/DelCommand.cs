@@ -10,15 +10,21 @@ internal static class DelCommand
     public static Command Definition { get; } = new("del", KeyArguments.Words, """
         Deletes a key or a range of keys.
         RANGE_END is exclusive. Prints the number of deleted keys.
-        """, [KeyArguments.Prefix, .. ClientCommand.Flags("simple")], RunAsync);
+        """,
+    [
+        KeyArguments.Prefix, KeyArguments.FromKey, KeyArguments.PreviousValue,
+        Command.Switch("range", "Accepted for etcdctl's scripts; RANGE_END selects a range without it."),
+        .. ClientCommand.Flags("simple"),
+    ], RunAsync);
 
     private static async Task<int> RunAsync(CommandCall call)
     {
         (ByteString key, ByteString end) = KeyArguments.Range(call);
-        var request = new DeleteRangeRequest { Key = key, RangeEnd = end };
-        var client =
-            new KeyValueClient(await ClientCommand.ReadOptionsAsync(call, Definition.Flags).ConfigureAwait(false));
-        new KeyPrinter(call).Print(await client.DeleteAsync(request).ConfigureAwait(false));
+        var request = new DeleteRangeRequest { Key = key, RangeEnd = end, PrevKv = call.Flags.Bool("prev-kv") };
+        using var client =
+            new ClusterClient(await ClientCommand.ReadOptionsAsync(call, Definition.Flags).ConfigureAwait(false));
+        var response = await client.WriteAsync<DeleteRangeResponse>("KV/DeleteRange", request).ConfigureAwait(false);
+        new KeyPrinter(call).Print(response);
         return 0;
     }
 }

@@ -1,7 +1,11 @@
+using System.Collections;
+using System.Globalization;
+using System.Text;
 using System.Text.Json;
+using EtcdNet.Hosting.Http.V2;
 using EtcdNet.Protocol.Etcdserverpb;
-using EtcdNet.Protocol.Mvccpb;
 using Google.Protobuf;
+using Field = (string Name, object? Value);
 
 namespace EtcdNet.Host.Commands;
 
@@ -10,91 +14,77 @@ namespace EtcdNet.Host.Commands;
 /// </summary>
 internal static class EtcdctlJson
 {
-    public static void Write(Stream output, PutResponse response) =>
-        WriteLine(output, json => WriteHeader(json, "header", response.Header));
-
-    public static void Write(Stream output, DeleteRangeResponse response) => WriteLine(output, json =>
-    {
-        WriteHeader(json, "header", response.Header);
-        WriteNumber(json, "deleted", response.Deleted);
-    });
-
-    public static void Write(Stream output, RangeResponse response) => WriteLine(output, json =>
-    {
-        WriteHeader(json, "header", response.Header);
-        if (response.Kvs.Count > 0)
-        {
-            json.WriteStartArray("kvs");
-            foreach (KeyValue pair in response.Kvs)
-                WritePair(json, pair);
-            json.WriteEndArray();
-        }
-        if (response.More)
-            json.WriteBoolean("more", true);
-        WriteNumber(json, "count", response.Count);
-    });
-
-    // etcdctl prints its client library's own type here, whose fields are capitalized and always present.
-    public static void Write(Stream output, WatchResponse response) => WriteLine(output, json =>
-    {
-        WriteHeader(json, "Header", response.Header);
-        json.WriteStartArray("Events");
-        foreach (Event change in response.Events)
-        {
-            json.WriteStartObject();
-            WriteNumber(json, "type", (long)change.Type);
-            json.WritePropertyName("kv");
-            WritePair(json, change.Kv);
-            json.WriteEndObject();
-        }
-        json.WriteEndArray();
-        json.WriteNumber("CompactRevision", response.CompactRevision);
-        json.WriteBoolean("Canceled", response.Canceled);
-        json.WriteBoolean("Created", response.Created);
-    });
-
-    private static void WriteLine(Stream output, Action<Utf8JsonWriter> writeFields)
+    /// <summary>Writes a message, a list, or an object that is given as an array of names and values.</summary>
+    public static void Write(Stream output, object value)
     {
         using (var json = new Utf8JsonWriter(output))
-        {
-            json.WriteStartObject();
-            writeFields(json);
-            json.WriteEndObject();
-        }
+            WriteValue(json, value);
         output.WriteByte((byte)'\n');
     }
 
-    private static void WriteHeader(Utf8JsonWriter json, string name, ResponseHeader header)
+    // For watches and leases, etcdctl prints its client library's own types, whose fields are always present.
+    private static Field[] FieldsOf(IMessage message) => message switch
     {
-        json.WriteStartObject(name);
-        json.WriteNumber("cluster_id", header.ClusterId);
-        json.WriteNumber("member_id", header.MemberId);
-        WriteNumber(json, "revision", header.Revision);
-        json.WriteNumber("raft_term", header.RaftTerm);
-        json.WriteEndObject();
-    }
+        WatchResponse watch =>
+        [
+            ("Header", watch.Header), ("Events", watch.Events), ("CompactRevision", watch.CompactRevision),
+            ("Canceled", watch.Canceled), ("Created", watch.Created),
+        ],
+        LeaseGrantResponse lease =>
+            [.. FieldsOf(lease.Header), ("ID", lease.ID), ("TTL", lease.TTL), ("Error", lease.Error)],
+        LeaseKeepAliveResponse lease => [.. FieldsOf(lease.Header), ("ID", lease.ID), ("TTL", lease.TTL)],
+        LeaseTimeToLiveResponse lease =>
+        [
+            .. FieldsOf(lease.Header), ("id", lease.ID), ("ttl", lease.TTL), ("granted-ttl", lease.GrantedTTL),
+            ("keys", lease.Keys.Count > 0 ? lease.Keys : null),
+        ],
+        LeaseLeasesResponse list => [.. FieldsOf(list.Header), ("leases", list.Leases)],
+        LeaseStatus lease => [("id", lease.ID)],
+        _ =>
+        [
+            .. from member in message.Descriptor.Fields.InFieldNumberOrder()
+               let raw = member.Accessor.GetValue(message)
+               let value = raw is Enum ? Convert.ToInt64(raw, CultureInfo.InvariantCulture) : raw
+               where value is not (null or false or "" or 0L or 0UL or 0U or ByteString { IsEmpty: true }
+                   or IList { Count: 0 })
+               select (member.Name, value),
+        ],
+    };
 
-    private static void WritePair(Utf8JsonWriter json, KeyValue pair)
+    private static void WriteValue(Utf8JsonWriter json, object? value)
     {
-        json.WriteStartObject();
-        WriteBytes(json, "key", pair.Key);
-        WriteNumber(json, "create_revision", pair.CreateRevision);
-        WriteNumber(json, "mod_revision", pair.ModRevision);
-        WriteNumber(json, "version", pair.Version);
-        WriteBytes(json, "value", pair.Value);
-        WriteNumber(json, "lease", pair.Lease);
-        json.WriteEndObject();
-    }
-
-    private static void WriteNumber(Utf8JsonWriter json, string name, long value)
-    {
-        if (value != 0)
-            json.WriteNumber(name, value);
-    }
-
-    private static void WriteBytes(Utf8JsonWriter json, string name, ByteString value)
-    {
-        if (!value.IsEmpty)
-            json.WriteBase64String(name, value.Span);
+        switch (value is IMessage message ? FieldsOf(message) : value)
+        {
+            case Field[] fields:
+                json.WriteStartObject();
+                foreach ((string name, object? item) in fields)
+                {
+                    json.WritePropertyName(name);
+                    WriteValue(json, item);
+                }
+                json.WriteEndObject();
+                break;
+            case IList items:
+                json.WriteStartArray();
+                foreach (object item in items)
+                    WriteValue(json, item);
+                json.WriteEndArray();
+                break;
+            case ByteString bytes:
+                json.WriteBase64StringValue(bytes.Span);
+                break;
+            case string text:
+                json.WriteRawValue(new StringBuilder().AppendQuoted(text).ToString());
+                break;
+            case bool flag:
+                json.WriteBooleanValue(flag);
+                break;
+            case null:
+                json.WriteNullValue();
+                break;
+            default:
+                json.WriteNumberValue(Convert.ToDecimal(value, CultureInfo.InvariantCulture));
+                break;
+        }
     }
 }

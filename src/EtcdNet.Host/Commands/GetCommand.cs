@@ -3,25 +3,36 @@ using EtcdNet.Hosting.Common;
 using EtcdNet.Hosting.Configuration.Flags;
 using EtcdNet.Protocol.Etcdserverpb;
 using Google.Protobuf;
+using static EtcdNet.Protocol.Etcdserverpb.RangeRequest.Types;
 
 namespace EtcdNet.Host.Commands;
 
 /// <summary><c>etcdnet get</c>.</summary>
 internal static class GetCommand
 {
+    // In the order of SortTarget.
+    private static readonly string[] s_targets = ["KEY", "VERSION", "CREATE", "MODIFY", "VALUE"];
+
     public static Command Definition { get; } = new("get", KeyArguments.Words, """
         Reads a key or a range of keys.
         RANGE_END is exclusive. On a terminal, control characters and invalid UTF-8 are shown as escapes.
         """,
     [
         KeyArguments.Prefix,
+        KeyArguments.FromKey,
         Command.Flag("keys-only", FlagKind.Bool, "false", "Read only the keys."),
         Command.Flag("print-value-only", FlagKind.Bool, "false", "Print only the values, in the simple format."),
         Command.Flag("limit", FlagKind.Int, "0", "Maximum number of keys; 0 for no limit."),
         Command.Flag("rev", FlagKind.Int, "0", "Revision to read; 0 for the current one."),
-        Command.Flag("consistency", FlagKind.Choice, "l", "Linearizable (l), or serializable (s), which may be stale.")
-            with { Choices = ["l", "s"] },
-        .. ClientCommand.Flags("simple"),
+        Command.Switch("count-only", "Print only the number of keys."),
+        Command.Flag("sort-by", FlagKind.Choice, "KEY", "Sort by KEY, VERSION, CREATE, MODIFY or VALUE.")
+            with { Choices = s_targets, IgnoresCase = true },
+        Command.Flag("order", FlagKind.Choice, "ASCEND", "Sort order: ASCEND or DESCEND.")
+            with { Choices = ["ASCEND", "DESCEND"], IgnoresCase = true },
+        KeyArguments.Consistency,
+        .. ClientCommand.ConnectionFlags(),
+        Command.Flag("write-out", FlagKind.Choice, "simple", "Output format: simple, table, json, or a count's fields.")
+            with { Choices = ["simple", "table", "json", "fields"] },
     ], RunAsync);
 
     private static async Task<int> RunAsync(CommandCall call)
@@ -38,10 +49,23 @@ internal static class GetCommand
             Limit = KeyArguments.NotNegative(call, "limit"),
             Revision = KeyArguments.NotNegative(call, "rev"),
             Serializable = call.Flags.Text("consistency") == "s",
+            CountOnly = call.Flags.Bool("count-only"),
+            SortTarget = (SortTarget)s_targets.IndexOf(call.Flags.Text("sort-by").ToUpperInvariant()),
         };
-        var client =
-            new KeyValueClient(await ClientCommand.ReadOptionsAsync(call, Definition.Flags).ConfigureAwait(false));
-        new KeyPrinter(call).Print(await client.RangeAsync(request).ConfigureAwait(false), valuesOnly);
+        // Without an order, the server applies the limit before it sorts. Keys ascend anyway.
+        if (call.Flags.Text("order").Equals("DESCEND", StringComparison.OrdinalIgnoreCase))
+            request.SortOrder = SortOrder.Descend;
+        else if (request.SortTarget != SortTarget.Key)
+            request.SortOrder = SortOrder.Ascend;
+        if (call.Flags.Text("write-out") == "fields" && !request.CountOnly)
+            throw CommandArguments.Wrong("--write-out=fields is only for --count-only");
+        using var client =
+            new ClusterClient(await ClientCommand.ReadOptionsAsync(call, Definition.Flags).ConfigureAwait(false));
+        var response = await client.ReadAsync<RangeResponse>("KV/Range", request).ConfigureAwait(false);
+        if (request.CountOnly)
+            new KeyPrinter(call).PrintCount(response);
+        else
+            new KeyPrinter(call).Print(response, valuesOnly);
         return 0;
     }
 }

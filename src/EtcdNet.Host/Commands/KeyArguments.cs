@@ -1,3 +1,4 @@
+using System.Globalization;
 using EtcdNet.Hosting.Common;
 using EtcdNet.Hosting.Configuration.Flags;
 using EtcdNet.StateMachine.Inspection;
@@ -5,29 +6,65 @@ using Google.Protobuf;
 
 namespace EtcdNet.Host.Commands;
 
-/// <summary>The arguments that select keys and revisions in <c>get</c>, <c>del</c> and <c>watch</c>.</summary>
+/// <summary>The arguments that select keys, revisions and leases.</summary>
 internal static class KeyArguments
 {
     /// <summary>The positional arguments.</summary>
     public const string Words = "KEY [RANGE_END]";
 
+    private const string ConsistencyHelp = "Linearizable (l), or serializable (s), which may be stale.";
+
     /// <summary>The <c>--prefix</c> flag.</summary>
     public static Flag Prefix { get; } =
         Command.Flag("prefix", FlagKind.Bool, "false", "Select all keys that start with KEY.");
 
-    /// <summary>Returns the selected range. The end is empty for a single key.</summary>
-    public static (ByteString Key, ByteString End) Range(CommandCall call)
+    /// <summary>The <c>--from-key</c> flag.</summary>
+    public static Flag FromKey { get; } = Command.Switch("from-key", "Select KEY and all keys that sort after it.");
+
+    /// <summary>The <c>--prev-kv</c> flag.</summary>
+    public static Flag PreviousValue { get; } = Command.Switch("prev-kv", "Also print the previous keys and values.");
+
+    /// <summary>The <c>--consistency</c> flag.</summary>
+    public static Flag Consistency { get; } =
+        Command.Flag("consistency", FlagKind.Choice, "l", ConsistencyHelp) with { Choices = ["l", "s"] };
+
+    /// <summary>Returns the range that starts at a positional argument. The end is empty for a single key.</summary>
+    public static (ByteString Key, ByteString End) Range(CommandCall call, int first = 0)
     {
-        ByteString key = ArgumentEncoding.BytesOf(call, 0);
-        if (!call.Flags.Bool(Prefix.Name))
-            return (key, ArgumentEncoding.BytesOf(call, 1));
-        if (call.Words.Count > 1)
-            throw new ConfigurationException("--prefix cannot be combined with RANGE_END", exitCode: 2);
-        if (key.IsEmpty)
-            return (ByteString.CopyFromUtf8("\0"), ByteString.CopyFromUtf8("\0"));
-        byte[] end = KeySelection.EndOf(key.Span) ?? [0];
-        return (key, ByteString.CopyFrom(end));
+        ByteString key = ArgumentEncoding.BytesOf(call, first), zero = ByteString.CopyFromUtf8("\0");
+        bool isPrefix = call.Flags.Bool(Prefix.Name);
+        bool isOpen = call.Flags.IsGiven(FromKey.Name) && call.Flags.Bool(FromKey.Name);
+        if (!isPrefix && !isOpen)
+            return (key, ArgumentEncoding.BytesOf(call, first + 1));
+        if (isPrefix && isOpen)
+            throw CommandArguments.Wrong("--prefix cannot be combined with --from-key");
+        if (call.Words.Count > first + 1)
+            throw CommandArguments.Wrong($"--{(isPrefix ? Prefix : FromKey).Name} cannot be combined with RANGE_END");
+        return key.IsEmpty ? (zero, zero) : (key, isPrefix ? EndOfPrefix(key) : zero);
     }
+
+    /// <summary>Returns the end of the range of all keys with a prefix.</summary>
+    public static ByteString EndOfPrefix(ByteString prefix)
+    {
+        byte[] end = KeySelection.EndOf(prefix.Span) ?? [0];
+        return ByteString.CopyFrom(end);
+    }
+
+    /// <summary>Parses a lease ID. The name is that of the argument, for the error message.</summary>
+    public static long Lease(string text, string name)
+    {
+        bool isNegative = text.StartsWith('-');
+        ReadOnlySpan<char> digits = text.AsSpan(isNegative ? 1 : 0);
+        if (!long.TryParse(digits, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out long id) || id < 0)
+            throw CommandArguments.Wrong($"{name} must be a hexadecimal lease ID, not \"{text}\"");
+        return isNegative ? -id : id;
+    }
+
+    /// <summary>Parses a decimal integer. The name is that of the argument, for the error message.</summary>
+    public static long Number(string text, string name) =>
+        long.TryParse(text, NumberStyles.Integer, CultureInfo.InvariantCulture, out long number)
+            ? number
+            : throw CommandArguments.Wrong($"{name} must be an integer, not \"{text}\"");
 
     /// <summary>Returns the value of an integer flag that must not be negative.</summary>
     public static long NotNegative(CommandCall call, string name) => call.Flags.Integer(name) is >= 0 and var value

@@ -18,28 +18,29 @@ internal sealed class KeyPrinter(CommandCall call)
     /// <summary>Whether the output is a pipe that its reader has closed.</summary>
     public bool IsClosed => call.Terminal.RawOutput is StandardStream { IsBroken: true };
 
-    public void Print(PutResponse response) => Print(
-        output => output.Write("OK\n"u8),
-        output => EtcdctlJson.Write(output, response),
-        () => new TextTable("REVISION").Add($"{response.Header.Revision}"));
+    public void Print(PutResponse response) => PrintWrite(response, "OK", response.PrevKv is { } pair ? [pair] : [],
+        new TextTable("REVISION").Add($"{response.Header.Revision}"));
 
-    public void Print(DeleteRangeResponse response) => Print(
-        output => output.Write(Encoding.UTF8.GetBytes($"{response.Deleted}\n")),
-        output => EtcdctlJson.Write(output, response),
-        () => new TextTable("DELETED", "REVISION").Add($"{response.Deleted}", $"{response.Header.Revision}"));
+    public void Print(DeleteRangeResponse response) => PrintWrite(response, $"{response.Deleted}", response.PrevKvs,
+        new TextTable("DELETED", "REVISION").Add($"{response.Deleted}", $"{response.Header.Revision}"));
 
     public void Print(RangeResponse response, bool valuesOnly) => Print(
-        output =>
-        {
-            foreach (KeyValue pair in response.Kvs)
-            {
-                if (!valuesOnly)
-                    WriteLine(output, pair.Key);
-                WriteLine(output, pair.Value);
-            }
-        },
+        output => WritePairs(output, response.Kvs, valuesOnly),
         output => EtcdctlJson.Write(output, response),
-        () => TableOf(response));
+        () => TableOf(response.Kvs));
+
+    public void PrintCount(RangeResponse response) => Print(
+        output => output.Write(Encoding.UTF8.GetBytes(_format != "fields" ? $"{response.Count}\n" : $"""
+            "ClusterID" : {response.Header.ClusterId}
+            "MemberID" : {response.Header.MemberId}
+            "Revision" : {response.Header.Revision}
+            "RaftTerm" : {response.Header.RaftTerm}
+            "More" : {(response.More ? "true" : "false")}
+            "Count" : {response.Count}
+
+            """)),
+        output => EtcdctlJson.Write(output, response),
+        () => new TextTable("COUNT").Add($"{response.Count}"));
 
     public void Print(WatchResponse response) => Print(
         output =>
@@ -56,10 +57,10 @@ internal sealed class KeyPrinter(CommandCall call)
 
     private static string NameOf(Event change) => change.Type == Event.Types.EventType.Put ? "PUT" : "DELETE";
 
-    private static TextTable TableOf(RangeResponse response)
+    private static TextTable TableOf(IEnumerable<KeyValue> pairs)
     {
         TextTable table = new TextTable("KEY", "REVISION", "VERSION", "LEASE", "VALUE").AlignRight(1, 2);
-        foreach (KeyValue pair in response.Kvs)
+        foreach (KeyValue pair in pairs)
         {
             table.Add(
                 TerminalText.Escape(pair.Key.Span),
@@ -83,6 +84,26 @@ internal sealed class KeyPrinter(CommandCall call)
                 TerminalText.Escape(change.Kv.Value.Span));
         }
         return table;
+    }
+
+    private void PrintWrite(IMessage response, string result, IReadOnlyList<KeyValue> previous, TextTable summary) =>
+        Print(
+            output =>
+            {
+                WriteLine(output, ByteString.CopyFromUtf8(result));
+                WritePairs(output, previous, valuesOnly: false);
+            },
+            output => EtcdctlJson.Write(output, response),
+            () => previous.Count > 0 ? TableOf(previous) : summary);
+
+    private void WritePairs(Stream output, IEnumerable<KeyValue> pairs, bool valuesOnly)
+    {
+        foreach (KeyValue pair in pairs)
+        {
+            if (!valuesOnly)
+                WriteLine(output, pair.Key);
+            WriteLine(output, pair.Value);
+        }
     }
 
     private void WriteLine(Stream output, ByteString bytes)

@@ -6,11 +6,11 @@ namespace EtcdNet.Host.Commands;
 internal static class PasswordPrompt
 {
     /// <summary>Reads the password from the console, or from the first line of redirected input.</summary>
-    public static string Ask(CommandTerminal terminal)
+    public static string Ask(CommandTerminal terminal, string prompt = "Password: ")
     {
         if (Console.IsInputRedirected)
-            return terminal.Input.ReadLine() ?? "";
-        terminal.Error.Write("Password: ");
+            return terminal.Input.ReadLine()?.TrimStart('\uFEFF') ?? "";
+        terminal.Error.Write(prompt);
         var typed = new StringBuilder();
         for (ConsoleKeyInfo key = Console.ReadKey(intercept: true); key.Key != ConsoleKey.Enter; key = Console.ReadKey(intercept: true))
         {

@@ -1,4 +1,3 @@
-using System.Globalization;
 using System.Text;
 using EtcdNet.Host.Client;
 using EtcdNet.Hosting.Common;
@@ -19,6 +18,9 @@ internal static class PutCommand
         """,
     [
         Command.Flag("lease", FlagKind.Text, "0", "ID of the lease to attach, in hexadecimal."),
+        Command.Switch("ignore-value", "Keep the key's current value."),
+        Command.Switch("ignore-lease", "Keep the key's current lease."),
+        KeyArguments.PreviousValue,
         .. ClientCommand.Flags("simple"),
     ], RunAsync);
 
@@ -28,30 +30,28 @@ internal static class PutCommand
         {
             Key = ArgumentEncoding.BytesOf(call, 0),
             Value = ArgumentEncoding.BytesOf(call, 1),
-            Lease = ParseLease(call.Flags.Text("lease")),
+            Lease = KeyArguments.Lease(call.Flags.Text("lease"), "--lease"),
+            PrevKv = call.Flags.Bool("prev-kv"),
+            IgnoreValue = call.Flags.Bool("ignore-value"),
+            IgnoreLease = call.Flags.Bool("ignore-lease"),
         };
+        if (request.IgnoreValue && call.Words.Count > 1)
+            throw CommandArguments.Wrong("--ignore-value cannot be combined with VALUE");
+        bool readsInput = call.Words.Count == 1 && !request.IgnoreValue;
         ClientOptions options =
             await ClientCommand.ReadWithoutPromptAsync(call, Definition.Flags).ConfigureAwait(false);
-        if (call.Words.Count == 1 && Console.IsInputRedirected && ClientFlags.LacksPassword(options, call.Flags))
+        if (readsInput && Console.IsInputRedirected && ClientFlags.LacksPassword(options, call.Flags))
         {
             throw new ConfigurationException(
                 "standard input cannot hold both the password and the value: set --password or ETCDCTL_PASSWORD",
                 exitCode: 2);
         }
         options = ClientCommand.WithPassword(options, call);
-        if (call.Words.Count == 1)
+        if (readsInput)
             request.Value = ReadValue(call.Terminal);
-        new KeyPrinter(call).Print(await new KeyValueClient(options).PutAsync(request).ConfigureAwait(false));
+        using var client = new ClusterClient(options);
+        new KeyPrinter(call).Print(await client.WriteAsync<PutResponse>("KV/Put", request).ConfigureAwait(false));
         return 0;
-    }
-
-    private static long ParseLease(string text)
-    {
-        bool isNegative = text.StartsWith('-');
-        ReadOnlySpan<char> digits = text.AsSpan(isNegative ? 1 : 0);
-        if (!long.TryParse(digits, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out long id) || id < 0)
-            throw new ConfigurationException($"--lease must be a hexadecimal lease ID, not \"{text}\"", exitCode: 2);
-        return isNegative ? -id : id;
     }
 
     private static ByteString ReadValue(CommandTerminal terminal)

@@ -1,5 +1,6 @@
 using System.Globalization;
 using EtcdNet.Host.Client;
+using EtcdNet.Host.Terminal;
 using EtcdNet.Hosting.Configuration.Flags;
 using EtcdNet.Storage.Bolt;
 using EtcdNet.Storage.Snapshots;
@@ -35,18 +36,8 @@ internal static class SnapshotStatusCommand
         {
             "json" => $$"""{"hash":{{status.Hash}},"revision":{{status.Revision}},"totalKey":{{status.TotalKeys}},"totalSize":{{status.TotalSize}}}""" + "\n",
             "fields" => $"\"Hash\" : {status.Hash}\n\"Revision\" : {status.Revision}\n\"Keys\" : {status.TotalKeys}\n\"Size\" : {status.TotalSize}\n",
-            "table" => Table(values),
+            "table" => string.Join('\n', BoxTable.Lines(BoxTable.Unicode, s_titles, values)) + "\n",
             _ => string.Join(", ", values) + "\n",
         };
     }
-
-    private static string Table(string[] values)
-    {
-        int[] widths = [.. values.Zip(s_titles, static (value, title) => Math.Max(value.Length, title.Length))];
-        string[] lines = [.. widths.Select(static width => new string('─', width + 2))];
-        return $"┌{string.Join('┬', lines)}┐\n│{string.Join('│', s_titles.Zip(widths, Center))}│\n├{string.Join('┼', lines)}┤\n"
-            + $"│{string.Join('│', values.Zip(widths, static (value, width) => $" {value.PadLeft(width)} "))}│\n└{string.Join('┴', lines)}┘\n";
-    }
-
-    private static string Center(string title, int width) => $" {title.PadLeft(title.Length + ((width - title.Length) / 2)).PadRight(width)} ";
 }

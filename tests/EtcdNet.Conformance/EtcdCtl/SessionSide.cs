@@ -16,6 +16,9 @@ internal sealed partial class SessionSide(ServerProcess server, string program, 
     private readonly List<(string Value, string Name)> _names = [];
     private readonly Dictionary<string, string> _variables = [];
 
+    /// <summary>The client that runs the commands.</summary>
+    public string Program { get; set; } = program;
+
     /// <summary>Reads the server's IDs.</summary>
     public async Task BeginAsync()
     {
@@ -37,7 +40,7 @@ internal sealed partial class SessionSide(ServerProcess server, string program, 
     }
 
     private Task<CommandResult> RunAsync(IReadOnlyList<string> words, string? input) =>
-        Command.RunAsync(program, ["--endpoints", server.Endpoint, .. words], input, EtcdCtlPrograms.Environment);
+        Command.RunAsync(Program, ["--endpoints", server.Endpoint, .. words], input, EtcdCtlPrograms.Environment);
 
     private async Task<CommandResult> PostAsync(List<string> words)
     {

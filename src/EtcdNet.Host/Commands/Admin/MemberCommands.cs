@@ -1,0 +1,124 @@
+using System.Globalization;
+using System.Text.RegularExpressions;
+using EtcdNet.Host.Client;
+using EtcdNet.Hosting.Client;
+using EtcdNet.Hosting.Configuration.Flags;
+using EtcdNet.Protocol.Etcdserverpb;
+
+namespace EtcdNet.Host.Commands.Admin;
+
+/// <summary><c>etcdnet member</c> and <c>etcdnet move-leader</c>.</summary>
+internal static partial class MemberCommands
+{
+    private static readonly Flag s_peerUrls =
+        Command.Flag("peer-urls", FlagKind.List, "", "Comma-separated peer URLs of the member. Required.");
+
+    public static IReadOnlyList<Command> All { get; } =
+    [
+        AdminCall.Define("member list", "", "Lists the members.", ListAsync, KeyArguments.Consistency),
+        AdminCall.Define("member add", "NAME", """
+            Adds a member, and prints the variables to start it with.
+            A voter counts toward the quorum at once, even before it runs. Prefer --learner, and promote it later.
+            """, AddAsync, s_peerUrls, Command.Switch("learner", "Add a member that does not vote.")),
+        AdminCall.Define("member promote", "ID", "Makes a learner that has caught up a voter.",
+            static call => call.WriteAsync<MemberPromoteResponse>(
+                "Cluster/MemberPromote", new MemberPromoteRequest { ID = IdOf(call) },
+                response => [Changed(IdOf(call), "promoted in", response.Header)])),
+        AdminCall.Define("member update", "ID", "Changes the peer URLs of a member.",
+            static call => call.WriteAsync<MemberUpdateResponse>(
+                "Cluster/MemberUpdate", new MemberUpdateRequest { ID = IdOf(call), PeerURLs = { PeerUrlsOf(call) } },
+                response => [Changed(IdOf(call), "updated in", response.Header)]), s_peerUrls),
+        AdminCall.Define("member remove", "ID", "Removes a member.",
+            static call => call.WriteAsync<MemberRemoveResponse>(
+                "Cluster/MemberRemove", new MemberRemoveRequest { ID = IdOf(call) },
+                response => [Changed(IdOf(call), "removed from", response.Header)])),
+        AdminCall.Define("move-leader", "ID", """
+            Transfers the leadership to a member.
+            --endpoints must include the current leader.
+            """, MoveLeaderAsync),
+    ];
+
+    private static Task ListAsync(AdminCall call) => call.ReadAsync<MemberListResponse>(
+        "Cluster/MemberList", new MemberListRequest { Linearizable = call.Flags.Text("consistency") == "l" },
+        response => call.Table(
+            ["ID", "STATUS", "NAME", "PEER ADDRS", "CLIENT ADDRS", "IS LEARNER"],
+            response.Members.Select(static member => new[]
+            {
+                $"{member.ID:x}", member.Name.Length > 0 ? "started" : "unstarted", member.Name,
+                string.Join(',', member.PeerURLs), string.Join(',', member.ClientURLs),
+                member.IsLearner ? "true" : "false",
+            })));
+
+    private static Task AddAsync(AdminCall call)
+    {
+        string name = call[0];
+        var request = new MemberAddRequest { PeerURLs = { PeerUrlsOf(call) }, IsLearner = call.Flags.Bool("learner") };
+        return call.WriteAsync<MemberAddResponse>("Cluster/MemberAdd", request, response =>
+        [
+            Changed(response.Member.ID, "added to", response.Header),
+            "",
+            Variable("NAME", [name]),
+            Variable("INITIAL_CLUSTER",
+                from member in response.Members
+                from url in member.PeerURLs
+                select $"{(member.ID == response.Member.ID ? name : member.Name)}={url}"),
+            Variable("INITIAL_ADVERTISE_PEER_URLS", request.PeerURLs),
+            Variable("INITIAL_CLUSTER_STATE", ["existing"]),
+        ]);
+
+        // Scripts evaluate these lines, so a name must stay text in a shell.
+        static string Variable(string key, IEnumerable<string> items) =>
+            $"ETCD_{key}=\"{SpecialInQuotes().Replace(string.Join(',', items), @"\$0")}\"";
+    }
+
+    private static async Task MoveLeaderAsync(AdminCall call)
+    {
+        var request = new MoveLeaderRequest { TargetID = IdOf(call) };
+        var reasons = new List<string>();
+        foreach (EtcdUrl endpoint in call.Options.Endpoints)
+        {
+            using var client = new ClusterClient(call.Options with { Endpoints = [endpoint] });
+            StatusResponse status;
+            try
+            {
+                status = await client.ReadAsync<StatusResponse>("Maintenance/Status", new StatusRequest())
+                    .ConfigureAwait(false);
+            }
+            catch (ClientCallException error)
+            {
+                reasons.Add(error.Message);
+                continue;
+            }
+            if (status.Leader != status.Header.MemberId)
+            {
+                reasons.Add($"{endpoint}: {(status.Leader == 0 ? "has no leader" : $"follows {status.Leader:x}")}");
+                continue;
+            }
+            await (call with { Client = client }).WriteAsync<MoveLeaderResponse>("Maintenance/MoveLeader", request,
+                _ => [$"Leadership transferred from {status.Leader:x} to {request.TargetID:x}"]).ConfigureAwait(false);
+            return;
+        }
+        throw new IOException($"cannot find the leader among --endpoints:\n  {string.Join("\n  ", reasons)}");
+    }
+
+    private static string Changed(ulong id, string how, ResponseHeader header) =>
+        $"Member {id,16:x} {how} cluster {header.ClusterId,16:x}";
+
+    private static ulong IdOf(AdminCall call) =>
+        ulong.TryParse(call[0], NumberStyles.HexNumber, CultureInfo.InvariantCulture, out ulong id) && id != 0
+            ? id
+            : throw CommandArguments.Wrong($"\"{call[0]}\" is not a member ID; 'etcdnet member list' shows the IDs");
+
+    private static IReadOnlyList<string> PeerUrlsOf(AdminCall call)
+    {
+        IReadOnlyList<string> urls = call.Flags.List(s_peerUrls.Name);
+        if (urls.Count == 0)
+            throw CommandArguments.Wrong("--peer-urls is required");
+        return EtcdUrl.TryParseList(urls, out _) is { } error
+            ? throw CommandArguments.Wrong($"--peer-urls: {error}")
+            : urls;
+    }
+
+    [GeneratedRegex("[\"$`\\\\]")]
+    private static partial Regex SpecialInQuotes();
+}

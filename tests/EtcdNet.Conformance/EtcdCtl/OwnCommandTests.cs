@@ -1,0 +1,55 @@
+using EtcdNet.Testing.Processes;
+
+namespace EtcdNet.Conformance.EtcdCtl;
+
+/// <summary>
+/// Runs each session with etcdctl on one etcd and with etcdnet on another. A command must succeed with the same output
+/// or fail with the same server error.
+/// </summary>
+public sealed class OwnCommandTests
+{
+    [Theory]
+    [InlineData("auth.txt")]
+    [InlineData("cluster.txt")]
+    [InlineData("keys.txt")]
+    [InlineData("leases.txt")]
+    public async Task Etcdnet_prints_what_etcdctl_prints(string file)
+    {
+        ServerTarget.RequireEtcdNet();
+        await using ServerProcess first = await ServerProcess.StartAsync(ServerTarget.Oracle, null, "--bcrypt-cost=4");
+        await using ServerProcess second = await ServerProcess.StartAsync(ServerTarget.Oracle, null, "--bcrypt-cost=4");
+        using var http = new HttpClient();
+        (string etcdctl, string etcdnet) = (EtcdCtlPrograms.Newer, ServerTarget.EtcdNet.Binary);
+        SessionSide theirs = new(first, etcdctl, http), ours = new(second, etcdctl, http);
+        await theirs.BeginAsync();
+        await ours.BeginAsync();
+        var lines = SessionLine.ReadAll(Path.Combine(AppContext.BaseDirectory, "EtcdCtl", "Sessions", file));
+        Assert.True(lines.Count(IsShared) > lines.Count / 2);
+        var wrong = new List<string>();
+        foreach (SessionLine line in lines)
+        {
+            // The other lines still run, because later ones depend on their effects.
+            ours.Program = IsShared(line) ? etcdnet : etcdctl;
+            var results = await Task.WhenAll(theirs.RunAsync(line), ours.RunAsync(line));
+            var (expected, actual) = (results[0], results[1]);
+            string cause = expected.Printed.Split("Error: etcdserver: ") is [_, var rest] ? rest.Trim() : "";
+            bool isSame = line.Fails
+                ? actual.ExitCode is 1 or 2 && actual.Printed.Contains(cause, StringComparison.Ordinal)
+                : actual == expected;
+            if (IsShared(line) && !isSame)
+                wrong.Add($"{line}\n--- etcdctl {expected}\n--- etcdnet {actual}");
+        }
+        Assert.True(wrong.Count == 0, string.Join('\n', wrong));
+    }
+
+    /// <summary>Whether both programs offer a command line. The command reference lists the differences.</summary>
+    private static bool IsShared(SessionLine line) => line.Command switch
+    {
+        var words when words.Contains("--count-only") => words.Contains("fields"),
+        var words when words.Contains("fields") || words.Contains("--hex") => false,
+        ["get" or "put", .., "table"] or ["get", .., "--rev", "-1"] => false,
+        ["get" or "put" or "del" or "compaction" or "defrag", ..] or ["endpoint", "hashkv", ..] => true,
+        ["member" or "user" or "role" or "auth" or "alarm" or "lease" or "move-leader", ..] => true,
+        _ => false,
+    };
+}
