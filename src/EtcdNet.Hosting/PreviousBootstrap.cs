@@ -74,7 +74,7 @@ internal sealed class PreviousBootstrap(EtcdOptions options, ILogger log)
             return;
         string advertised = string.Join(',', options.InitialAdvertisePeerUrls);
         _log.ForContext("stored-peer-urls", self.PeerUrls.ToArray())
-            .ForContext("command", $"etcdctl member update {memberId:x} --peer-urls={advertised}")
+            .ForContext("command", $"etcdnet member update {memberId:x} --peer-urls={advertised}")
             .Warning("peers cannot connect to this member, because its stored peer URLs have another scheme than its "
                 + "listeners; restore the previous TLS settings, or update the URLs while the cluster has a quorum");
     }

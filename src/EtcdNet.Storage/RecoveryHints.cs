@@ -7,11 +7,11 @@ namespace EtcdNet.Storage;
 public static class RecoveryHints
 {
     /// <summary>Follows any advice that adds a member by hand.</summary>
-    public const string WithJoin = "With --etcdnet-join, skip the etcdctl commands: an empty member adds itself";
+    public const string WithJoin = "With --etcdnet-join, skip the member commands: an empty member adds itself";
 
     /// <summary>How to replace a member of a cluster.</summary>
     public const string ReplaceMember =
-        "run 'etcdctl member remove' and 'etcdctl member add' for this member, then start it with "
+        "run 'etcdnet member remove' and 'etcdnet member add' for this member, then start it with "
         + "--initial-cluster-state=existing and an empty data directory (and --wal-dir, if any). " + WithJoin;
 
     /// <summary>The advice for a member that cannot start because its data is damaged.</summary>
@@ -26,7 +26,7 @@ public static class RecoveryHints
     /// <summary>The advice for damage that is found while the member runs.</summary>
     public const string WhileRunning =
         "Check the disk. If the cluster has other members: restart this member, and it fetches their state. "
-        + "If this is the only member: first copy the keys that are still readable ('etcdctl get'), because "
+        + "If this is the only member: first copy the keys that are still readable ('etcdnet get'), because "
         + "'snapshot save' fails on damaged data and the member may not start again; then restore the newest snapshot";
 
     /// <summary>The advice for files in a format version that this release does not support.</summary>

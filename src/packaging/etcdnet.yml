@@ -20,7 +20,7 @@ initial-advertise-peer-urls: http://localhost:2380
 # The initial members, each as NAME=PEER-URL. Ignored once the member has data.
 initial-cluster: etcd1=http://localhost:2380
 initial-cluster-token: etcd-cluster
-# Use "existing" to join a running cluster, after running "etcdctl member add".
+# Use "existing" to join a running cluster, after running "etcdnet member add".
 initial-cluster-state: new
 
 # Store size in bytes above which writes are rejected (0 means 2 GiB).

@@ -14,9 +14,9 @@ internal static class ScaleDownPlan
     {
         List<Member> named = [.. members.Where(static member => member.Name.Length > 0)];
         if (named.Find(static member => Ordinal(member) < 0) is { } odd)
-            throw Invalid($"the name {odd.Name} does not end in an ordinal; use 'etcdctl member remove'");
+            throw Invalid($"the name {odd.Name} does not end in an ordinal; use 'etcdnet member remove'");
         if (named.Find(member => Prefix(member) != Prefix(named[0])) is { } other)
-            throw Invalid($"{named[0].Name} and {other.Name} have different prefixes; use 'etcdctl member remove'");
+            throw Invalid($"{named[0].Name} and {other.Name} have different prefixes; use 'etcdnet member remove'");
         List<Member> staying = [];
         while (staying.Count < size)
         {
@@ -26,7 +26,7 @@ internal static class ScaleDownPlan
             staying.Add(found is [var only]
                 ? only
                 : throw Invalid($"the members numbered 0 to {size - 1} must stay, but {found.Count} names end in the "
-                    + $"ordinal {staying.Count}; for other names, use 'etcdctl member remove'"));
+                    + $"ordinal {staying.Count}; for other names, use 'etcdnet member remove'"));
         }
         return staying;
     }

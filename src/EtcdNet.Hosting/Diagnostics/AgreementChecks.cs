@@ -94,7 +94,7 @@ internal static class AgreementChecks
             $"{odd.Name()} differs from the majority. Save its data, remove it, then add it again with an empty data "
             + "directory. Data that only this member has is lost from the cluster.",
             ShellCommand.Etcdnet(report, $"snapshot save {odd.HexId()}.db", odd) + " && "
-            + ShellCommand.Etcdctl(report, $"member remove {odd.HexId()}", trusted));
+            + ShellCommand.Etcdnet(report, $"member remove {odd.HexId()}", trusted));
     }
 
     private static string HashOf(MemberReport member) => $"{member.Hash!.Hash}";

@@ -20,7 +20,7 @@ internal static class CoverageCheck
             findings.Add(Finding.Problem("endpoint-unchecked", Finding.Error,
                 Wording.Sentence($"Some endpoints could not be checked: {string.Join("; ", report.SilentEndpoints)}"),
                 Why, "Start the server at that address, or correct --endpoints. The command lists the members' URLs.",
-                ShellCommand.Etcdctl(report, "member list -w table")));
+                ShellCommand.Etcdnet(report, "member list --consistency s -w table")));
         }
         string[] gaps =
         [

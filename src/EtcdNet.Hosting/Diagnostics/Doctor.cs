@@ -40,7 +40,7 @@ internal static class Doctor
         Run("open-access", SecurityChecks.OpenAccess(report));
         // A compaction would discard the history that is needed to reconcile the members.
         foreach (DoctorFinding finding in findings.Where(finding => isSplit && finding.Problem == "space-history"))
-            (finding.Fix, finding.Command) = (Finding.SplitFirst, ShellCommand.Etcdctl(report, "alarm list"));
+            (finding.Fix, finding.Command) = (Finding.SplitFirst, ShellCommand.Etcdnet(report, "alarm list"));
         string[] order = [Finding.Error, Finding.Warning, Finding.Info, Finding.Skipped, Finding.Ok];
         return [.. order.SelectMany(severity => findings.Where(finding => finding.Severity == severity))];
 

@@ -14,8 +14,8 @@ internal static class HistoryChecks
 
     // A member of the wrong side can have the ID of a member of the right side, so the peer URL identifies it.
     private const string Repair = "Keep the data of both sides, and decide which is right: the side with a quorum may "
-        + "be the empty one. If the right side has a quorum, replace each other member there: run 'etcdctl member "
-        + "remove' if its peer URL is listed, then 'etcdctl member add', and start it with an empty data directory. If "
+        + "be the empty one. If the right side has a quorum, replace each other member there: run 'etcdnet member "
+        + "remove' if its peer URL is listed, then 'etcdnet member add', and start it with an empty data directory. If "
         + "it has none, remove no member: stop all of them, run 'etcdnet recover' on one with the right data (in etcd, "
         + $"--force-new-cluster), start it and add the others. {RecoveryHints.WithJoin}. See \"Members belong to "
         + "different histories\" in docs/operations/troubleshooting.md.";
@@ -62,8 +62,8 @@ internal static class HistoryChecks
                     $"{Label(member)} has stopped serving clients, because its state disagrees with a majority.",
                     "The data of this member has diverged, so the cluster tolerates one failure fewer.",
                     $"Read the log on the host of {member.Name()}, and keep a copy of its data directory. If the "
-                    + $"majority's data is right, replace the member: 'etcdctl member remove {member.HexId()}', an "
-                    + "empty data directory, 'etcdctl member add'. Otherwise restore all members from its snapshot. "
+                    + $"majority's data is right, replace the member: 'etcdnet member remove {member.HexId()}', an "
+                    + "empty data directory, 'etcdnet member add'. Otherwise restore all members from its snapshot. "
                     + $"{RecoveryHints.WithJoin}.",
                     ShellCommand.Log(member))),
         ];

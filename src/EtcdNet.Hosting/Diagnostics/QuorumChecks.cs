@@ -83,7 +83,8 @@ internal static class QuorumChecks
                 + $"enough members to work.{Causes(hidden)}",
                 "These members were not checked, so the fault tolerance is unknown. Their clients may fail too.",
                 "Add an address that works from here for each member to --endpoints, or correct the members' "
-                + "--advertise-client-urls.", ShellCommand.Etcdctl(report, "member list -w table")));
+                + "--advertise-client-urls.",
+                ShellCommand.Etcdnet(report, "member list --consistency s -w table")));
         }
         MemberReport[] isolated = [.. report.Members.Where(static m => m.HasLeader() == false && !m.IsStalled())];
         if (isolated.Length > 0 && report.Members.Any(static member => member.HasLeader() == true))
@@ -163,7 +164,7 @@ internal static class QuorumChecks
         // this member may be the only one with the right data.
         string replace = spare < 0 || isSplit ? ""
             : JoinCheck.IsEnabled(report) ? " If its data is lost, start it empty with --etcdnet-join to replace it."
-            : $" Only if it is permanently lost, run 'etcdctl member remove {member.HexId()}' and add a replacement. "
+            : $" Only if it is permanently lost, run 'etcdnet member remove {member.HexId()}' and add a replacement. "
                 + "A removed member cannot rejoin with its data.";
         return member.IsUnstarted() || member.Error?.Contains("refused", StringComparison.Ordinal) == true
             ? Finding.Problem("member-down", severity, measured, why,
@@ -207,10 +208,10 @@ internal static class QuorumChecks
         }
         return report.Members.FirstOrDefault(static member => member.Member.IsLearner) is { } learner
             ? Finding.Problem("voter-to-promote", severity, measured, why, $"Promote the learner {learner.Name()}.",
-                ShellCommand.Etcdctl(report, $"member promote {learner.HexId()}"))
+                ShellCommand.Etcdnet(report, $"member promote {learner.HexId()}"))
             : Finding.Problem("voter-to-add", severity, measured, why,
                 "Add a learner with its own NAME and PEER_URL, start it, then promote it.",
-                ShellCommand.Etcdctl(report, "member add NAME --learner --peer-urls PEER_URL"));
+                ShellCommand.Etcdnet(report, "member add NAME --learner --peer-urls PEER_URL"));
     }
 
     // The connections of a frozen process stay open, so they prove nothing about a member that fails to respond.

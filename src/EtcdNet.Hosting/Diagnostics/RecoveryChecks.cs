@@ -35,7 +35,7 @@ internal static class RecoveryChecks
     private static DoctorFinding Learner(MemberReport learner, ClusterReport report)
     {
         MemberReport? leader = Leader(report);
-        string promote = ShellCommand.Etcdctl(report, $"member promote {learner.HexId()}");
+        string promote = ShellCommand.Etcdnet(report, $"member promote {learner.HexId()}");
         const string Why = "A learner does not vote, so it adds no fault tolerance.";
         if (leader?.Metrics is { } metrics && metrics.Value(MetricNames.AutoPromoteWait) is { } wait)
         {

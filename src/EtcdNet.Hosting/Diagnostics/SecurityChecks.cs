@@ -127,9 +127,9 @@ internal static class SecurityChecks
             "Any process that can reach a client port can read and delete all keys.",
             "Set --client-cert-auth on all members, or enable authentication. Create users for your applications "
             + "first, because clients without credentials are then rejected.",
-            $"{ShellCommand.Etcdctl(report, "user add root")} && "
-            + $"{ShellCommand.Etcdctl(report, "user grant-role root root")} && "
-            + ShellCommand.Etcdctl(report, "auth enable"))];
+            $"{ShellCommand.Etcdnet(report, "user add root")} && "
+            + $"{ShellCommand.Etcdnet(report, "user grant-role root root")} && "
+            + ShellCommand.Etcdnet(report, "auth enable"))];
     }
 
     private static bool IsRemotePlaintext(string url) =>

@@ -50,12 +50,12 @@ internal static class SpaceChecks
     {
         const string Why = "The cluster rejects puts and new leases until the alarm is cleared.";
         string active = $"The NOSPACE alarm is active for {raisers}. ";
-        string disarm = mayDisarm ? ShellCommand.Etcdctl(report, "alarm disarm") : "";
+        string disarm = mayDisarm ? ShellCommand.Etcdnet(report, "alarm disarm") : "";
         DoctorFinding finding = Array.Find(Limits(report), static limit => limit.Excess >= 0) is { } limit
             ? Advise(limit, report, active, Why, disarm)
             : Finding.Problem("space-available", Finding.Error, active + "No member reports a shortage now.", Why,
                 $"The log of {raisers} names the limit that was reached. If it is the disk, check its free space.",
-                mayDisarm ? disarm : ShellCommand.Etcdctl(report, "alarm list"));
+                mayDisarm ? disarm : ShellCommand.Etcdnet(report, "alarm list"));
         finding.Severity = Finding.Error;
         if (!mayDisarm)
             finding.Fix += " Do not clear the alarms before the CORRUPT alarm is resolved.";
@@ -76,7 +76,7 @@ internal static class SpaceChecks
         string severity = limit.IsCritical ? Finding.Error : Finding.Warning, measured = prefix + limit.Text;
         string then = disarm.Length > 0 ? " && " + disarm : "";
         MemberReport[] voters = [.. report.Members.Where(static m => m.Responds() && !m.Member.IsLearner)];
-        string defragment = ShellCommand.Etcdctl(report, "defrag --command-timeout 5m", voters);
+        string defragment = ShellCommand.Etcdnet(report, "defrag --command-timeout 5m", voters);
         string usage = ShellCommand.Etcdnet(report, "usage");
         if (unused > needed && unused >= history)
         {
@@ -88,7 +88,7 @@ internal static class SpaceChecks
         {
             bool needsDefragment = limit.Resource == Resource.Disk || !voters.All(MemberFacts.IsEtcdNet);
             string fix = $"Compact, and set --auto-compaction-retention on all members. {StoreChecks.LosesHistory}";
-            string compact = ShellCommand.Etcdctl(report, $"compaction {revision} --physical --command-timeout 5m")
+            string compact = ShellCommand.Etcdnet(report, $"compaction {revision} --physical --command-timeout 5m")
                 + (needsDefragment ? " && " + defragment : "") + then;
             // Counts say nothing about sizes, so they do not justify a step that cannot be undone.
             (string cause, string advice, string command) = report.HistoryShare is null && limit.Resource != Resource.Memory

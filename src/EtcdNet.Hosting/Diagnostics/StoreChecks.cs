@@ -21,7 +21,7 @@ internal static class StoreChecks
             findings.Add(Finding.Problem("corrupt-alarm", Finding.Error, $"The CORRUPT alarm is active for {corrupt}.",
                 "A member's data differs from that of the others, so the cluster rejects writes.",
                 "Compare the hashes, and replace the member that differs, which discards its data. Only then run "
-                + "'etcdctl alarm disarm'.", ShellCommand.Etcdctl(report, "endpoint hashkv --cluster -w table")));
+                + "'etcdnet alarm disarm'.", ShellCommand.Etcdnet(report, "endpoint hashkv --cluster -w table")));
         }
         if (Raisers(report, AlarmType.Nospace) is { Length: > 0 } full)
             findings.Add(SpaceChecks.NoSpace(report, full, mayDisarm: findings.Count == 0));
@@ -46,7 +46,7 @@ internal static class StoreChecks
             "Without regular compaction, old versions of keys accumulate until they fill the quota.",
             "Set --auto-compaction-retention, for example to 1h, on all members. The command compacts once and keeps "
             + $"the last {RevisionsToKeep:N0} revisions. {LosesHistory}",
-            ShellCommand.Etcdctl(report, $"compaction {revision - RevisionsToKeep}"))];
+            ShellCommand.Etcdnet(report, $"compaction {revision - RevisionsToKeep}"))];
     }
 
     public static List<DoctorFinding> SlowWatchers(ClusterReport report)

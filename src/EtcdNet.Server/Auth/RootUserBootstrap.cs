@@ -43,8 +43,8 @@ internal sealed class RootUserBootstrap(
                 {
                     _log.Warning(
                         "ETCD_ROOT_PASSWORD is ignored: the cluster already has data or users. Authentication is off; "
-                        + "to enable it, run 'etcdctl user add root' if that user is missing, "
-                        + "and then 'etcdctl auth enable'");
+                        + "to enable it, run 'etcdnet user add root' if that user is missing, "
+                        + "and then 'etcdnet auth enable'");
                     return;
                 }
                 await proposer.ProposeAsync(await StepAsync(auth.Revision, cancellation).ConfigureAwait(false), cancellation).ConfigureAwait(false);

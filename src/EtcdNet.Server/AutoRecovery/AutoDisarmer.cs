@@ -79,7 +79,7 @@ internal sealed class AutoDisarmer(IRecoveryCluster cluster, TimeSpan period, Ti
         {
             return new Blocker(id, Blocker.Unknown,
                 $"its free space is unknown ({condition.Error ?? "its EtcdNet version does not report it"}). "
-                + "Check it, then run `etcdctl alarm disarm`");
+                + "Check it, then run `etcdnet alarm disarm`");
         }
         if (shortage.Length > 0)
             return new Blocker(id, Blocker.Full, shortage);

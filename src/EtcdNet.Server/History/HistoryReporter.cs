@@ -8,7 +8,7 @@ namespace EtcdNet.Server.History;
 internal sealed class HistoryReporter(TimeProvider time, ILogger log)
 {
     private const string Replace =
-        "run 'etcdctl member remove', move its data directory away, run 'etcdctl member add', and start it with "
+        "run 'etcdnet member remove', move its data directory away, run 'etcdnet member add', and start it with "
         + "--initial-cluster-state=existing. " + RecoveryHints.WithJoin;
 
     private static readonly TimeSpan s_interval = TimeSpan.FromSeconds(30);
@@ -47,7 +47,7 @@ internal sealed class HistoryReporter(TimeProvider time, ILogger log)
             + "and --initial-cluster-token as the other members, or finish restoring them",
         HistoryConflict.OtherCluster =>
             "it has the data of a cluster with another ID. To grow that cluster, stop all new members and empty their "
-            + "data directories. Then, one at a time, run 'etcdctl member add --learner' there, start the member with "
+            + "data directories. Then, one at a time, run 'etcdnet member add --learner' there, start the member with "
             + "the settings that the command prints, and promote it. If the peer's data is a leftover that is not "
             + "needed, empty its data directory instead",
         HistoryConflict.OtherHistory =>

@@ -56,7 +56,7 @@ public sealed class JoinRules
             one => one is { HasStarted: false, IsLearner: false } && one.PeerUrls.Equals(own.PeerUrls)))
         {
             return new JoinStep.Wait("leader", $"no leader responds{Failures(responses)}, and this member is listed as "
-                + "a voter that has never run. If you added it with 'etcdctl member add', start it once without "
+                + "a voter that has never run. If you added it with 'etcdnet member add', start it once without "
                 + "--etcdnet-join and with the settings that the command printed. Otherwise start the other members, "
                 + "or, if their data is lost, stop a member with data and run 'etcdnet recover' there");
         }

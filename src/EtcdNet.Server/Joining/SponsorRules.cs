@@ -33,7 +33,7 @@ internal static class SponsorRules
         {
             return new JoinStep.Wait("old-member", $"member {namesake.Id:x} has the same name, but the peer URL "
                 + $"{string.Join(',', namesake.PeerUrls)}; correct --name or --initial-advertise-peer-urls, or, if "
-                + $"that member is gone, run 'etcdctl member remove {namesake.Id:x}'");
+                + $"that member is gone, run 'etcdnet member remove {namesake.Id:x}'");
         }
         Member[] learners = [.. members.Where(static member => member.IsLearner)];
         if (learners.Length < learnersMax)

@@ -337,7 +337,7 @@ internal sealed class MemberStorage : IStateStore, IDisposable
         {
             string text = $"{store.Directory.Root} belongs to member {self.MemberId:x}, which was removed from cluster "
                 + $"{self.ClusterId:x} permanently; to rejoin, remove the directory and add the member again "
-                + "(etcdctl member add)";
+                + "(etcdnet member add)";
             throw new DataDirectoryException(text) { IsRemovedMember = true };
         }
         ConfState configuration = ConfStateCodec.Decode(machine.ConfState);

@@ -84,7 +84,7 @@ public sealed class DoctorAgreementTests
         {
             await fix.RunAsync();
             await cluster.EtcdctlAsync(fix.Finding.Fix.Split('\'').Single(
-                static part => part.StartsWith("etcdctl member remove", StringComparison.Ordinal))["etcdctl ".Length..],
+                static part => part.StartsWith("etcdnet member remove", StringComparison.Ordinal))["etcdnet ".Length..],
                 done: "not found");
             await cluster.StopAsync(2, wipe: true);
             await cluster.EtcdctlAsync($"member add m2 --peer-urls {cluster.Places[2].PeerUrl}", done: "already exist");

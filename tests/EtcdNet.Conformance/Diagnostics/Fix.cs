@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using EtcdNet.Conformance.EtcdCtl;
 using EtcdNet.Protocol.Etcdnetpb;
 using EtcdNet.Testing.Processes;
 
@@ -41,11 +40,12 @@ internal sealed class Fix(DoctorClient doctor, DoctorFinding[] findings) : IDisp
     {
         HasRun = true;
         string path = string.Join(':', Path.GetDirectoryName(DoctorClient.Target("etcdnet").Binary),
-            Path.GetDirectoryName(EtcdCtlPrograms.Newer), Environment.GetEnvironmentVariable("PATH"));
+            Environment.GetEnvironmentVariable("PATH"));
         foreach (DoctorFinding finding in findings.DistinctBy(static finding => finding.Command))
         {
             string command = values.Aggregate(finding.Command,
                 static (text, pair) => text.Replace(pair.Placeholder, pair.Value, StringComparison.Ordinal));
+            Assert.DoesNotContain("etcdctl ", $"{finding.Fix} {finding.Command}", StringComparison.Ordinal);
             string[] arguments = ["-c", $"{HostPrograms}; cd \"$0\" && {command} && env > env", _directory.Path];
             var environment = new Dictionary<string, string> { ["PATH"] = path };
             bool changesMembers = command.Contains(" member ", StringComparison.Ordinal)

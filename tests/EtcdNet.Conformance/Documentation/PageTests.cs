@@ -42,9 +42,9 @@ public sealed class PageTests
         new Mark("tests/run") { NotHere = "it is what runs this" },
         new Mark("etcdnet local-cluster") { Until = "Ctrl+C" },
         new Mark("etcdnet --name a") { Before = OtherFounders, Until = Ready },
-        new Mark("etcdctl member add") { NotYet = "the members have just met" },
+        new Mark("etcdnet member add") { NotYet = "the members have just met" },
         new Mark("etcdnet --name d") { Until = Ready },
-        new Mark("etcdctl member promote 8e9e05c52164694d") { Instead = "etcdctl member promote $(etcdctl member list | sed -n 's/, .*, d, .*//p')", NotYet = "it has to catch up" });
+        new Mark("etcdnet member promote 8e9e05c52164694d") { Instead = "etcdnet member promote $(etcdnet member list | sed -n 's/, .*, d, .*//p')", NotYet = "it has to catch up" });
 
     [Fact]
     public Task The_operations_guide_leads_to_a_cluster() => FollowAsync(
@@ -59,12 +59,12 @@ public sealed class PageTests
         new Mark("etcdnet config check") { Instead = "check" },
         new Mark("check --config-file") { Before = "cp /tmp/page.yml /etc/etcdnet/etcdnet.yml" },
         new Mark("sudo systemctl start") { Before = Member + "member 2; member 3" },
-        new Mark("etcdctl --endpoints") { NotYet = "the other members may take longer to start" },
-        new Mark("etcdctl member add") { NotYet = "the members have just met" },
-        new Mark("etcdctl member promote ID")
+        new Mark("etcdnet --endpoints") { NotYet = "the other members may take longer to start" },
+        new Mark("etcdnet member add") { NotYet = "the members have just met" },
+        new Mark("etcdnet member promote ID")
         {
             Before = Member + "member 4",
-            Instead = "etcdctl member promote $(etcdctl member list | sed -n 's/, .*, etcd4, .*//p')",
+            Instead = "etcdnet member promote $(etcdnet member list | sed -n 's/, .*, etcd4, .*//p')",
             NotYet = "it has to catch up",
         },
         // Keep the modified configuration file.
@@ -75,7 +75,8 @@ public sealed class PageTests
         ["docs/operations/security.md"],
         "/srv",
         [],
-        new Mark("etcdnet --") { Until = Ready },
+        new Mark("etcdnet --name") { Until = Ready },
+        new Mark("etcdnet --auth-token") { Until = Ready },
         new Mark("--cert-file")
         {
             Before = """

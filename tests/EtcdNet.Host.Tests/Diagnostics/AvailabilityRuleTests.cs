@@ -165,7 +165,7 @@ public sealed class AvailabilityRuleTests(ITestOutputHelper output)
         ClusterReport report = Of(stalled, Up(2) with { Endpoint = "http://m2" });
 
         Assert.Equal("etcdnet doctor --endpoints http://m1,http://m2", ShellCommand.Etcdnet(report, "doctor"));
-        Assert.Equal("etcdctl x --endpoints http://m2", ShellCommand.Etcdctl(report, "x"));
+        Assert.Equal("etcdnet x --endpoints http://m2", ShellCommand.Etcdnet(report, "x"));
         ClusterReport alone = Of(stalled) with { MemberListError = "no login", HasQuorum = false };
         Assert.Equal("skipped", alone.Check("quorum").Severity);
     }
@@ -177,8 +177,8 @@ public sealed class AvailabilityRuleTests(ITestOutputHelper output)
             tls = Up(2) with { Endpoint = "https://m2:2379" };
         ClusterReport report = Of(plain, tls) with { ConnectionFlags = ["--user", "root"] };
 
-        Assert.Equal("etcdctl x --endpoints https://m2:2379 --user root", ShellCommand.Etcdctl(report, "x"));
-        Assert.Equal("etcdctl x --endpoints HTTPS_URL --user root", ShellCommand.Etcdctl(report, "x", plain));
+        Assert.Equal("etcdnet x --endpoints https://m2:2379 --user root", ShellCommand.Etcdnet(report, "x"));
+        Assert.Equal("etcdnet x --endpoints HTTPS_URL --user root", ShellCommand.Etcdnet(report, "x", plain));
     }
 
     private static string Stall(string stage) => $"{MetricNames.Stalled}{{stage=\"{stage}\"}} 1";

@@ -61,7 +61,7 @@ public sealed class DoctorRuleTests(ITestOutputHelper output)
         };
         const string Flags = "--endpoints 'unix://a'\\''; b' --user root";
         Assert.Equal(
-            $"etcdctl compaction 100 --physical --command-timeout 5m {Flags} && etcdctl alarm disarm {Flags}",
+            $"etcdnet compaction 100 --physical --command-timeout 5m {Flags} && etcdnet alarm disarm {Flags}",
             report.Check("alarms").Command);
         Assert.StartsWith("ETCDCTL_ENDPOINTS='unix:",
             (report with { HasEndpointsVariable = true }).Check("alarms").Command, StringComparison.Ordinal);

@@ -43,7 +43,7 @@ function section({ title, kind, field, columns, describe }, signal) {
   const view = live(signal, Infinity, load, ({ items, shownPage, total }) => card(title, muted(count(total)),
     total
       ? h('div.access', null, table(title, columns, items.map(toRow)))
-      : empty('user', `No ${kind}s`, `Add the first ${kind} with etcdctl.`, command(`etcdctl ${kind} add root`)),
+      : empty('user', `No ${kind}s`, `Add the first ${kind} on the command line.`, command(`etcdnet ${kind} add root`)),
     pager(shownPage, PAGE_SIZE, total, goTo)));
   return view;
 }
@@ -52,11 +52,11 @@ function section({ title, kind, field, columns, describe }, signal) {
 export function showAccess(root, signal, params, session) {
   const sections = SECTIONS.map(definition => section(definition, signal));
   fill(root,
-    pageHeader('Users and roles', 'Who may read and write which keys. Use etcdctl to make changes.',
+    pageHeader('Users and roles', 'Who may read and write which keys. Use etcdnet to make changes.',
       button('Refresh', () => sections.forEach(view => view.refresh()), { icon: 'refresh' })),
     !session.auth_enabled && notice('warning', 'Authentication is off.', [
       'Every client has full access. Add a root user with the root role, then run ',
-      h('code', null, 'etcdctl auth enable'), '.',
+      h('code', null, 'etcdnet auth enable'), '.',
     ]),
     sections.map(view => view.element));
 }
