@@ -1,5 +1,8 @@
 using EtcdNet.Hosting.Client;
 using EtcdNet.Hosting.Configuration.Options;
+using EtcdNet.Hosting.Rpc;
+using EtcdNet.Server.Consensus;
+using EtcdNet.Server.Consensus.Stalls;
 using EtcdNet.StateMachine.Errors;
 using Google.Protobuf;
 using Grpc.Core;
@@ -8,12 +11,16 @@ namespace EtcdNet.Host.Client;
 
 /// <summary>
 /// Sends requests to a cluster, one at a time, and keeps its connection between them. A read moves to the next endpoint
-/// if a member is unavailable. A write is sent again only after it was rejected by a learner or for an outdated token.
+/// if a member is unavailable. A write is sent again only after a rejection that shows that it had no effect.
 /// Methods are named as in <c>KV/Range</c>. Failures throw <see cref="ClientCallException"/>.
 /// </summary>
 internal sealed class ClusterClient(ClientOptions options) : IDisposable
 {
     private static readonly Marshaller<byte[]> s_bytes = new(static bytes => bytes, static bytes => bytes);
+
+    // A member returns these errors before it executes a unary call.
+    private static readonly EtcdError[] s_redirections =
+        [EtcdError.NotSupportedForLearner, RejectedCalls.NotAdmitted, Divergence.Error, MemberProgress.Error];
 
     private ClientConnection? _connection;
 
@@ -61,9 +68,9 @@ internal sealed class ClusterClient(ClientOptions options) : IDisposable
                 // The endpoints before that of a new connection have just failed.
                 IEnumerable<EtcdUrl> untried = remaining.Endpoints.SkipWhile(url => !isReused && url != endpoint);
                 remaining = remaining with { Endpoints = [.. untried.Where(url => url != endpoint)] };
-                bool isLearner = detail == EtcdError.NotSupportedForLearner.Message;
-                bool isUnavailable = !isLearner && ClientFailure.IsUnavailable(error);
-                if (remaining.Endpoints.Count > 0 && (isLearner || (isUnavailable && !isWrite)))
+                bool isRedirected = Array.Exists(s_redirections, known => known.Message == detail);
+                bool isUnavailable = !isRedirected && ClientFailure.IsUnavailable(error);
+                if (remaining.Endpoints.Count > 0 && (isRedirected || (isUnavailable && !isWrite)))
                     continue;
                 string message = ClientFailure.Describe(error, endpoint, options);
                 if (detail == EtcdError.Unhealthy.Message)

@@ -23,6 +23,9 @@ internal sealed record Command(string Name, string Words, string Help, IReadOnly
     /// <summary>Whether any arguments may follow <c>--</c>. The command receives them as its words.</summary>
     public bool TakesTrailingArguments { get; init; }
 
+    /// <summary>Whether a repeated list flag, which etcdctl would merge, is an error instead of an override.</summary>
+    public bool RejectsRepeatedLists { get; init; }
+
     /// <summary>All accepted flags, by long and short name.</summary>
     public FrozenDictionary<string, Flag> FlagsByName => field ??= Flags.Concat(TakesServerFlags ? FlagTable.All : [])
         .SelectMany(static flag => LettersOf(flag).Prepend(flag.Name), static (flag, name) => (flag, name))

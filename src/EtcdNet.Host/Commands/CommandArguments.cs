@@ -41,13 +41,17 @@ internal static class CommandArguments
             string text = parts.Length == 2 ? parts[1] : flag.IsSwitch ? "true" : arguments[i];
             if (FlagCheck.Error(flag, text) is { } error)
                 throw Wrong($"invalid argument \"{text}\" for --{flag.Name}: {error}");
+            if (command.RejectsRepeatedLists && flag.Kind == FlagKind.List && values.IsGiven(flag.Name))
+                throw Wrong($"--{flag.Name} is repeated; give it once, with commas between the values");
             values.Set(flag, text);
         }
         bool isKnown = command.WordChoices.Count == 0 || words.All(command.WordChoices.Contains);
         bool hasRightCount = words.Count >= command.WordCount && words.Count <= command.WordCountMax;
+        // An argument of a user command may be a misplaced password.
+        bool isShown = words.Count > 0 && !command.Name.StartsWith("user ", StringComparison.Ordinal);
         return hasRightCount && isKnown ? words : throw Wrong(command.WordCountMax == 0
             ? $"{command.Name} takes no arguments besides flags, but there is \"{words[0]}\""
-            : $"{command.Name} needs {command.Words}{(words.Count > 0 ? $", not {string.Join(' ', words)}" : "")}");
+            : $"{command.Name} needs {command.Words}{(isShown ? $", not {string.Join(' ', words)}" : "")}");
     }
 
     /// <summary>Uses the server's parser, so that the command accepts exactly what the server accepts.</summary>

@@ -27,31 +27,32 @@ internal static class CommandRunner
         arguments is [{ Length: > 0 } first, ..] && !first.StartsWith('-');
 
     /// <summary>
-    /// Moves client flags that precede a command, as etcdctl allows, to after the command's name. Arguments for the
+    /// Moves client flags from before or within a command's name, as etcdctl allows, to after it. Arguments for the
     /// server are returned unchanged.
     /// </summary>
     public static string[] WithCommandFirst(string[] arguments)
     {
-        int count = 0;
+        List<string> words = [], flags = [];
         bool mayBeForServer = false;
-        while (count < arguments.Length && arguments[count].StartsWith('-'))
+        for (int i = 0; i < arguments.Length && arguments[i].Length > 0; i++)
         {
-            string[] parts = arguments[count].TrimStart('-').Split('=', 2);
-            if (FindClientFlag(parts[0]) is not { } flag)
-                return arguments;
-            mayBeForServer |= FlagTable.ByName.ContainsKey(parts[0]);
-            count += parts.Length == 2 || flag.IsSwitch ? 1 : 2;
+            if (arguments[i].StartsWith('-'))
+            {
+                string[] parts = arguments[i].TrimStart('-').Split('=', 2);
+                if (FindClientFlag(parts[0]) is not { } flag)
+                    break;
+                mayBeForServer |= words.Count == 0 && FlagTable.ByName.ContainsKey(parts[0]);
+                flags.Add(arguments[i]);
+                if (parts.Length == 1 && !flag.IsSwitch && ++i < arguments.Length)
+                    flags.Add(arguments[i]);
+                continue;
+            }
+            words.Add(arguments[i]);
+            if (CommandTable.All.Any(command => command.Name.Split(' ').SequenceEqual(words)))
+                return [.. words, .. flags, .. arguments[(i + 1)..]];
         }
-        if (count == 0 || count >= arguments.Length || arguments[count].Length == 0)
-            return arguments;
-        string[] rest = arguments[count..];
-        Command? named = CommandTable.All
-            .FirstOrDefault(command => Matches(command, rest) == command.Name.Split(' ').Length);
         // Without a complete command name, only help or an error is printed, and the flags do not matter.
-        if (named is null)
-            return mayBeForServer ? arguments : rest;
-        int nameLength = Matches(named, rest);
-        return [.. rest[..nameLength], .. arguments[..count], .. rest[nameLength..]];
+        return mayBeForServer || words.Count == 0 ? arguments : [.. words, .. arguments[(words.Count + flags.Count)..]];
     }
 
     /// <summary>Runs the command and returns the exit code.</summary>
@@ -111,6 +112,11 @@ internal static class CommandRunner
     private static int PrintHelpOrError(Command[] named, IReadOnlyList<string> arguments, CommandTerminal terminal)
     {
         string[] words = [.. arguments.TakeWhile(static argument => !argument.StartsWith('-'))];
+        if (named.Length > 0 && words.Length == 1 && arguments is [_, not ("-h" or "-help" or "--help"), _, ..])
+        {
+            terminal.Error.WriteLine($"Error: put the command before its flags: etcdnet {words[0]} COMMAND [flags]");
+            return 2;
+        }
         if (words.Length == (named.Length > 0 ? 1 : 0))
         {
             terminal.Output.Write(named.Length > 0 ? CommandHelp.Of(named) : CommandHelp.Overview());

@@ -19,10 +19,10 @@ internal sealed class KeyPrinter(CommandCall call)
     public bool IsClosed => call.Terminal.RawOutput is StandardStream { IsBroken: true };
 
     public void Print(PutResponse response) => PrintWrite(response, "OK", response.PrevKv is { } pair ? [pair] : [],
-        new TextTable("REVISION").Add($"{response.Header.Revision}"));
+        () => new TextTable("REVISION").Add($"{response.Header.Revision}"));
 
     public void Print(DeleteRangeResponse response) => PrintWrite(response, $"{response.Deleted}", response.PrevKvs,
-        new TextTable("DELETED", "REVISION").Add($"{response.Deleted}", $"{response.Header.Revision}"));
+        () => new TextTable("DELETED", "REVISION").Add($"{response.Deleted}", $"{response.Header.Revision}"));
 
     public void Print(RangeResponse response, bool valuesOnly) => Print(
         output => WritePairs(output, response.Kvs, valuesOnly),
@@ -86,7 +86,7 @@ internal sealed class KeyPrinter(CommandCall call)
         return table;
     }
 
-    private void PrintWrite(IMessage response, string result, IReadOnlyList<KeyValue> previous, TextTable summary) =>
+    private void PrintWrite(IMessage response, string result, IList<KeyValue> previous, Func<TextTable> summary) =>
         Print(
             output =>
             {
@@ -94,7 +94,7 @@ internal sealed class KeyPrinter(CommandCall call)
                 WritePairs(output, previous, valuesOnly: false);
             },
             output => EtcdctlJson.Write(output, response),
-            () => previous.Count > 0 ? TableOf(previous) : summary);
+            () => previous.Count > 0 ? TableOf(previous) : summary());
 
     private void WritePairs(Stream output, IEnumerable<KeyValue> pairs, bool valuesOnly)
     {

@@ -9,7 +9,7 @@ internal static class PasswordPrompt
     public static string Ask(CommandTerminal terminal, string prompt = "Password: ")
     {
         if (Console.IsInputRedirected)
-            return terminal.Input.ReadLine()?.TrimStart('\uFEFF') ?? "";
+            return terminal.RawInput is { } input ? ReadLine(input) : terminal.Input.ReadLine() ?? "";
         terminal.Error.Write(prompt);
         var typed = new StringBuilder();
         for (ConsoleKeyInfo key = Console.ReadKey(intercept: true); key.Key != ConsoleKey.Enter; key = Console.ReadKey(intercept: true))
@@ -21,5 +21,14 @@ internal static class PasswordPrompt
         }
         terminal.Error.WriteLine();
         return typed.ToString();
+    }
+
+    // Reads without a buffer, so that the following lines remain for the next command of a script.
+    private static string ReadLine(Stream input)
+    {
+        var line = new List<byte>();
+        while (input.ReadByte() is >= 0 and not '\n' and var next)
+            line.Add((byte)next);
+        return Encoding.UTF8.GetString(line.ToArray()).TrimStart('\uFEFF').TrimEnd('\r');
     }
 }

@@ -6,6 +6,7 @@ using EtcdNet.Host.Commands;
 using EtcdNet.Hosting.Client;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.Mvccpb;
+using EtcdNet.Server.Consensus;
 using Google.Protobuf;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
@@ -24,6 +25,9 @@ public sealed class ClientFailoverTests
     [InlineData(1, "put", "k", "v")]
     [InlineData(1, "del", "k")]
     [InlineData(2, "get", "k")]
+    [InlineData(1, "member", "remove", "ab")]
+    [InlineData(1, "lease", "grant", "5")]
+    [InlineData(2, "user", "list")]
     public async Task Only_a_read_is_repeated_after_an_unknown_outcome(int expected, params string[] arguments)
     {
         int calls = 0;
@@ -36,6 +40,39 @@ public sealed class ClientFailoverTests
         (int code, _, string error) = await RunAsync([.. arguments, .. FlagsOf(members)]);
         Assert.Equal((1, expected), (code, calls));
         Assert.Equal(expected == 1, error.Contains("The write may have been applied", StringComparison.Ordinal));
+    }
+
+    [Theory]
+    [InlineData(0, 2, "put", "k", "v")]
+    [InlineData(1, 1, "defrag")]
+    public async Task A_rejected_write_moves_on_but_defrag_stops(int exitCode, int expected, params string[] arguments)
+    {
+        int calls = 0;
+        await using WebApplication members = await StartAsync(async context =>
+        {
+            if (++calls > 1)
+                await SendAsync(context, new PutResponse());
+            End(context, calls > 1 ? "0" : "14", calls > 1 ? "" : Divergence.Error.Message);
+        });
+        Assert.Equal((exitCode, expected), ((await RunAsync([.. arguments, .. FlagsOf(members)])).Code, calls));
+    }
+
+    [Fact]
+    public async Task A_keep_alive_survives_an_expired_token_and_a_failed_member()
+    {
+        (string Status, long Ttl)[] script = [("0", 24), ("16", 0), ("14", 0), ("0", 0)];
+        var ports = new List<int>();
+        await using WebApplication members = await StartAsync(async context =>
+        {
+            (string status, long ttl) = script[Math.Min(ports.Count, script.Length - 1)];
+            ports.Add(context.Connection.LocalPort);
+            if (status == "0")
+                await SendAsync(context, new LeaseKeepAliveResponse { ID = 1, TTL = ttl });
+            End(context, status, "");
+        });
+        (int code, string output, _) = await RunAsync(["lease", "keep-alive", "1", .. FlagsOf(members)]);
+        Assert.Equal((0, 2), (code, ports.Distinct().Count()));
+        Assert.EndsWith("TTL(24)\nlease 0000000000000001 expired or revoked.\n", output, StringComparison.Ordinal);
     }
 
     [Fact]

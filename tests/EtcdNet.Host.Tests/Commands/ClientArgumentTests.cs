@@ -12,7 +12,8 @@ public sealed class ClientArgumentTests
     [InlineData("--endpoints=a status", "status --endpoints=a")]
     [InlineData("--user get -w json put -- -k v", "put --user get -w json -- -k v")]
     [InlineData("--insecure-transport snapshot save f", "snapshot save --insecure-transport f")]
-    [InlineData("--endpoints a member list", "member list")]
+    [InlineData("--endpoints a lock name", "lock name")]
+    [InlineData("-w json auth --user root enable", "auth enable -w json --user root")]
     [InlineData("--endpoints status", "--endpoints status")]
     [InlineData("--endpoints", "--endpoints")]
     [InlineData("--discovery-srv a get k", "get --discovery-srv a k")]
@@ -46,6 +47,18 @@ public sealed class ClientArgumentTests
         // The empty list of endpoints prevents a connection if the argument is accepted.
         Assert.Equal(2, await CommandRunner.RunAsync([.. arguments, "--endpoints="], terminal));
         Assert.Contains("not valid UTF-8", text.ToString(), StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData("user passwd alice s3cret", "needs USER")]
+    [InlineData("member --learner add a", "put the command before its flags")]
+    [InlineData("defrag --endpoints=", "--endpoints is repeated")]
+    public async Task A_misplaced_argument_is_rejected_without_showing_a_password(string line, string message)
+    {
+        using var text = new StringWriter();
+        Assert.Equal(2, await CommandRunner.RunAsync([.. line.Split(' '), "--endpoints="], TerminalOf(text)));
+        Assert.Contains(message, text.ToString(), StringComparison.Ordinal);
+        Assert.DoesNotContain("s3cret", text.ToString(), StringComparison.Ordinal);
     }
 
     [Fact]

@@ -20,13 +20,15 @@ internal sealed record AdminCall(CommandCall Call, ClientOptions Options, Cluste
     public static Command Define(string name, string words, string help, Func<AdminCall, Task> run, params Flag[] own)
     {
         Flag[] flags = [.. own, .. ClientCommand.Flags("simple")];
-        return new Command(name, words, help, flags, async call =>
+        return new Command(name, words, help, flags, RunAsync) { RejectsRepeatedLists = true };
+
+        async Task<int> RunAsync(CommandCall call)
         {
             ClientOptions options = await ClientCommand.ReadOptionsAsync(call, flags).ConfigureAwait(false);
             using var client = new ClusterClient(options);
             await run(new AdminCall(call, options, client)).ConfigureAwait(false);
             return 0;
-        });
+        }
     }
 
     /// <summary>Returns a key as text, with escapes if it is not UTF-8.</summary>

@@ -3,7 +3,6 @@ using EtcdNet.Hosting.Client;
 using EtcdNet.Hosting.Configuration.Flags;
 using EtcdNet.Protocol.Etcdserverpb;
 using Google.Protobuf;
-using Grpc.Core;
 
 namespace EtcdNet.Host.Commands.Admin;
 
@@ -24,7 +23,7 @@ internal static class MaintenanceCommands
             Command.Switch("physical", "Wait until the member has removed the old revisions.")),
         AdminCall.Define("defrag", "", """
             Releases unused disk space, on one endpoint at a time.
-            A large store needs a longer --command-timeout. After a timeout, the remaining endpoints are skipped.
+            A large store needs a longer --command-timeout. The command stops at an endpoint that does not respond.
             """, static call => OnEachAsync<DefragmentResponse>(call, "Maintenance/Defragment", new DefragmentRequest(),
                 (name, _) => call.PrintLine($"Finished defragmenting etcd member[{name}]")), s_cluster),
         AdminCall.Define("endpoint hashkv", "", "Prints a hash of the key history on each endpoint.", HashAsync,
@@ -95,10 +94,10 @@ internal static class MaintenanceCommands
             catch (ClientCallException error)
             {
                 failures.Add(error.Message);
-                // etcd does not serve while it defragments, so a second member at once could cost the quorum.
-                if (request is DefragmentRequest && error.StatusCode == StatusCode.DeadlineExceeded)
+                // etcd does not serve while it defragments, and this member may still be doing so.
+                if (request is DefragmentRequest && ClientFailure.IsUnavailable(error))
                 {
-                    failures.Add("That member may still be defragmenting, so any later endpoints were skipped.");
+                    failures.Add("Any later endpoints were skipped, because defragmenting one could cost the quorum.");
                     break;
                 }
             }
