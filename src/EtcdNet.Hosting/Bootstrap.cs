@@ -134,7 +134,8 @@ internal sealed class Bootstrap(EtcdOptions options, ILogger log, Func<SslClient
     private void ThrowIfStarted(ulong self, IReadOnlyList<RunningCluster> clusters)
     {
         if (clusters.SelectMany(static cluster => cluster.Members).Any(member => member.Id == self && HasStarted(member)))
-            throw Fatal($"member {self:x} has already been bootstrapped; its data is not in {options.DataDir}: remove the member from the cluster and add it again (etcdnet member remove, member add)"
+            throw Fatal($"member {self:x} has already been bootstrapped; its data is not in {options.DataDir}: "
+                + "remove the member from the cluster and add it again (etcdnet member remove, member add)"
                 + ", then start it with --initial-cluster-state=existing");
     }
 

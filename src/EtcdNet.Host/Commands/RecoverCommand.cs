@@ -41,7 +41,8 @@ internal static class RecoverCommand
         }
         using var serverLog = ServerLog.ToWriter(terminal.Error, LogEventLevel.Information);
         member.ResetToSingleMember(serverLog.Logger.ForContext<QuorumLossRecovery>());
-        terminal.Output.WriteLine("It is a cluster of its own now. Start it with its usual flags, then add new members with empty data directories (etcdnet member add).");
+        terminal.Output.WriteLine("It is a cluster of its own now. Start it with its usual flags, then add "
+            + "new members with empty data directories (etcdnet member add).");
         terminal.Output.WriteLine($"{RecoveryHints.WithJoin}.");
         return Task.FromResult(0);
     }

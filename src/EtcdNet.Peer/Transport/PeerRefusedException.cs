@@ -23,7 +23,8 @@ internal sealed class PeerRefusedException(string message, bool isRemoved = fals
             "the two members have different data; see \"Members belong to different histories\" in "
             + "docs/operations/troubleshooting.md",
         PeerHeaders.IncompatibleVersion => "the releases of the two members cannot run in one cluster; upgrade the older one first",
-        PeerHeaders.UnknownSender => "the receiver does not know the sender yet, or is stopping; if this persists, add the sender with 'etcdnet member add'",
+        PeerHeaders.UnknownSender => "the receiver does not know the sender yet, or is stopping; "
+            + "if this persists, add the sender with 'etcdnet member add'",
         PeerHeaders.WrongReceiver => "the sender expects another member at this URL; compare the peer URLs with "
             + "'etcdnet member list --consistency s'",
         _ => null,

@@ -44,7 +44,11 @@ public sealed class PageTests
         new Mark("etcdnet --name a") { Before = OtherFounders, Until = Ready },
         new Mark("etcdnet member add") { NotYet = "the members have just met" },
         new Mark("etcdnet --name d") { Until = Ready },
-        new Mark("etcdnet member promote 8e9e05c52164694d") { Instead = "etcdnet member promote $(etcdnet member list | sed -n 's/, .*, d, .*//p')", NotYet = "it has to catch up" });
+        new Mark("etcdnet member promote 8e9e05c52164694d")
+        {
+            Instead = "etcdnet member promote $(etcdnet member list | sed -n 's/, .*, d, .*//p')",
+            NotYet = "it has to catch up",
+        });
 
     [Fact]
     public Task The_operations_guide_leads_to_a_cluster() => FollowAsync(
