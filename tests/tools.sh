@@ -42,6 +42,7 @@ install_packages() {
     need systemd-analyze systemd
     need adduser adduser
     need chromium chromium
+    need pk12util libnss3-tools
     need node nodejs
     need npm npm
     /usr/bin/python3 -c 'import etcd' 2>/dev/null || missing+=(python3-etcd)

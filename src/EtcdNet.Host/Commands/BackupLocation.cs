@@ -24,12 +24,11 @@ internal static class BackupLocation
     public static bool IsLocation(string argument) =>
         IsS3(argument) || (argument != "-" && Directory.Exists(argument));
 
-    /// <summary>Opens the destination in the command's first argument.</summary>
+    /// <summary>Opens a destination with the command's S3 settings.</summary>
     /// <exception cref="ConfigurationException">The bucket or the endpoint is invalid.</exception>
     /// <exception cref="IOException">The directory does not exist.</exception>
-    public static IBackupTarget Open(CommandCall call, ILogger log)
+    public static IBackupTarget Open(CommandCall call, string location, ILogger log)
     {
-        string location = call.Words[0];
         if (!IsS3(location))
         {
             return Directory.Exists(location)

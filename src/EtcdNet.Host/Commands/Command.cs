@@ -32,10 +32,11 @@ internal sealed record Command(string Name, string Words, string Help, IReadOnly
         .ToFrozenDictionary(static named => named.name, static named => named.flag);
 
     /// <summary>The number of required positional arguments.</summary>
-    public int WordCount => WordCountMax - Words.AsSpan().Count('[');
+    public int WordCount => Words.Split(' ').Count(static word => word is [not '[', ..]);
 
     /// <summary>The number of positional arguments, including the optional ones.</summary>
-    public int WordCountMax => Words.Split(' ', StringSplitOptions.RemoveEmptyEntries).Length;
+    public int WordCountMax =>
+        Words.Contains("...", StringComparison.Ordinal) ? int.MaxValue : WordCount + Words.AsSpan().Count('[');
 
     /// <summary>The allowed values of the positional argument, such as <c>bash|zsh|fish</c>; empty for any.</summary>
     public IReadOnlyList<string> WordChoices => Words.Contains('|', StringComparison.Ordinal) ? Words.Split('|') : [];
@@ -83,4 +84,20 @@ internal sealed record CommandTerminal(
 
     /// <summary>The DNS settings for SRV lookups; null for the system's settings.</summary>
     public ResolverConfiguration? Resolver { get; init; }
+
+    /// <summary>Asks a question, and returns whether the answer is yes.</summary>
+    public bool Confirms(string question)
+    {
+        Output.Write($"{question} [y/N] ");
+        Output.Flush();
+        return Input.ReadLine()?.Trim().ToLowerInvariant() is "y" or "yes";
+    }
+
+    /// <summary>Writes bytes to standard output, and fails if that is closed.</summary>
+    public void WriteRaw(ReadOnlyMemory<byte> bytes)
+    {
+        RawOutput?.Write(bytes.Span);
+        if (RawOutput is null or StandardStream { IsBroken: true } || RawOutput == Stream.Null)
+            throw new IOException("standard output was closed before all data was written");
+    }
 }

@@ -21,6 +21,7 @@ internal static class CommandTable
             SaveCommand.Definition, SnapshotListCommand.Definition, SnapshotStatusCommand.Definition,
             VerifyCommand.Definition, RestoreCommand.Definition, ExportCommand.Definition, RecoverCommand.Definition,
         ]),
+        new("Undo and copy", [DiffCommand.Definition, RevertCommand.Definition, DumpCommands.Dump, DumpCommands.Load]),
         new("Migration", [MigrateCommands.Plan, MigrateConfigCommand.Definition, MigrateCommands.Run]),
         new("Members", MemberCommands.All),
         new("Users and roles", [.. UserCommands.All, .. RoleCommands.All]),
@@ -28,6 +29,7 @@ internal static class CommandTable
         new("Maintenance", MaintenanceCommands.All),
         new("Setup",
         [
+            .. SetupCommands.All,
             ConfigCheckCommand.Definition, LocalClusterCommand.Definition, ScaleDownCommand.Definition,
             VersionCommand.Definition, ManualCommands.Completion, ManualCommands.Man,
         ]),

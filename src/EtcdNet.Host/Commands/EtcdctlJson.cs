@@ -22,6 +22,14 @@ internal static class EtcdctlJson
         output.WriteByte((byte)'\n');
     }
 
+    /// <summary>Returns what <see cref="Write"/> writes, without the line break.</summary>
+    public static string Format(object value)
+    {
+        using var json = new MemoryStream();
+        Write(json, value);
+        return Encoding.UTF8.GetString(json.GetBuffer(), 0, (int)json.Length - 1);
+    }
+
     // For watches and leases, etcdctl prints its client library's own types, whose fields are always present.
     private static Field[] FieldsOf(IMessage message) => message switch
     {

@@ -4,6 +4,7 @@ using EtcdNet.Hosting.Platform;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.Mvccpb;
 using Google.Protobuf;
+using Google.Protobuf.Collections;
 
 namespace EtcdNet.Host.Commands;
 
@@ -86,7 +87,8 @@ internal sealed class KeyPrinter(CommandCall call)
         return table;
     }
 
-    private void PrintWrite(IMessage response, string result, IList<KeyValue> previous, Func<TextTable> summary) =>
+    private void PrintWrite(
+        IMessage response, string result, RepeatedField<KeyValue> previous, Func<TextTable> summary) =>
         Print(
             output =>
             {

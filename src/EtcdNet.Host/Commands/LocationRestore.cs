@@ -6,7 +6,7 @@ using EtcdNet.Server.Migration;
 
 namespace EtcdNet.Host.Commands;
 
-/// <summary>The flags and the output of <c>snapshot restore</c> with a directory or a bucket.</summary>
+/// <summary>The flags and the output of a restore or revert from a directory or a bucket.</summary>
 internal static class LocationRestore
 {
     /// <summary>The flags that apply only to a location.</summary>
@@ -24,16 +24,16 @@ internal static class LocationRestore
 
     /// <summary>Reads the target. Returns null if the command names a file.</summary>
     /// <exception cref="ConfigurationException">The flags are invalid or conflict.</exception>
-    public static RestoreTarget? ReadTarget(CommandCall call)
+    public static RestoreTarget? ReadTarget(FlagValues flags, string source)
     {
-        FlagValues flags = call.Flags;
-        if (!BackupLocation.IsLocation(call.Words[0]))
+        if (!BackupLocation.IsLocation(source))
         {
             if (Array.Find(Flags, flag => flags.IsGiven(flag.Name)) is { } given)
-                throw Invalid($"--{given.Name} requires a directory or s3://BUCKET/PREFIX, not {call.Words[0]}");
+                throw Invalid($"--{given.Name} requires a directory or s3://BUCKET/PREFIX, not {source}");
             return null;
         }
-        long revision = flags.Integer("to-revision"), index = flags.Integer("to-index");
+        long revision = flags.Integer("to-revision");
+        long index = flags.IsGiven("to-index") ? flags.Integer("to-index") : 0;
         // An empty shell variable must not turn a point-in-time restore into a restore of the latest state.
         if (flags.IsGiven("to-revision") && revision <= 0)
             throw Invalid("--to-revision must be at least 1; omit it to restore the latest state");
@@ -41,7 +41,7 @@ internal static class LocationRestore
             throw Invalid("--to-revision and --to-time cannot be combined");
         if (index > 0 && revision == 0)
             throw Invalid("--to-index requires --to-revision");
-        if (flags.Bool("skip-hash-check"))
+        if (flags.IsGiven("skip-hash-check") && flags.Bool("skip-hash-check"))
             throw Invalid("--skip-hash-check requires a file; backups in a directory or bucket are always verified");
         (int number, ulong id) = ParseHistory(flags.Text("history"));
         return new RestoreTarget
@@ -62,8 +62,21 @@ internal static class LocationRestore
     public static void Report(
         TextWriter output, RestoreTarget target, RestoredState state, IReadOnlyList<BackupHistory> histories)
     {
+        BackupHistory history = state.History;
+        output.WriteLine($"Restored revision {state.Revision} from {state.Source.Backup}.");
+        Describe(output, target, state, histories);
+        if (state.Bump > 0)
+            output.WriteLine($"The revision was increased to {state.Member.Revision}.");
+        output.WriteLine($"Restore the other members with: --cluster-id {history.Cluster:x} "
+            + $"--history {history.SelectorAmong(histories)} --to-revision {state.Revision} --to-index {state.Index}"
+            + (state.Bump > 0 ? $" --bump-revision {state.Bump} --mark-compacted" : ""));
+    }
+
+    /// <summary>Prints how the state that was found may differ from the requested one.</summary>
+    public static void Describe(
+        TextWriter output, RestoreTarget target, RestoredState state, IReadOnlyList<BackupHistory> histories)
+    {
         RestoreSource source = state.Source;
-        output.WriteLine($"Restored revision {state.Revision} from {source.Backup}.");
         if (target.Revision == 0)
         {
             // A backlog that ends before the backup is written later than the backup, but adds nothing to it.
@@ -85,11 +98,6 @@ internal static class LocationRestore
         if (histories.Any(other => other.Cluster == history.Cluster && other.Number > history.Number
             && other.LastBackupTime >= history.LastBackupTime))
             output.WriteLine("The cluster was restored or recreated after this history; later histories are not used.");
-        if (state.Bump > 0)
-            output.WriteLine($"The revision was increased to {state.Member.Revision}.");
-        output.WriteLine($"Restore the other members with: --cluster-id {history.Cluster:x} "
-            + $"--history {history.SelectorAmong(histories)} --to-revision {state.Revision} --to-index {state.Index}"
-            + (state.Bump > 0 ? $" --bump-revision {state.Bump} --mark-compacted" : ""));
     }
 
     private static (int Number, ulong Id) ParseHistory(string text)

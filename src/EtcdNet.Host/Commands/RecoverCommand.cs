@@ -34,7 +34,7 @@ internal static class RecoverCommand
             return Task.FromResult(0);
         }
         Warn(member, terminal.Output);
-        if (!call.Flags.Bool("yes") && !Confirms(terminal))
+        if (!call.Flags.Bool("yes") && !terminal.Confirms("Make this member a cluster of its own?"))
         {
             terminal.Error.WriteLine("Nothing was changed.");
             return Task.FromResult(1);
@@ -70,12 +70,5 @@ internal static class RecoverCommand
                 $"The last {member.Unconfirmed} entries are not known to be committed. They are kept, though clients "
                 + "may have been told that they failed.");
         output.WriteLine("Stop the other members first and never start them on their old data again. Keep a copy of this data directory.");
-    }
-
-    private static bool Confirms(CommandTerminal terminal)
-    {
-        terminal.Output.Write("Make this member a cluster of its own? [y/N] ");
-        terminal.Output.Flush();
-        return terminal.Input.ReadLine()?.Trim().ToLowerInvariant() is "y" or "yes";
     }
 }

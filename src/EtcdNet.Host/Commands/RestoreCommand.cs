@@ -41,7 +41,7 @@ internal static class RestoreCommand
 
     private static async Task<int> Run(CommandCall call)
     {
-        RestoreTarget? target = LocationRestore.ReadTarget(call);
+        RestoreTarget? target = LocationRestore.ReadTarget(call.Flags, call.Words[0]);
         RestoreBump bump = RestoreBump.Read(call.Flags, hasLocation: target is not null);
         var progress = new ProgressMeter();
         using var display = new ProgressDisplay(call.Terminal.ErrorStream, progress, TimeProvider.System);
@@ -50,7 +50,7 @@ internal static class RestoreCommand
         RestorePlan plan = await ReadAsync(call.Words[0], call.Flags, serverLog.Logger).ConfigureAwait(false);
         ILogger log = serverLog.Logger.ForContext(typeof(SnapshotRestore)).With(("path", plan.File), ("data-dir", plan.DataDirectory), ("wal-dir", plan.LogDirectory ?? ""));
         log.Information("restoring snapshot");
-        using IBackupTarget? location = target is null ? null : BackupLocation.Open(call, log);
+        using IBackupTarget? location = target is null ? null : BackupLocation.Open(call, call.Words[0], log);
         IReadOnlyList<BackupHistory> histories = BackupHistory.In(
             location is null ? Beside(plan.File) : await location.ListAsync(default).ConfigureAwait(false));
         var revisions = new RevisionBump(histories);

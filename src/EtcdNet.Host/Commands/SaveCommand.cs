@@ -5,7 +5,6 @@ using EtcdNet.Hosting.Configuration.Flags;
 using EtcdNet.Hosting.Configuration.Options;
 using EtcdNet.Hosting.Logging;
 using EtcdNet.Hosting.Observability;
-using EtcdNet.Hosting.Platform;
 using EtcdNet.Storage.Progress;
 using Serilog;
 using Serilog.Events;
@@ -33,7 +32,9 @@ internal static class SaveCommand
 
     private static async Task<int> RunAsync(CommandCall call)
     {
-        Stream? pipe = call.Words[0] == "-" ? StandardOutput(call.Terminal) : null;
+        bool isPiped = call.Words[0] == "-";
+        if (isPiped && call.Terminal.OutputStream.IsTerminal)
+            throw new IOException("standard output is a terminal; redirect it, or name a file");
         var progress = new ProgressMeter();
         using var display = new ProgressDisplay(call.Terminal.ErrorStream, progress, TimeProvider.System);
         using var serverLog = ServerLog.ToWriter(display.CreateLineWriter(), LogEventLevel.Information);
@@ -51,9 +52,9 @@ internal static class SaveCommand
         };
         if (!download.Compress && call.Words[0].EndsWith(".gz", StringComparison.OrdinalIgnoreCase))
             log.Warning("the file name ends in .gz, but the snapshot is not compressed without --compress");
-        if (pipe is not null)
+        if (isPiped)
         {
-            await download.StreamAsync(bytes => Write(pipe, bytes.Span), deadline).ConfigureAwait(false);
+            await download.StreamAsync(call.Terminal.WriteRaw, deadline).ConfigureAwait(false);
             progress.End();
             return 0;
         }
@@ -65,21 +66,5 @@ internal static class SaveCommand
             call.Terminal.ErrorStream,
             $"copy it to another machine, and check it there: etcdnet snapshot verify {NextStep.Quote(call.Words[0])}");
         return 0;
-    }
-
-    private static Stream StandardOutput(CommandTerminal terminal)
-    {
-        if (terminal.OutputStream.IsTerminal)
-            throw new IOException("standard output is a terminal; redirect it, or name a file");
-        return terminal.RawOutput is { } output && output != Stream.Null
-            ? output
-            : throw new IOException("standard output is closed");
-    }
-
-    private static void Write(Stream output, ReadOnlySpan<byte> bytes)
-    {
-        output.Write(bytes);
-        if (output is StandardStream { IsBroken: true })
-            throw new IOException("standard output was closed before the snapshot was complete");
     }
 }

@@ -24,7 +24,7 @@ internal static class SnapshotListCommand
     private static async Task<int> RunAsync(CommandCall call)
     {
         using var log = ServerLog.ToWriter(call.Terminal.Error, LogEventLevel.Information);
-        using IBackupTarget location = BackupLocation.Open(call, log.Logger);
+        using IBackupTarget location = BackupLocation.Open(call, call.Words[0], log.Logger);
         IReadOnlyList<BackupRange> ranges =
             BackupRanges.In(await location.ListAsync(CancellationToken.None).ConfigureAwait(false));
         if (ranges.Count == 0)

@@ -46,7 +46,12 @@ internal sealed class ClientConnection : IDisposable
         if (endpoint.IsUnix)
             handler.ConnectCallback = (_, cancellation) => BoundDialer.ConnectSocketAsync(endpoint.UnixPath, cancellation);
         Uri address = EndpointAddress.Of(endpoint) ?? throw new ConfigurationException($"invalid host in {endpoint}");
-        _channel = GrpcChannel.ForAddress(address, new GrpcChannelOptions { HttpHandler = handler, DisposeHttpClient = true, MaxReceiveMessageSize = null });
+        _channel = GrpcChannel.ForAddress(address, new GrpcChannelOptions
+        {
+            HttpHandler = handler,
+            DisposeHttpClient = true,
+            MaxReceiveMessageSize = options.ResponseBytesMax,
+        });
         Calls = _channel.CreateCallInvoker();
     }
 

@@ -47,12 +47,9 @@ internal static class SelfSignedCertificate
         return (certFile, keyFile);
     }
 
-    private static X509Certificate2 Make(ECDsa key, IEnumerable<string> hosts, DateTimeOffset from, DateTimeOffset to)
+    /// <summary>Returns the SAN extension for host names and addresses.</summary>
+    public static X509Extension AlternativeNames(IEnumerable<string> hosts)
     {
-        var request = new CertificateRequest("O=etcd", key, HashAlgorithmName.SHA512);
-        request.CertificateExtensions.Add(new X509BasicConstraintsExtension(certificateAuthority: true, hasPathLengthConstraint: false, 0, critical: true));
-        request.CertificateExtensions.Add(new X509KeyUsageExtension(X509KeyUsageFlags.KeyEncipherment | X509KeyUsageFlags.DigitalSignature | X509KeyUsageFlags.CrlSign, critical: true));
-        request.CertificateExtensions.Add(new X509EnhancedKeyUsageExtension([new Oid(CertificateChain.ServerPurpose)], critical: false));
         var names = new SubjectAlternativeNameBuilder();
         foreach (string host in hosts.Distinct(StringComparer.Ordinal))
         {
@@ -61,11 +58,26 @@ internal static class SelfSignedCertificate
             else
                 names.AddDnsName(host);
         }
-        request.CertificateExtensions.Add(names.Build());
+        return names.Build();
+    }
+
+    /// <summary>Returns a random serial number.</summary>
+    public static byte[] NewSerial()
+    {
         byte[] serial = RandomNumberGenerator.GetBytes(SerialBytes);
         // A serial number must be positive and have no leading zero.
         serial[0] = (byte)((serial[0] & 0x3F) | 0x40);
-        return request.Create(request.SubjectName, X509SignatureGenerator.CreateForECDsa(key), from, to, serial);
+        return serial;
+    }
+
+    private static X509Certificate2 Make(ECDsa key, IEnumerable<string> hosts, DateTimeOffset from, DateTimeOffset to)
+    {
+        var request = new CertificateRequest("O=etcd", key, HashAlgorithmName.SHA512);
+        request.CertificateExtensions.Add(new X509BasicConstraintsExtension(certificateAuthority: true, hasPathLengthConstraint: false, 0, critical: true));
+        request.CertificateExtensions.Add(new X509KeyUsageExtension(X509KeyUsageFlags.KeyEncipherment | X509KeyUsageFlags.DigitalSignature | X509KeyUsageFlags.CrlSign, critical: true));
+        request.CertificateExtensions.Add(new X509EnhancedKeyUsageExtension([new Oid(CertificateChain.ServerPurpose)], critical: false));
+        request.CertificateExtensions.Add(AlternativeNames(hosts));
+        return request.Create(request.SubjectName, X509SignatureGenerator.CreateForECDsa(key), from, to, NewSerial());
     }
 
     /// <summary>etcd and earlier releases do not sync these files, so a crash may have truncated them.</summary>

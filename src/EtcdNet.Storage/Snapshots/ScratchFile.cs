@@ -8,7 +8,7 @@ namespace EtcdNet.Storage.Snapshots;
 /// Copies a stream to a temporary file of bounded size. The file is unlinked, or marked for deletion on Windows, before
 /// any data is written, so no copy of the data outlives the process.
 /// </summary>
-internal static class ScratchFile
+public static class ScratchFile
 {
     private const double FreeSpaceShare = 0.9;
 
@@ -47,7 +47,7 @@ internal static class ScratchFile
         double plausible = isDatabase
             ? declared + DatabaseSlackBytes
             : (2.0 * outerBytes) + ArchiveSlackBytes ?? double.MaxValue;
-        FileStream file = Create(directory);
+        FileStream file = Create(directory, "the snapshot");
         try
         {
             long available = (long)(FileDisk.Create().FreeBytes(directory) * FreeSpaceShare);
@@ -77,7 +77,8 @@ internal static class ScratchFile
         }
     }
 
-    private static FileStream Create(string directory)
+    /// <summary>Creates an empty, unbuffered file. <c>content</c> names its purpose in an error message.</summary>
+    public static FileStream Create(string directory, string content)
     {
         string path = Path.Combine(directory, $"etcdnet-snapshot-{Guid.NewGuid():N}");
         FileStreamOptions options = new() { Mode = FileMode.CreateNew, Access = FileAccess.ReadWrite, BufferSize = 0 };
@@ -95,7 +96,7 @@ internal static class ScratchFile
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
             throw new IOException(
-                $"cannot create a temporary copy of the snapshot in {directory}: {error.Message}", error);
+                $"cannot create a temporary copy of {content} in {directory}: {error.Message}", error);
         }
     }
 }

@@ -85,14 +85,13 @@ public sealed class PageTests
         {
             Before = """
                 mkdir -p /etc/kubernetes/pki/etcd
-                for name in server peer; do for kind in crt key; do cp node1.$kind /etc/kubernetes/pki/etcd/$name.$kind; done; done
-                cp ca.crt /etc/kubernetes/pki/etcd
+                cp server.* peer.* ca.crt /etc/kubernetes/pki/etcd
                 """,
             Instead = "etcdnet --cert-file",
             Until = Ready,
         },
         new Mark("--etcd-servers") { NotHere = "kube-apiserver has tests of its own" },
-        new Mark("cat > /tmp/page.yml") { Instead = "mkdir /etc/etcd; cp ca.crt /etc/etcd; cp node1.crt /etc/etcd/server.crt; cp node1.key /etc/etcd/server.key; cat > /tmp/page.yml" });
+        new Mark("cat > /tmp/page.yml") { Before = "mkdir /etc/etcd; cp ca.crt server.* /etc/etcd" });
 
     [Theory]
     [InlineData("    true\n    ls /nowhere", "page:1 exited with 2: ls: cannot access '/nowhere'")]

@@ -1,4 +1,3 @@
-using System.Text;
 using System.Text.Unicode;
 using EtcdNet.Host.Client;
 using EtcdNet.Host.Terminal;
@@ -62,9 +61,7 @@ internal sealed record AdminCall(CommandCall Call, ClientOptions Options, Cluste
     {
         if (ClientCommand.WantsJson(Call))
         {
-            using var json = new MemoryStream();
-            EtcdctlJson.Write(json, response);
-            Call.Terminal.Output.Write(Encoding.UTF8.GetString(json.ToArray()));
+            Call.Terminal.Output.Write(EtcdctlJson.Format(response) + "\n");
             return;
         }
         foreach (string line in lines)

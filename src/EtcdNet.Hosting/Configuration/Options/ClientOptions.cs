@@ -21,6 +21,9 @@ public record ClientOptions
     /// <summary>How long to wait for a ping response.</summary>
     public required TimeSpan KeepAliveTimeout { get; init; }
 
+    /// <summary>The size above which a response fails its call; null for no limit.</summary>
+    public int? ResponseBytesMax { get; init; }
+
     /// <summary>Accept any server certificate.</summary>
     public required bool SkipVerify { get; init; }
 

@@ -1,0 +1,148 @@
+using EtcdNet.Host.Terminal;
+using EtcdNet.Host.Undo;
+using EtcdNet.Hosting.Client;
+using EtcdNet.Hosting.Configuration.Flags;
+using EtcdNet.Hosting.Observability;
+using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Protocol.Mvccpb;
+using EtcdNet.Server.Backups;
+using EtcdNet.Server.Migration;
+using EtcdNet.StateMachine.Errors;
+using EtcdNet.StateMachine.Mvcc;
+using Grpc.Core;
+using Serilog.Events;
+
+namespace EtcdNet.Host.Commands;
+
+/// <summary><c>etcdnet revert</c>.</summary>
+internal static class RevertCommand
+{
+    public static Command Definition { get; } = BulkCall.Define("revert", "PREFIX", """
+        Returns the keys with a prefix to an earlier state, with ordinary writes.
+        It also deletes the keys that did not exist then. It shows its plan and asks first, and skips keys that change
+        after the plan. A large revert is not atomic; repeat it after an interruption.
+        """, RunAsync,
+    [
+        Command.Flag("to-revision", FlagKind.UInt, "0", "The revision to return to; optional for a snapshot file."),
+        Command.Flag("source", FlagKind.Text, "",
+            "A snapshot file, a backup directory or s3://BUCKET/PREFIX to read instead of the cluster's history."),
+        Command.Switch("yes", "Do not ask for confirmation."),
+        Command.Switch("all-keys", "Allow the empty prefix, which selects all keys."),
+        .. BulkCall.WriteFlags,
+        .. LocationRestore.Flags.Where(static flag => flag.Name != "to-index"),
+    ]);
+
+    private static async Task RunAsync(BulkCall call)
+    {
+        using WritePlan plan = call.CreatePlan();
+        long revision = await PlanAsync(call, plan).ConfigureAwait(false);
+        if (!call.Show(plan))
+            return;
+        call.Print("A large revert is not atomic. Keys that change from now on are skipped.");
+        if (!call.Flags.Bool("yes") && !call.Call.Terminal.Confirms("Apply this plan?"))
+            throw new IOException("the plan was not confirmed; answer y or use --yes. Nothing was changed");
+        // This is printed first so that it is also available after an interruption.
+        call.Print($"To undo this revert, run the following before revision {revision} is compacted:");
+        call.Print($"    {UndoCommand(call, revision)}");
+        await call.ApplyAsync(plan).ConfigureAwait(false);
+    }
+
+    /// <summary>Fills the plan, and returns the revision of the cluster that it is based on.</summary>
+    private static async Task<long> PlanAsync(BulkCall call, WritePlan plan)
+    {
+        string source = call.Flags.Text("source");
+        long? revision = call.Revision("to-revision");
+        // An empty shell variable must not select other keys or another source.
+        if (call.Prefix.IsEmpty && !call.Flags.Bool("all-keys"))
+            throw CommandArguments.Wrong("the empty prefix selects all keys, which needs --all-keys");
+        if (source.Length == 0 && (call.Flags.IsGiven("source") || call.Flags.IsGiven("to-time")))
+            throw CommandArguments.Wrong("set --source to the backups, or use only --to-revision for the live history");
+        RestoreTarget? target = LocationRestore.ReadTarget(call.Flags, source);
+        if (revision is null && (source.Length == 0 || target is { Time: null }))
+            throw CommandArguments.Wrong("revert needs --to-revision, --to-time, or a snapshot file as --source");
+        // Report a wrong endpoint or user before the slow restore.
+        ResponseHeader cluster = await call.Cluster.HeaderAsync(call.Prefix).ConfigureAwait(false);
+        using BackupKeys? backup = source.Length > 0 ? new BackupKeys() : null;
+        IAsyncEnumerable<KeyValue> wanted = backup is null
+            ? call.Cluster.ScanAsync(call.Prefix, revision!.Value)
+            : Scan(call, await OpenAsync(call, backup, target, cluster.ClusterId).ConfigureAwait(false), revision);
+        long current = (await call.Cluster.HeaderAsync(call.Prefix).ConfigureAwait(false)).Revision;
+        call.Progress.Begin("comparing the keys");
+        IAsyncEnumerable<KeyValue> existing = call.Cluster.ScanAsync(call.Prefix, current);
+        await foreach (KeyChange change in KeyChange.BetweenAsync(existing, wanted).ConfigureAwait(false))
+            await plan.AddAsync(change).ConfigureAwait(false);
+        return current;
+    }
+
+    private static async Task<MvccStore> OpenAsync(BulkCall call, BackupKeys keys, RestoreTarget? target, ulong cluster)
+    {
+        string source = call.Flags.Text("source");
+        try
+        {
+            if (target is null)
+                return keys.Open(source, call.Progress, static plan => SnapshotRestore.Run(plan));
+            using var log = ServerLog.ToWriter(call.Log, LogEventLevel.Warning);
+            using IBackupTarget location = BackupLocation.Open(call.Call, source, log.Logger);
+            var histories = BackupHistory.In(await location.ListAsync(default).ConfigureAwait(false));
+            return keys.Open(source, call.Progress, plan =>
+            {
+                RestoredState state = DestinationRestore.Run(plan, location, histories, target, log.Logger);
+                call.Progress.End();
+                LocationRestore.Describe(call.Call.Terminal.Output, target, state, histories);
+                if (state.History.Cluster != cluster && target.Cluster == 0)
+                {
+                    throw new IOException($"the backups are not of this cluster ({cluster:x}). To use them anyway, add "
+                        + $"--cluster-id {state.History.Cluster:x}");
+                }
+            });
+        }
+        catch (InvalidDataException error)
+        {
+            throw new IOException($"{source}: {error.Message}", error);
+        }
+    }
+
+    private static IAsyncEnumerable<KeyValue> Scan(BulkCall call, MvccStore store, long? requested)
+    {
+        long revision = requested ?? store.CurrentRevision;
+        if (revision > store.CurrentRevision || revision < store.CompactRevision)
+        {
+            throw new IOException($"the snapshot has only the revisions {Math.Max(1, store.CompactRevision)} to "
+                + $"{store.CurrentRevision}; set --source to another one, or to the directory of the backups");
+        }
+        call.Note($"Using revision {revision} from {call.Flags.Text("source")}.");
+        store.ResponseBytesMax = KeyScan.ResponseBytesMax;
+        return KeyScan.ReadAsync(RangeAsync, call.Prefix, revision, call.Progress);
+
+        Task<RangeResponse> RangeAsync(RangeRequest request)
+        {
+            try
+            {
+                return Task.FromResult(store.Range(request));
+            }
+            catch (EtcdException error)
+            {
+                throw new ClientCallException((StatusCode)error.Code, $"cannot read the backup: {error.Message}");
+            }
+        }
+    }
+
+    /// <summary>Returns the opposite command, with the connection flags of this one but without a password.</summary>
+    private static string UndoCommand(BulkCall call, long revision)
+    {
+        List<string> words = ["etcdnet", "revert", $"--to-revision={revision}"];
+        foreach (Flag flag in ClientCommand.ConnectionFlags().Where(flag => call.Flags.IsGiven(flag.Name)))
+        {
+            string value = call.Flags.Text(flag.Name);
+            string? variable = call.Call.Terminal.Environment.GetValueOrDefault(ClientEnvironment.VariableOf(flag));
+            bool hasPassword = flag.Name == "user" && call.Flags.Text("password").Length == 0;
+            if (flag.Name != "password" && string.IsNullOrEmpty(variable))
+                words.Add($"--{flag.Name}={NextStep.Quote(hasPassword ? value.Split(':')[0] : value)}");
+        }
+        if (call.Flags.Text("leases") == "skip")
+            words.Add("--leases=skip");
+        if (call.Call.Words[0] is [] or ['-', ..])
+            words.Add(call.Prefix.IsEmpty ? "--all-keys" : "--");
+        return string.Join(' ', words.Append(NextStep.Quote(call.Call.Words[0])));
+    }
+}

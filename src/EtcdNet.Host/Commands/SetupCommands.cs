@@ -1,0 +1,188 @@
+using System.Net;
+using System.Security.Cryptography;
+using EtcdNet.Host.Setup;
+using EtcdNet.Host.Terminal;
+using EtcdNet.Hosting.Configuration.Flags;
+
+namespace EtcdNet.Host.Commands;
+
+/// <summary><c>etcdnet init</c> and <c>etcdnet cert</c>.</summary>
+internal static class SetupCommands
+{
+    private static readonly Flag s_output =
+        Command.Flag("output", FlagKind.Text, "cluster", "Directory with the CAs and a folder per member and client.");
+
+    private static readonly Flag s_days =
+        Command.Flag("days", FlagKind.UInt, "365", "Lifetime of the certificates of members and clients.");
+
+    public static IReadOnlyList<Command> All { get; } =
+    [
+        Define("init", "NAME=HOST...", """
+            Writes the certificates and configuration files of a new cluster with mutual TLS.
+            HOST is an IP address or a DNS name. NAME=HOST,OTHER adds further hosts to the member's certificates.
+            The command overwrites nothing, contacts no host, and prints the remaining steps.
+            """, Init, s_days,
+            Command.Flag("install-dir", FlagKind.Text, "",
+                "Directory that will hold the member's folder on each host. If empty: the Debian package's paths."),
+            Command.Flag("client-port", FlagKind.UInt, "2379", "Client port of all members."),
+            Command.Flag("peer-port", FlagKind.UInt, "2380", "Peer port of all members.")),
+        Define("cert client", "NAME", "Issues a certificate and a browser bundle for a user.", AddClient, s_days),
+        Define("cert member", "NAME=HOST", "Issues the certificates of an additional member.", AddMember, s_days),
+        Define("cert renew", "[NAME...]", "Renews the certificates of some or all members and clients.", Renew, s_days),
+        Define("cert revoke", "NAME", "Revokes all certificates of a member or client.", Revoke),
+        new("cert jwt", "NAME", "Writes the ES256 key pair NAME.key and NAME.pub for --auth-token.", [], WriteJwtKeys),
+    ];
+
+    private static Command Define(
+        string name, string words, string help, Action<CommandCall, ClusterFolder> run, params Flag[] flags) =>
+        new(name, words, help, [s_output, .. flags], call =>
+        {
+            string root = call.Flags.Text(s_output.Name);
+            if (root.Length == 0)
+                throw CommandArguments.Wrong("--output must not be empty");
+            var folder = new ClusterFolder(root, DateTimeOffset.UtcNow);
+            if (name != "init" && !folder.Exists)
+                throw new IOException($"{root} has no CA; set --output to the directory that 'etcdnet init' wrote");
+            run(call, folder);
+            return Task.FromResult(0);
+        });
+
+    private static void Init(CommandCall call, ClusterFolder folder)
+    {
+        MemberAddress[] members = ReadMembers(call);
+        if (members.Length % 2 == 0)
+            throw CommandArguments.Wrong("name an odd number of members; an even number tolerates no more failures");
+        if (members.DistinctBy(static member => member.Hosts[0]).Count() < members.Length)
+            throw CommandArguments.Wrong("each member needs its own host; on one machine, use 127.0.0.1, 127.0.0.2 ...");
+        string install = Path.TrimEndingDirectorySeparator(call.Flags.Text("install-dir"));
+        var plan = new ClusterPlan(
+            members, UpTo(call, "client-port", IPEndPoint.MaxPort), UpTo(call, "peer-port", IPEndPoint.MaxPort),
+            install.Length == 0 ? null : Path.IsPathRooted(install) ? install : Path.GetFullPath(install));
+        if (plan.ClientPort == plan.PeerPort)
+            throw CommandArguments.Wrong("--client-port and --peer-port must differ");
+        int days = Days(call);
+        folder.Create(plan);
+        foreach (MemberAddress member in members)
+        {
+            folder.AddMember(member, days);
+            PrivateFile.Write(folder.OfMember(member.Name, "etcdnet.yml"), plan.ConfigurationOf(member));
+        }
+        folder.AddClient("root", days);
+        Print(call, $"""
+            Wrote {call.Flags.Text(s_output.Name)}. Keep it private and back it up, because it has the keys of the CAs.
+
+            1. Start the members.
+            {string.Join('\n', members.Select(member => StartSteps(plan, folder, member)))}
+
+            2. Enable authentication. The password is for the web console.
+                . {NextStep.Quote(folder.OfClient("root", "client.env"))}
+                etcdnet status
+                etcdnet user add root
+                etcdnet auth enable
+
+            3. For the web console at {plan.ClientUrl(members[0])}, import ca.crt and client.p12 into your browser.
+               They are in {folder.OfClient("root")}, with the bundle's password in client.p12.password.
+
+            4. Before {DateTime.UtcNow.AddDays(days):yyyy-MM-dd}, renew the certificates.
+                etcdnet cert renew --output {NextStep.Quote(call.Flags.Text(s_output.Name))}
+            """);
+    }
+
+    private static string StartSteps(ClusterPlan plan, ClusterFolder folder, MemberAddress member)
+    {
+        string source = folder.OfMember(member.Name);
+        return plan.InstallDirectory is null
+            ? $"""
+                scp -r {NextStep.Quote(source)} {NextStep.Quote(member.UrlHost + ":")}
+                sudo install -o etcdnet -m 600 {member.Name}/* /etc/etcdnet/    # on {member.Hosts[0]}
+                sudo systemctl restart --no-block etcdnet    # on {member.Hosts[0]}
+            """
+            : $"""
+               On {member.Hosts[0]}, with the folder {source} in {plan.InstallDirectory}:
+                etcdnet --config-file {NextStep.Quote(plan.PathOf(member, "etcdnet.yml"))}
+            """;
+    }
+
+    private static void AddClient(CommandCall call, ClusterFolder folder)
+    {
+        string name = MemberAddress.CheckName(call.Words[0]);
+        folder.AddClient(name, Days(call));
+        Print(call, $"""
+            Wrote {folder.OfClient(name)}. The certificate has the roles of the user {name}, or full access while
+            authentication is disabled. If the user does not exist, run: etcdnet user add {name} --no-password
+            """);
+    }
+
+    private static void AddMember(CommandCall call, ClusterFolder folder)
+    {
+        MemberAddress member = ReadMembers(call)[0];
+        folder.AddMember(member, Days(call));
+        Print(call, $"""
+            Wrote {folder.OfMember(member.Name)}. Register the member with 'etcdnet member add --learner'. Copy another
+            member's etcdnet.yml, replace its name and host, and set the initial-cluster values that 'member add' prints.
+            """);
+    }
+
+    private static void Renew(CommandCall call, ClusterFolder folder)
+    {
+        string[] known = [.. folder.Members, .. folder.Clients];
+        if (call.Words.Except(known).FirstOrDefault() is { } unknown)
+            throw new IOException($"\"{unknown}\" has no folder; the names are: {string.Join(", ", known)}");
+        if (known.Length == 0)
+            throw new IOException("there is no folder of a member or client to renew");
+        foreach (string name in call.Words.Count > 0 ? call.Words : known)
+        {
+            if (folder.Renew(name, Days(call)) is { } end)
+                Print(call, $"Renewed {name} until {end:yyyy-MM-dd}.");
+            else if (call.Words.Count > 0)
+                throw new IOException($"{name} is revoked; move its folder elsewhere and issue a new certificate");
+            else
+                Print(call, $"Skipped {name}, which is revoked.");
+        }
+        Print(call, "Copy the *.crt files to their members and clients, and import client.p12 again. "
+            + "Members need no restart.");
+    }
+
+    private static void Revoke(CommandCall call, ClusterFolder folder)
+    {
+        if (folder.Revoke(call.Words[0]) == 0)
+            throw new IOException($"no certificate was issued to \"{call.Words[0]}\"");
+        Print(call, $"""
+            Added the certificates of {call.Words[0]} to the *.crl files in the members' folders. A member rejects them
+            once you have copied those files to it. Open connections remain until the member restarts.
+            """);
+    }
+
+    private static Task<int> WriteJwtKeys(CommandCall call)
+    {
+        string name = call.Words[0];
+        if (Array.Find([name + ".key", name + ".pub"], Path.Exists) is { } path)
+            throw new IOException($"{path} already exists and is not overwritten");
+        using ECDsa key = CertificateAuthority.CreateKey(name);
+        PrivateFile.Write(name + ".pub", key.ExportSubjectPublicKeyInfoPem());
+        Print(call, $"Wrote {name}.key and {name}.pub.");
+        return Task.FromResult(0);
+    }
+
+    private static MemberAddress[] ReadMembers(CommandCall call)
+    {
+        MemberAddress[] members = [.. call.Words.Select(MemberAddress.Parse)];
+        var names = new HashSet<string>(ClusterFolder.ReservedNames, StringComparer.OrdinalIgnoreCase);
+        return Array.Find(members, member => !names.Add(member.Name)) is { } taken
+            ? throw CommandArguments.Wrong($"the member name \"{taken.Name}\" is repeated or reserved")
+            : members;
+    }
+
+    private static int Days(CommandCall call) => UpTo(call, s_days.Name, CertificateAuthority.DaysMax);
+
+    private static int UpTo(CommandCall call, string flag, int max) =>
+        call.Flags.Integer(flag) is > 0 and var value && value <= max
+            ? (int)value
+            : throw CommandArguments.Wrong($"--{flag} must be between 1 and {max}");
+
+    private static void Print(CommandCall call, string text)
+    {
+        foreach (string line in text.Split('\n'))
+            call.Terminal.OutputStream.WriteDataLine(line);
+    }
+}

@@ -1,0 +1,56 @@
+using System.Runtime.InteropServices;
+using EtcdNet.StateMachine.Mvcc;
+using EtcdNet.Storage.Disk;
+using EtcdNet.Storage.Progress;
+
+namespace EtcdNet.Server.Migration;
+
+/// <summary>Reads the keys of a backup from a private, temporary restore. The restored member never runs.</summary>
+public sealed class BackupKeys : IDisposable
+{
+    private readonly string _directory = Directory.CreateTempSubdirectory("etcdnet-revert-").FullName;
+    private readonly PosixSignalRegistration[] _signals;
+    private StoppedMember? _member;
+
+    /// <summary>Creates the temporary directory, which is also removed if a signal ends the process.</summary>
+    public BackupKeys() => _signals = Array.ConvertAll(
+        [PosixSignal.SIGINT, PosixSignal.SIGTERM, PosixSignal.SIGHUP],
+        signal => PosixSignalRegistration.Create(signal, _ => Remove()));
+
+    /// <summary>Lets <c>restore</c> run a plan for the temporary member, and returns that member's store.</summary>
+    public MvccStore Open(string file, ProgressMeter progress, Action<RestorePlan> restore)
+    {
+        var plan = new RestorePlan
+        {
+            File = file,
+            DataDirectory = Path.Combine(_directory, "data"),
+            Name = "backup",
+            Cluster = new Dictionary<string, IReadOnlyList<string>> { ["backup"] = ["http://localhost:2380"] },
+            ClusterToken = "backup",
+            Progress = progress,
+        };
+        restore(plan);
+        _member = StoppedMember.Open(plan.DataDirectory, null, FileDisk.Create(), progress);
+        return _member.Machine.Store;
+    }
+
+    /// <inheritdoc/>
+    public void Dispose()
+    {
+        _member?.Dispose();
+        Remove();
+        Array.ForEach(_signals, static signal => signal.Dispose());
+    }
+
+    private void Remove()
+    {
+        try
+        {
+            Directory.Delete(_directory, recursive: true);
+        }
+        catch (Exception error) when (error is IOException or UnauthorizedAccessException)
+        {
+            // A signal raced with the restore or with Dispose. Anything that remains is private to the user.
+        }
+    }
+}

@@ -1,0 +1,95 @@
+using System.IO.Compression;
+using System.Text;
+using EtcdNet.Host.Undo;
+using EtcdNet.Protocol.Mvccpb;
+using Google.Protobuf;
+
+namespace EtcdNet.Host.Tests.Commands;
+
+/// <summary>Seeded property tests of the dump format and of the comparison of values.</summary>
+public sealed class DumpFormatTests
+{
+    [Fact]
+    public async Task Any_keys_survive_a_dump_in_any_encoding_and_no_truncation_is_accepted()
+    {
+        for (int seed = 0; seed < 60; seed++)
+        {
+            var random = new Random(seed);
+            KeyValue[] pairs =
+            [
+                .. Enumerable.Range(0, seed % 20).Select(i => new KeyValue
+                {
+                    Key = BytesOf(random, 1 + i),
+                    Value = BytesOf(random, i == 17 ? 70_000 : random.Next(30)),
+                    Lease = i % 2 * random.NextInt64(long.MinValue, long.MaxValue),
+                }),
+            ];
+            List<byte> dump = [];
+            await DumpWriter.WriteAsync(pairs.ToAsyncEnumerable(), 7, bytes => dump.AddRange(bytes.Span));
+            string text = Encoding.UTF8.GetString([.. dump]).Replace("\n", "\r\n", StringComparison.Ordinal);
+            foreach (Encoding encoding in (Encoding[])[Encoding.UTF8, Encoding.Unicode, Encoding.BigEndianUnicode])
+            {
+                Assert.Equal(pairs, await ReadAsync(encoding.GetBytes(text)));
+                Assert.Equal(pairs, await ReadAsync(Gzip(encoding.GetBytes('\ufeff' + text))));
+            }
+            foreach (int length in (int[])[random.Next(dump.Count - 1), dump.Count - 2, dump.Count - 3, dump.Count - 4])
+                await Assert.ThrowsAsync<InvalidDataException>(() => ReadAsync([.. dump[..length]]));
+        }
+    }
+
+    [Theory]
+    [InlineData("", "expected the complete output")]
+    [InlineData("/key\nvalue\n", "expected the complete output")]
+    [InlineData("[1]", "no list of keys")]
+    [InlineData("""{"format":"etcdnet-dump-2","keys":[]}""", "unsupported format")]
+    [InlineData("""{"keys":[{"key":"a","vaule":"b"}]}""", "unknown field")]
+    [InlineData("""{"keys":[{"key":"a"}]}""", "needs a key and a value")]
+    [InlineData("""{"keys":[{"key":"a","value":1}]}""", "must be JSON strings")]
+    [InlineData("{\"keys\":[{\"key\":\"a\",\"value\":\"\u00e9\"}]}", "UTF-8")]
+    [InlineData("""{"kvs":[{"key":"YQ=="},{"key":"/a"}]}""", "At entry 2: invalid base64")]
+    public async Task Invalid_input_is_rejected_with_its_cause(string text, string cause)
+    {
+        var error = await Assert.ThrowsAsync<InvalidDataException>(() => ReadAsync(Encoding.Latin1.GetBytes(text)));
+        Assert.Contains(cause, error.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void A_diff_contains_both_sides_and_marks_only_an_inserted_line()
+    {
+        var random = new Random(1);
+        string[] words = ["a", "b", "c", "}", ""];
+        for (int round = 0; round < 500; round++)
+        {
+            string[] before = random.GetItems(words, random.Next(12)), after = random.GetItems(words, random.Next(12));
+            var lines = ValueDiff.Compare(before, after);
+            Assert.Equal(before, lines.Where(static line => line.Sign != '+').Select(static line => line.Text));
+            Assert.Equal(after, lines.Where(static line => line.Sign != '-').Select(static line => line.Text));
+            int at = random.Next(before.Length + 1);
+            Assert.Single(ValueDiff.Compare(before, [.. before[..at], "a", .. before[at..]]), line => line.Sign != ' ');
+        }
+    }
+
+    private static ByteString BytesOf(Random random, int length)
+    {
+        byte[] bytes = new byte[length];
+        random.NextBytes(bytes);
+        string[] pieces = ["a", "\"", "\\", "\r\n", "\e", "\ufeff", "\u200c", "\U0001f600", "]}"];
+        return random.Next(2) == 0
+            ? ByteString.CopyFrom(bytes)
+            : ByteString.CopyFromUtf8(string.Concat(random.GetItems(pieces, length)));
+    }
+
+    private static byte[] Gzip(byte[] bytes)
+    {
+        using var result = new MemoryStream();
+        using (var gzip = new GZipStream(result, CompressionLevel.Fastest))
+            gzip.Write(bytes);
+        return result.ToArray();
+    }
+
+    private static async Task<KeyValue[]> ReadAsync(byte[] bytes)
+    {
+        using Stream input = await DumpReader.DecodeAsync(new MemoryStream(bytes));
+        return [.. new DumpReader(input).Read()];
+    }
+}
