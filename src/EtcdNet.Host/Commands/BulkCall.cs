@@ -115,7 +115,8 @@ internal sealed record BulkCall(CommandCall Call, LiveKeys Cluster, ProgressMete
         }
         catch (ClientCallException error)
         {
-            throw new IOException($"{error.Message}\nConfirmed so far: {written}. Repeat the command to plan the rest.");
+            throw new IOException(
+                $"{error.Message}\nConfirmed so far: {written}. Repeat the command to plan the rest.");
         }
         Progress.End();
         Print($"Done: {written}.");

@@ -53,7 +53,7 @@ internal static class SetupCommands
         if (members.Length % 2 == 0)
             throw CommandArguments.Wrong("name an odd number of members; an even number tolerates no more failures");
         if (members.DistinctBy(static member => member.Hosts[0]).Count() < members.Length)
-            throw CommandArguments.Wrong("each member needs its own host; on one machine, use 127.0.0.1, 127.0.0.2 ...");
+            throw CommandArguments.Wrong("each member needs its own host, such as 127.0.0.1 and 127.0.0.2");
         string install = Path.TrimEndingDirectorySeparator(call.Flags.Text("install-dir"));
         var plan = new ClusterPlan(
             members, UpTo(call, "client-port", IPEndPoint.MaxPort), UpTo(call, "peer-port", IPEndPoint.MaxPort),
@@ -119,7 +119,7 @@ internal static class SetupCommands
         folder.AddMember(member, Days(call));
         Print(call, $"""
             Wrote {folder.OfMember(member.Name)}. Register the member with 'etcdnet member add --learner'. Copy another
-            member's etcdnet.yml, replace its name and host, and set the initial-cluster values that 'member add' prints.
+            member's etcdnet.yml, replace its name and host, and set the initial-cluster values from 'member add'.
             """);
     }
 

@@ -44,9 +44,10 @@ internal sealed class ClusterFolder(string root, DateTimeOffset now)
     public void AddMember(MemberAddress member, int days)
     {
         RequireUnused(member.Name);
+        string[] hosts = [.. member.Hosts, "localhost", "127.0.0.1"];
         foreach ((CertificateAuthority authority, string file) in new[] { (_clientCa, "server"), (_peerCa, "peer") })
         {
-            authority.Issue(OfMember(member.Name, file), member.Name, [.. member.Hosts, "localhost", "127.0.0.1"], days);
+            authority.Issue(OfMember(member.Name, file), member.Name, hosts, days);
             authority.WriteCertificate(OfMember(member.Name));
             authority.WriteRevocationList(OfMember(member.Name));
         }

@@ -128,7 +128,8 @@ internal sealed class DumpReader(Stream input)
             if (_field == "format" && json.GetString() != DumpWriter.Format)
                 throw new FormatException($"unsupported format \"{json.GetString()}\"");
             IsPartial |= _field == "more" && json.GetBoolean();
-            _isRecognized |= _field == "header" || (_field is "keys" or "kvs" && json.TokenType == JsonTokenType.EndArray);
+            _isRecognized |= _field == "header"
+                || (_field is "keys" or "kvs" && json.TokenType == JsonTokenType.EndArray);
         }
         else if (json.CurrentDepth == 2 && _field is "keys" or "kvs")
         {

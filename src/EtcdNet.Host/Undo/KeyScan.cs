@@ -22,7 +22,7 @@ internal static class KeyScan
     public static RangeRequest First(ByteString prefix, long revision) => new()
     {
         Key = prefix.IsEmpty ? ByteString.CopyFromUtf8("\0") : prefix,
-        RangeEnd = KeySelection.EndOf(prefix.Span) is { } end ? ByteString.CopyFrom(end) : ByteString.CopyFromUtf8("\0"),
+        RangeEnd = ByteString.CopyFrom(KeySelection.EndOf(prefix.Span) ?? [0]),
         Revision = revision,
         Limit = 1,
     };

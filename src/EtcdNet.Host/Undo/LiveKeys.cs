@@ -164,8 +164,8 @@ internal sealed class LiveKeys(ClusterClient client, ProgressMeter progress)
         {
             return await ThrottledAsync(() => send(batch)).ConfigureAwait(false);
         }
-        catch (ClientCallException error) when (
-            error.StatusCode is StatusCode.InvalidArgument or StatusCode.ResourceExhausted or StatusCode.PermissionDenied
+        catch (ClientCallException error) when (error.StatusCode
+            is StatusCode.InvalidArgument or StatusCode.ResourceExhausted or StatusCode.PermissionDenied
             && !Is(error, EtcdError.RequestTooManyRequests) && !Is(error, EtcdError.NoSpace))
         {
             if (batch is [var only])
