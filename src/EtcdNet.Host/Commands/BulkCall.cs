@@ -73,7 +73,11 @@ internal sealed record BulkCall(CommandCall Call, LiveKeys Cluster, ProgressMete
     public void Note(string line) => Log.Write(TerminalText.Escape(line) + "\n");
 
     /// <summary>Creates an empty plan.</summary>
-    public WritePlan CreatePlan() => new(Cluster, Leases);
+    public WritePlan CreatePlan() => new(Cluster, Leases, change =>
+    {
+        if (Flags.Bool("dry-run"))
+            Note($"Left out because of its lease: {TerminalText.Escape(change.Key.Span)}");
+    });
 
     /// <summary>Prints a plan, and returns whether there is anything to apply.</summary>
     public bool Show(WritePlan plan)
@@ -91,7 +95,8 @@ internal sealed record BulkCall(CommandCall Call, LiveKeys Cluster, ProgressMete
         {
             Print(Leases == LeaseRule.Skip
                 ? $"Keys left out because of their leases: {plan.LeftOut}."
-                : $"Keys left out because their leases do not exist: {plan.LeftOut}. --leases detach includes them.");
+                : $"Keys left out because their leases do not exist: {plan.LeftOut}. --dry-run lists them. With "
+                    + "--leases detach, all keys are written without leases and never expire.");
         }
         if (isDryRun || plan.Counts.Total == 0)
             Print("Nothing was changed.");

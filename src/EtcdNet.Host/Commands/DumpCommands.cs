@@ -17,7 +17,11 @@ internal static class DumpCommands
         Without FILE, it reads standard input. It checks the whole input before the first write, deletes nothing and
         can be repeated. A large load is not atomic.
         """, LoadAsync,
-        [Command.Switch("overwrite", "Allow changes to existing keys."), .. BulkCall.WriteFlags]);
+    [
+        Command.Switch("overwrite", "Allow changes to existing keys."),
+        Command.Switch("empty-values", "Accept output of etcdctl in which all values are empty."),
+        .. BulkCall.WriteFlags,
+    ]);
 
     private static async Task DumpAsync(BulkCall call)
     {
@@ -74,6 +78,8 @@ internal static class DumpCommands
         call.Progress.Begin("comparing the keys");
         await call.Cluster.CompareAsync(reader.Read(), plan.AddAsync).ConfigureAwait(false);
         call.Note($"Keys in the input: {reader.Count}.");
+        if (reader.MayLackValues && !call.Flags.Bool("empty-values"))
+            throw new IOException("the input has no values, as with --keys-only. If that is right, add --empty-values");
         if (reader.IsPartial)
             call.Note("Warning: the input was read with a limit, and does not have all keys of its range.");
         if (!call.Show(plan))

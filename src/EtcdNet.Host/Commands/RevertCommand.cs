@@ -23,7 +23,7 @@ internal static class RevertCommand
         after the plan. A large revert is not atomic; repeat it after an interruption.
         """, RunAsync,
     [
-        Command.Flag("to-revision", FlagKind.UInt, "0", "The revision to return to; optional for a snapshot file."),
+        Command.Flag("to-revision", FlagKind.UInt, "0", "The revision to return to; by default, the latest of --source."),
         Command.Flag("source", FlagKind.Text, "",
             "A snapshot file, a backup directory or s3://BUCKET/PREFIX to read instead of the cluster's history."),
         Command.Switch("yes", "Do not ask for confirmation."),
@@ -58,8 +58,8 @@ internal static class RevertCommand
         if (source.Length == 0 && (call.Flags.IsGiven("source") || call.Flags.IsGiven("to-time")))
             throw CommandArguments.Wrong("set --source to the backups, or use only --to-revision for the live history");
         RestoreTarget? target = LocationRestore.ReadTarget(call.Flags, source);
-        if (revision is null && (source.Length == 0 || target is { Time: null }))
-            throw CommandArguments.Wrong("revert needs --to-revision, --to-time, or a snapshot file as --source");
+        if (revision is null && source.Length == 0)
+            throw CommandArguments.Wrong("revert needs --to-revision or --source");
         // Report a wrong endpoint or user before the slow restore.
         ResponseHeader cluster = await call.Cluster.HeaderAsync(call.Prefix).ConfigureAwait(false);
         using BackupKeys? backup = source.Length > 0 ? new BackupKeys() : null;
@@ -67,6 +67,7 @@ internal static class RevertCommand
             ? call.Cluster.ScanAsync(call.Prefix, revision!.Value)
             : Scan(call, await OpenAsync(call, backup, target, cluster.ClusterId).ConfigureAwait(false), revision);
         long current = (await call.Cluster.HeaderAsync(call.Prefix).ConfigureAwait(false)).Revision;
+        call.Note($"Cluster {cluster.ClusterId:x} is at revision {current}.");
         call.Progress.Begin("comparing the keys");
         IAsyncEnumerable<KeyValue> existing = call.Cluster.ScanAsync(call.Prefix, current);
         await foreach (KeyChange change in KeyChange.BetweenAsync(existing, wanted).ConfigureAwait(false))
@@ -89,6 +90,9 @@ internal static class RevertCommand
                 RestoredState state = DestinationRestore.Run(plan, location, histories, target, log.Logger);
                 call.Progress.End();
                 LocationRestore.Describe(call.Call.Terminal.Output, target, state, histories);
+                // A relative time and the latest state move, and could be after the mistake next time.
+                if (target.Revision == 0)
+                    call.Print($"To repeat this revert, use --to-revision {state.Revision} without --to-time.");
                 if (state.History.Cluster != cluster && target.Cluster == 0)
                 {
                     throw new IOException($"the backups are not of this cluster ({cluster:x}). To use them anyway, add "
@@ -127,17 +131,21 @@ internal static class RevertCommand
         }
     }
 
-    /// <summary>Returns the opposite command, with the connection flags of this one but without a password.</summary>
+    /// <summary>Returns the opposite command, with the same connection settings but without a password.</summary>
     private static string UndoCommand(BulkCall call, long revision)
     {
         List<string> words = ["etcdnet", "revert", $"--to-revision={revision}"];
-        foreach (Flag flag in ClientCommand.ConnectionFlags().Where(flag => call.Flags.IsGiven(flag.Name)))
+        foreach (Flag flag in ClientCommand.ConnectionFlags())
         {
-            string value = call.Flags.Text(flag.Name);
-            string? variable = call.Call.Terminal.Environment.GetValueOrDefault(ClientEnvironment.VariableOf(flag));
+            if (!call.Flags.IsGiven(flag.Name) || flag.Name == "password")
+                continue;
+            string value = call.Flags.Text(flag.Name), variable = ClientEnvironment.VariableOf(flag);
             bool hasPassword = flag.Name == "user" && call.Flags.Text("password").Length == 0;
-            if (flag.Name != "password" && string.IsNullOrEmpty(variable))
-                words.Add($"--{flag.Name}={NextStep.Quote(hasPassword ? value.Split(':')[0] : value)}");
+            value = NextStep.Quote(hasPassword ? value.Split(':')[0] : value);
+            if (string.IsNullOrEmpty(call.Call.Terminal.Environment.GetValueOrDefault(variable)))
+                words.Add($"--{flag.Name}={value}");
+            else if (!OperatingSystem.IsWindows())
+                words.Insert(0, $"{variable}={value}");
         }
         if (call.Flags.Text("leases") == "skip")
             words.Add("--leases=skip");

@@ -94,7 +94,7 @@ internal static class SetupCommands
         return plan.InstallDirectory is null
             ? $"""
                 scp -r {NextStep.Quote(source)} {NextStep.Quote(member.UrlHost + ":")}
-                sudo install -o etcdnet -m 600 {member.Name}/* /etc/etcdnet/    # on {member.Hosts[0]}
+                sudo install -o etcdnet -m 600 {member.Name}/* /etc/etcdnet/ && rm -r {member.Name}    # on {member.Hosts[0]}
                 sudo systemctl restart --no-block etcdnet    # on {member.Hosts[0]}
             """
             : $"""

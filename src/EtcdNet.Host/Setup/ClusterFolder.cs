@@ -105,8 +105,8 @@ internal sealed class ClusterFolder(string root, DateTimeOffset now)
             .Select(static folder => Path.GetFileName(folder)).Order(StringComparer.Ordinal),
     ];
 
-    private void RequireUnused(
-        string name, string advice = "Use 'etcdnet cert renew', or move the folder elsewhere to get a new key")
+    private void RequireUnused(string name, string advice =
+        "Use 'etcdnet cert renew'. To replace a key, first use 'etcdnet cert revoke' and move the folder elsewhere")
     {
         if (Array.Find([OfMember(name), OfClient(name)], Path.Exists) is { } path)
             throw new IOException($"{path} already exists and is not overwritten. {advice}");

@@ -1,6 +1,7 @@
 using System.Buffers;
 using System.IO.Compression;
 using System.IO.Pipelines;
+using System.Security.Cryptography;
 using System.Text;
 using System.Text.Json;
 using EtcdNet.Protocol.Mvccpb;
@@ -14,6 +15,7 @@ internal sealed class DumpReader(Stream input)
     private const string Expected = "expected the complete output of 'etcdnet dump' or 'etcdctl get -w json'";
     private const int EntryBytesMax = 256 << 20;
 
+    private readonly HashSet<long> _keyHashes = [];
     private byte[] _buffer = new byte[1 << 16];
     private Memory<byte> _unread;
     private JsonReaderState _state = new(new() { AllowTrailingCommas = true, AllowMultipleValues = true });
@@ -26,6 +28,9 @@ internal sealed class DumpReader(Stream input)
 
     /// <summary>Whether the input is the result of a read with a limit that omitted keys.</summary>
     public bool IsPartial { get; private set; }
+
+    /// <summary>Whether the input looks like the output of etcdctl with <c>--keys-only</c>.</summary>
+    public bool MayLackValues { get; private set; }
 
     /// <summary>Removes gzip compression and a byte order mark, and converts UTF-16 to UTF-8.</summary>
     public static async Task<Stream> DecodeAsync(Stream raw, bool mayBeCompressed = true)
@@ -137,6 +142,9 @@ internal sealed class DumpReader(Stream input)
                 return false;
             using (entry)
                 pair = Parse(entry.RootElement, isEtcdctl: _field == "kvs");
+            if (!_keyHashes.Add(BitConverter.ToInt64(SHA256.HashData(pair.Key.Span))))
+                throw new InvalidDataException($"the input repeats the key {pair.Key.ToStringUtf8()}");
+            MayLackValues = (MayLackValues || Count == 0) && _field == "kvs" && pair.Value.IsEmpty;
             Count++;
         }
         (_state, _unread) = (json.CurrentState, _unread[(int)json.BytesConsumed..]);

@@ -34,7 +34,7 @@ public sealed class UndoTests : IAsyncLifetime, IDisposable
             await RunAsync("etcdnet diff \"a'/\" --from 4"));
         const string Revert = "etcdnet revert \"a'/\" --to-revision 4";
         await FailAsync($"{Revert} < /dev/null", "Nothing was changed");
-        Assert.Contains("1 added, 1 changed, 1 deleted", await RunAsync($"{Revert} --dry-run"), StringComparison.Ordinal);
+        await RunAsync($"{Revert} --dry-run --yes | grep '1 added, 1 changed, 1 deleted'");
         Assert.Equal(8, await RevisionAsync());
 
         await RunAsync($"""
@@ -68,7 +68,8 @@ public sealed class UndoTests : IAsyncLifetime, IDisposable
 
         CommandResult result = await revert.FinishAsync(s_limit);
         Assert.Equal(1, result.ExitCode);
-        Assert.Contains("Skipped k1\nSkipped k2\nSkipped k3\nSkipped k5\nSkipped k6\n", result.Error, StringComparison.Ordinal);
+        Assert.Contains(
+            "Skipped k1\nSkipped k2\nSkipped k3\nSkipped k5\nSkipped k6\n", result.Error, StringComparison.Ordinal);
         Assert.Equal("k1 late k2 late k4 old k6 late\n", await RunAsync("etcdctl get --prefix k | xargs"));
     }
 
@@ -115,6 +116,7 @@ public sealed class UndoTests : IAsyncLifetime, IDisposable
         await FailAsync("etcdnet dump k dump.json", "already exists");
         await FailAsync("head -n -1 dump.json | etcdnet load --overwrite", "expected the complete output");
         await FailAsync("etcdnet load dump.json", "needs --overwrite");
+        await FailAsync("etcdctl get --prefix k --keys-only -w json | etcdnet load --overwrite", "has no values");
         Assert.Equal(revision, await RevisionAsync());
         await RunAsync("etcdnet load dump.json --overwrite; etcdctl get --prefix k | cmp - expected");
         Assert.Empty(Directory.GetFileSystemEntries(_files.Path, "etcdnet-*"));

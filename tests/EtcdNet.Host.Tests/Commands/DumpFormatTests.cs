@@ -19,13 +19,13 @@ public sealed class DumpFormatTests
             [
                 .. Enumerable.Range(0, seed % 20).Select(i => new KeyValue
                 {
-                    Key = BytesOf(random, 1 + i),
+                    Key = ByteString.CopyFrom((byte[])[(byte)i, .. BytesOf(random, i)]),
                     Value = BytesOf(random, i == 17 ? 70_000 : random.Next(30)),
                     Lease = i % 2 * random.NextInt64(long.MinValue, long.MaxValue),
                 }),
             ];
             List<byte> dump = [];
-            await DumpWriter.WriteAsync(pairs.ToAsyncEnumerable(), 7, bytes => dump.AddRange(bytes.Span));
+            await DumpWriter.WriteAsync(StreamAsync(pairs), 7, bytes => dump.AddRange(bytes.Span));
             string text = Encoding.UTF8.GetString([.. dump]).Replace("\n", "\r\n", StringComparison.Ordinal);
             foreach (Encoding encoding in (Encoding[])[Encoding.UTF8, Encoding.Unicode, Encoding.BigEndianUnicode])
             {
@@ -47,6 +47,7 @@ public sealed class DumpFormatTests
     [InlineData("""{"keys":[{"key":"a","value":1}]}""", "must be JSON strings")]
     [InlineData("{\"keys\":[{\"key\":\"a\",\"value\":\"\u00e9\"}]}", "UTF-8")]
     [InlineData("""{"kvs":[{"key":"YQ=="},{"key":"/a"}]}""", "At entry 2: invalid base64")]
+    [InlineData("""{"kvs":[{"key":"YQ=="}]} {"keys":[{"key":"a","value":""}]}""", "repeats the key a")]
     public async Task Invalid_input_is_rejected_with_its_cause(string text, string cause)
     {
         var error = await Assert.ThrowsAsync<InvalidDataException>(() => ReadAsync(Encoding.Latin1.GetBytes(text)));
@@ -67,6 +68,13 @@ public sealed class DumpFormatTests
             int at = random.Next(before.Length + 1);
             Assert.Single(ValueDiff.Compare(before, [.. before[..at], "a", .. before[at..]]), line => line.Sign != ' ');
         }
+    }
+
+    private static async IAsyncEnumerable<KeyValue> StreamAsync(KeyValue[] pairs)
+    {
+        await Task.Yield();
+        foreach (KeyValue pair in pairs)
+            yield return pair;
     }
 
     private static ByteString BytesOf(Random random, int length)

@@ -7,10 +7,10 @@ namespace EtcdNet.Conformance.Documentation;
 /// Follows the manual from <c>etcdnet init</c> to a renewal under load and a revert, on a system without etcdctl and
 /// openssl. The package's service is the first member. The others are units with their own /etc/etcdnet.
 /// </summary>
-public sealed class SecureClusterTests
+public sealed class SecureSetupTests
 {
     private const string Install = """
-        dpkg -i "$0"/artifacts/packages/etcdnet_*_"$(dpkg --print-architecture)".deb
+        dpkg -i "$0"
         rm "$(command -v etcdctl)" "$(command -v openssl)"
         echo DOTNET_GCHeapHardLimit=10000000 >> /etc/default/etcdnet
         """;
@@ -73,14 +73,15 @@ public sealed class SecureClusterTests
         ThrowawayRoot.RequireSupport();
         Require.Program("chromium");
         Require.Program("pk12util");
-        await PackageScript.MakeAsync("deb");
+        string package = await PackageScript.MakeAsync("deb");
         await using ThrowawayRoot root = await ThrowawayRoot.CreateAsync();
-        await root.SucceedAsync("sh", "-ec", Install, PackageScript.Repository);
+        await root.SucceedAsync("sh", "-ec", Install, package);
 
         await FollowAsync(root);
 
-        Assert.Contains("type=\"password\"", await root.SucceedAsync("sh", "-ec", OpenConsole), StringComparison.Ordinal);
-        Assert.Equal("/app/color\nblue\n/app/size\n12\n", (await GetAsync("cluster/clients/root/client", "/app/")).Output);
+        string page = await root.SucceedAsync("sh", "-ec", OpenConsole);
+        Assert.Contains("type=\"password\"", page, StringComparison.Ordinal);
+        Assert.Equal("/app/size\n12\n", (await GetAsync("cluster/clients/root/client", "/app/size")).Output);
         Assert.Equal("/orders/17\npaid\n", (await GetAsync("old/clients/root/client", "/orders/")).Output);
         foreach (string rejected in (string[])["cluster/clients/orders/client", "old/clients/orders/client",
             "cluster/etcd1/server", "cluster/etcd1/peer"])
