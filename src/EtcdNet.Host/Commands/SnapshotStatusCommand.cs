@@ -36,7 +36,7 @@ internal static class SnapshotStatusCommand
         {
             "json" => $$"""{"hash":{{status.Hash}},"revision":{{status.Revision}},"totalKey":{{status.TotalKeys}},"totalSize":{{status.TotalSize}}}""" + "\n",
             "fields" => $"\"Hash\" : {status.Hash}\n\"Revision\" : {status.Revision}\n\"Keys\" : {status.TotalKeys}\n\"Size\" : {status.TotalSize}\n",
-            "table" => string.Join('\n', BoxTable.Lines(BoxTable.Unicode, s_titles, values)) + "\n",
+            "table" => string.Join('\n', BoxTable.Lines(s_titles, values)) + "\n",
             _ => string.Join(", ", values) + "\n",
         };
     }

@@ -34,17 +34,17 @@ internal sealed record ClusterPlan(
             initial-cluster-token: "{Token}"
             initial-cluster-state: new
 
-            client-crl-file: {Quoted("ca.crl")}
             client-transport-security:
               cert-file: {Quoted("server.crt")}
               key-file: {Quoted("server.key")}
               trusted-ca-file: {Quoted("ca.crt")}
+              etcdnet-crl-file: {Quoted("ca.crl")}
               client-cert-auth: true
-            peer-crl-file: {Quoted("peer-ca.crl")}
             peer-transport-security:
               cert-file: {Quoted("peer.crt")}
               key-file: {Quoted("peer.key")}
               trusted-ca-file: {Quoted("peer-ca.crt")}
+              etcdnet-crl-file: {Quoted("peer-ca.crl")}
               client-cert-auth: true
 
             auto-compaction-mode: periodic

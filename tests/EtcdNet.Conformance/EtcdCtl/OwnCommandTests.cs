@@ -32,6 +32,8 @@ public sealed class OwnCommandTests
             ours.Program = IsShared(line) ? etcdnet : etcdctl;
             var results = await Task.WhenAll(theirs.RunAsync(line), ours.RunAsync(line));
             var (expected, actual) = (results[0], results[1]);
+            // etcdctl appends a notice about its next version to the result of a range deletion.
+            expected.Printed = expected.Printed.Split("In etcd v3.6, the operation will be suspended")[0];
             string cause = expected.Printed.Split("Error: etcdserver: ") is [_, var rest] ? rest.Trim() : "";
             bool isSame = line.Fails
                 ? actual.ExitCode is 1 or 2 && actual.Printed.Contains(cause, StringComparison.Ordinal)

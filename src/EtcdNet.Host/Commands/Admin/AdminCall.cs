@@ -52,7 +52,7 @@ internal sealed record AdminCall(CommandCall Call, ClientOptions Options, Cluste
 
     /// <summary>Returns the lines of a table, or comma-separated rows for the simple format.</summary>
     public IEnumerable<string> Table(string[] titles, IEnumerable<string[]> rows) => Flags.Text("write-out") == "table"
-        ? BoxTable.Lines(BoxTable.Ascii, titles,
+        ? BoxTable.Lines(titles,
             [.. rows.Select(static row => Array.ConvertAll(row, static cell => TerminalText.Escape(cell)))])
         : rows.Select(static row => string.Join(", ", row));
 

@@ -15,7 +15,8 @@ public static partial class FlagTable
         new("client-cert-auth", FlagKind.Bool, "false", FlagGroup.Security, FlagStatus.Built,
             "Require client certificates signed by --trusted-ca-file.") { YamlPath = "client-transport-security.client-cert-auth" },
         new("client-crl-file", FlagKind.Text, "", FlagGroup.Security, FlagStatus.Built,
-            "Certificate revocation list for clients (PEM or DER).") { YamlPath = null },
+            "Certificate revocation list for clients (PEM or DER).")
+            { YamlPath = "client-transport-security.etcdnet-crl-file" },
         new("client-cert-allowed-hostname", FlagKind.List, "", FlagGroup.Security, FlagStatus.Built,
             "Allowed host names or addresses; client certificates must be valid for one of them.") { YamlPath = "client-transport-security.allowed-hostname" },
         new("trusted-ca-file", FlagKind.Text, "", FlagGroup.Security, FlagStatus.Built,
@@ -41,7 +42,8 @@ public static partial class FlagTable
         new("peer-auto-tls", FlagKind.Bool, "false", FlagGroup.Security, FlagStatus.Built,
             "Use a self-signed certificate, generated at startup, for peer connections.") { YamlPath = "peer-transport-security.auto-tls" },
         new("peer-crl-file", FlagKind.Text, "", FlagGroup.Security, FlagStatus.Built,
-            "Certificate revocation list for peers (PEM or DER).") { YamlPath = null },
+            "Certificate revocation list for peers (PEM or DER).")
+            { YamlPath = "peer-transport-security.etcdnet-crl-file" },
         new("peer-skip-client-san-verification", FlagKind.Bool, "false", FlagGroup.Security, FlagStatus.Built,
             "Do not check the remote address against the SANs of peer certificates.") { YamlPath = "peer-transport-security.skip-client-san-verification", Versions = "3.6–3.8" },
         new("self-signed-cert-validity", FlagKind.UInt, "1", FlagGroup.Security, FlagStatus.Built,
