@@ -18,6 +18,7 @@ internal static class UsageCommand
 {
     public static Command Definition { get; } = new("usage", "[PREFIX]", """
         Shows keys, live bytes and history bytes by prefix, and the largest and most written keys.
+        Without --depth, the table descends to the first level that has several folders.
         EtcdNet computes the figures itself. From etcd, this command reads all keys under PREFIX and their history.
         """,
     [
@@ -35,6 +36,8 @@ internal static class UsageCommand
             Prefix = ArgumentEncoding.BytesOf(call, 0),
             Depth = ReadNumber(call, "depth", UsageAccumulator.DepthMax),
             Top = ReadNumber(call, "top", UsageAccumulator.TopMax),
+            // Scripts rely on a fixed depth.
+            Descend = !call.Flags.IsGiven("depth") && !ClientCommand.WantsJson(call),
         };
         UsageResponse usage = call.Flags.IsGiven("snapshot")
             ? ReadSnapshot(call.Flags.Text("snapshot"), request)
@@ -42,7 +45,7 @@ internal static class UsageCommand
         if (ClientCommand.WantsJson(call))
             JsonOutput.Write(call.Terminal.Output, usage);
         else
-            Print(usage, call.Terminal.OutputStream);
+            Print(usage, request, call.Terminal.OutputStream);
         return 0;
     }
 
@@ -86,7 +89,7 @@ internal static class UsageCommand
         return await client.ScanAsync(withHistory, CancellationToken.None).ConfigureAwait(false);
     }
 
-    private static void Print(UsageResponse usage, TerminalStream output)
+    private static void Print(UsageResponse usage, UsageRequest request, TerminalStream output)
     {
         long total = usage.Total.LiveBytes + usage.Total.HistoryBytes;
         if (total == 0)
@@ -103,7 +106,9 @@ internal static class UsageCommand
         groups.Write(output);
         PrintKeys("LARGEST KEYS", usage.Largest, output);
         PrintKeys("MOST WRITTEN KEYS", usage.MostWritten, output);
-        if (usage.Groups is [var only] && only.Prefix != usage.Total.Prefix)
+        // A group at another depth has no folders.
+        if (usage.Groups is [var only]
+            && only.Prefix.Skip(request.Prefix.Length).Count(b => b == '/') == request.Depth)
         {
             output.WriteLine();
             output.WriteLine(new Cell("All keys are in one group. Increase --depth to divide it.", Tone.Muted));

@@ -51,6 +51,9 @@ internal sealed class KubernetesValue
         return writer._text.ToString();
     }
 
+    /// <summary>Estimates the bytes that describing a value needs if it consists of many small fields.</summary>
+    public static long MemoryFor(ReadOnlySpan<byte> value) => value.StartsWith("k8s\0"u8) ? 32L * value.Length : 0;
+
     // The format is k8s:enc:PROVIDER:VERSION:NAME:CIPHERTEXT.
     private static string? DescribeEncrypted(ReadOnlySpan<byte> value) =>
         Encoding.UTF8.GetString(value[..Math.Min(value.Length, 512)]).Split(':', 6)

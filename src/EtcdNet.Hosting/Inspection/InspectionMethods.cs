@@ -1,6 +1,8 @@
 using EtcdNet.Grpc;
+using EtcdNet.Hosting.Diagnostics;
 using EtcdNet.Hosting.Rpc;
 using EtcdNet.Protocol.Etcdnetpb;
+using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Server;
 using EtcdNet.Server.Calls;
 using Google.Protobuf;
@@ -19,12 +21,26 @@ internal static class InspectionMethods
         Unary(gate, "Browse", BrowseRequest.Parser, (request, call) => member.Keys.BrowseAsync(request, call)),
         Unary(gate, "KeyHistory", KeyHistoryRequest.Parser,
             (request, call) => member.Keys.KeyHistoryAsync(request, call)),
+        Unary(gate, "Search", SearchRequest.Parser, (request, call) => member.Keys.SearchAsync(request, call)),
+        Unary(gate, "Describe", DescribeRequest.Parser, (request, call) => DescribeAsync(member, request, call)),
         Unary(gate, "Usage", UsageRequest.Parser, (request, call) => member.Keys.UsageAsync(request, call)),
         Unary(gate, "Overview", OverviewRequest.Parser, (request, call) => service.Value.OverviewAsync(request, call)),
         Unary(gate, "Activity", ActivityRequest.Parser, (_, call) => service.Value.ActivityAsync(call)),
         Unary(gate, "Clients", ClientsRequest.Parser, (_, call) => service.Value.ClientsAsync(call)),
         Unary(gate, "Backups", BackupsRequest.Parser, (_, call) => service.Value.BackupsAsync(call)),
     ];
+
+    // The value comes from an ordinary Range call, which authorizes the caller.
+    private static async ValueTask<DescribeResponse> DescribeAsync(
+        RunningMember member, DescribeRequest request, CallContext call)
+    {
+        var range = new RangeRequest { Key = request.Key, Revision = request.Revision };
+        if ((await member.Services.Kv.RangeAsync(range, call).ConfigureAwait(false)).Kvs is not [{ Value: var value }])
+            return new DescribeResponse();
+        await call.Memory.ReserveAsync(KubernetesValue.MemoryFor(value.Span), call.Cancellation).ConfigureAwait(false);
+        string? text = await Task.Run(() => KubernetesValue.Describe(value.Span)).ConfigureAwait(false);
+        return new DescribeResponse { Text = text ?? "" };
+    }
 
     private static GrpcMethod Unary<TRequest, TResponse>(
         CallGate gate, string name, MessageParser<TRequest> parser,

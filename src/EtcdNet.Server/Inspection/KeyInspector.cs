@@ -16,7 +16,7 @@ namespace EtcdNet.Server.Inspection;
 /// </summary>
 public sealed class KeyInspector : IDisposable
 {
-    // The number of usage scans that may be pending. One of them runs, and the others wait.
+    // The number of usage scans and searches that may be pending. One of them runs, and the others wait.
     private const int ScansMax = 8;
 
     private const int ScanAttemptsMax = 3;
@@ -62,7 +62,21 @@ public sealed class KeyInspector : IDisposable
     /// <summary>Adds up the keys that the caller may read.</summary>
     /// <exception cref="EtcdException">As <see cref="BrowseAsync"/>; RequestTooManyRequests, Stopped.</exception>
     public async ValueTask<UsageResponse> UsageAsync(UsageRequest request, CallContext call) =>
-        await ReadAsync(request.Prefix, call, keys => QueueScanAsync(keys, request, call)).ConfigureAwait(false);
+        await ReadAsync(request.Prefix, call, keys => QueueScanAsync(
+            stop => UsageScan.Run(_machine.Store, _machine.Backend, keys, request, stop), call)).ConfigureAwait(false);
+
+    /// <summary>Searches the names of the keys that the caller may read.</summary>
+    /// <exception cref="EtcdException">As <see cref="UsageAsync"/>, or the text is too long.</exception>
+    public async ValueTask<SearchResponse> SearchAsync(SearchRequest request, CallContext call)
+    {
+        if (request.Text.Length > KeySearch.TextBytesMax)
+        {
+            string message = $"the search text is longer than {KeySearch.TextBytesMax} bytes";
+            throw new EtcdError(Protocol.GrpcStatus.InvalidArgument, message).ToException();
+        }
+        return await ReadAsync(request.Prefix, call, keys => QueueScanAsync(
+            stop => KeySearch.Run(_machine.Store, keys, request, stop), call)).ConfigureAwait(false);
+    }
 
     /// <summary>Cancels all scans and waits for the running one, so that the storage can be closed.</summary>
     public void Dispose()
@@ -100,7 +114,7 @@ public sealed class KeyInspector : IDisposable
         }
     }
 
-    private async Task<UsageResponse> QueueScanAsync(KeySelection keys, UsageRequest request, CallContext call)
+    private async Task<T> QueueScanAsync<T>(Func<CancellationToken, T> scan, CallContext call)
     {
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(call.Cancellation, _closed.Token);
         CancellationToken cancellation = stop.Token;
@@ -111,7 +125,7 @@ public sealed class KeyInspector : IDisposable
             await _scanner.WaitAsync(cancellation).ConfigureAwait(false);
             // A scan can take seconds, so it gets its own thread. It must always start, to release the semaphore.
             return await Task.Factory.StartNew(
-                () => Scan(keys, request, cancellation), CancellationToken.None, TaskCreationOptions.LongRunning,
+                () => Scan(scan, cancellation), CancellationToken.None, TaskCreationOptions.LongRunning,
                 TaskScheduler.Default).ConfigureAwait(false);
         }
         catch (OperationCanceledException) when (_closed.IsCancellationRequested)
@@ -124,7 +138,7 @@ public sealed class KeyInspector : IDisposable
         }
     }
 
-    private UsageResponse Scan(KeySelection keys, UsageRequest request, CancellationToken cancellation)
+    private T Scan<T>(Func<CancellationToken, T> scan, CancellationToken cancellation)
     {
         try
         {
@@ -132,7 +146,7 @@ public sealed class KeyInspector : IDisposable
             {
                 try
                 {
-                    return UsageScan.Run(_machine.Store, _machine.Backend, keys, request, cancellation);
+                    return scan(cancellation);
                 }
                 catch (EtcdException) when (attempt < ScanAttemptsMax)
                 {

@@ -29,7 +29,7 @@ public sealed record Limit(string Name, string Remedy)
         new("txn-operations", "send smaller transactions, or raise --max-txn-ops");
     public static readonly Limit ResponseSize =
         new("response-size", "read or delete fewer keys per request, or give the member more memory");
-    public static readonly Limit UsageScans = new("usage-scans", "request fewer usage reports at a time");
+    public static readonly Limit UsageScans = new("usage-scans", "request fewer usage reports or searches at a time");
     public static readonly Limit V2Watchers = new("v2-watchers", "spread the waiting v2 clients over more members");
     public static readonly Limit TelemetryQueue =
         new("telemetry-queue", "check the collector, or lower --distributed-tracing-sampling-rate");

@@ -45,6 +45,23 @@ public sealed class UsageAccumulator
         _mostWritten = new Ranking(top);
     }
 
+    /// <summary>Runs a scan, and repeats it at greater depths if the request asks to descend.</summary>
+    /// <param name="request">The request.</param>
+    /// <param name="scan">Adds all keys to an accumulator and finishes it.</param>
+    public static UsageResponse Compute(UsageRequest request, Func<UsageAccumulator, UsageResponse> scan)
+    {
+        for (UsageRequest level = request.Clone(); ;)
+        {
+            var accumulator = new UsageAccumulator(level);
+            UsageResponse usage = scan(accumulator);
+            // Keys outside the only folder, such as Kubernetes' compact_rev_key, do not stop the descent.
+            if (!request.Descend || accumulator._depth == DepthMax || usage.Groups is not [var largest, ..]
+                || !accumulator.IsFolder(largest) || usage.Groups.Count(accumulator.IsFolder) > 1)
+                return usage;
+            level.Depth = accumulator._depth + 1;
+        }
+    }
+
     /// <summary>Returns the size of a deletion, which is an encoded KeyValue with only a key.</summary>
     public static int SizeOfDeletion(int keyLength) => 1 + CodedOutputStream.ComputeLengthSize(keyLength) + keyLength;
 
@@ -89,6 +106,9 @@ public sealed class UsageAccumulator
             response.MostWritten.Add(row.ToKey());
         return response;
     }
+
+    private bool IsFolder(UsageGroup group) =>
+        !group.IsTruncated && group.Prefix.Span[_prefixLength..].Count((byte)'/') == _depth;
 
     private int GroupLength(ReadOnlySpan<byte> key)
     {

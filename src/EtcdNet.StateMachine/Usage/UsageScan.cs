@@ -22,18 +22,20 @@ public static class UsageScan
         MvccStore store, IBackend backend, KeySelection keys, UsageRequest request, CancellationToken cancellation)
     {
         using var pinned = new PinnedView(store);
-        var usage = new UsageAccumulator(request);
-        var visitor = new Visitor(pinned, new RecordReader(backend), usage, cancellation);
         try
         {
-            foreach (KeySelection.Interval interval in keys.Intervals)
-                IndexReader.Visit(pinned.View.Root, interval.Range, ref visitor);
+            return UsageAccumulator.Compute(request, usage =>
+            {
+                var visitor = new Visitor(pinned, new RecordReader(backend), usage, cancellation);
+                foreach (KeySelection.Interval interval in keys.Intervals)
+                    IndexReader.Visit(pinned.View.Root, interval.Range, ref visitor);
+                return usage.Finish(pinned.Revision);
+            });
         }
         catch (RecordMissingException missing)
         {
             throw store.Explain(missing, pinned.CompactRevision);
         }
-        return usage.Finish(pinned.Revision);
     }
 
     private readonly struct Visitor(

@@ -42,10 +42,12 @@ public sealed class UsageTable(UsageRequest request, long compactRevision)
     {
         Entry[] entries = [.. _entries.Values];
         Array.Sort(entries, static (a, b) => a.Key.Span.SequenceCompareTo(b.Key.Span));
-        var usage = new UsageAccumulator(request);
-        foreach (Entry entry in entries)
-            usage.Add(entry.Key.Memory, entry.LiveBytes, entry.HistoryBytes, entry.Writes);
-        return usage.Finish(revision);
+        return UsageAccumulator.Compute(request, usage =>
+        {
+            foreach (Entry entry in entries)
+                usage.Add(entry.Key.Memory, entry.LiveBytes, entry.HistoryBytes, entry.Writes);
+            return usage.Finish(revision);
+        });
     }
 
     private sealed class Entry(ByteString key)

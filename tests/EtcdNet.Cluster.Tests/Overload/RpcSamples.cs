@@ -118,6 +118,8 @@ internal static class RpcSamples
         new("inspection", "Inspection/Session", new SessionRequest()),
         new("inspection", "Inspection/Browse", new BrowseRequest { Prefix = Text("data/huge/") }),
         new("inspection", "Inspection/KeyHistory", new KeyHistoryRequest { Key = Text("load/event") }),
+        new("inspection", "Inspection/Search", new SearchRequest { Text = Text("huge") }),
+        new("inspection", "Inspection/Describe", new DescribeRequest { Key = Text("load/event") }),
         new("inspection", "Inspection/Usage", new UsageRequest()),
         new("inspection", "Inspection/Overview", new OverviewRequest { CompareHashes = true }),
         new("inspection", "Inspection/Activity", new ActivityRequest()),

@@ -47,6 +47,25 @@ public sealed class UsageTests : IDisposable
         await EtcdNetCommand.AssertRefusedAsync($"{file}: its SHA-256 is", "usage", "/", "--snapshot", file);
     }
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Only_a_table_without_a_given_depth_descends(bool isEtcd)
+    {
+        ServerTarget.RequireEtcdNet();
+        await using var server = await ServerProcess.StartAsync(isEtcd ? ServerTarget.Oracle : ServerTarget.EtcdNet);
+        using var client = new EtcdClient(server.ClientUrl);
+        foreach (string key in (string[])["/registry/pods/default/a", "/registry/events/default/b", "compact_rev_key"])
+            _ = (await client.PutAsync(key, "v")).Answer;
+        Assert.Contains("\n/registry/events/ ", await UsageAsync(), StringComparison.Ordinal);
+        Assert.Contains("\n/registry/pods/default/ ", await UsageAsync("/registry/p"), StringComparison.Ordinal);
+        Assert.Contains("\n/ ", await UsageAsync("--depth", "1"), StringComparison.Ordinal);
+        Assert.Equal(await UsageAsync("-w", "json", "--depth", "1"), await UsageAsync("-w", "json"));
+
+        Task<string> UsageAsync(params string[] arguments) =>
+            EtcdNetCommand.SucceedAsync(["usage", .. arguments, "--endpoints", server.Endpoint]);
+    }
+
     private static async Task FillAsync(ServerProcess server)
     {
         using var client = new EtcdClient(server.ClientUrl);

@@ -27,19 +27,21 @@ public sealed class ConsoleApiTests
         string root = await HttpUsers.TokenAsync(http, "root");
 
         await CheckSessionsAsync(http, alice, root);
-        foreach (string view in (string[])[.. s_rootViews, "browse", "history", "usage"])
+        foreach (string view in (string[])[.. s_rootViews, "browse", "history", "usage", "search", "describe"])
         {
             string path = $"inspection/{view}";
             await AssertFailsAsync("user name is empty", http, path, null);
             await AssertFailsAsync("invalid auth token", http, path, "invalid");
             Assert.Equal((view, HttpStatusCode.OK), (view, (await PostAsync(http, path, root)).Status));
         }
-        foreach (string view in (string[])[.. s_rootViews, "history"])
+        foreach (string view in (string[])[.. s_rootViews, "history", "describe"])
             await AssertFailsAsync("permission denied", http, $"inspection/{view}", alice);
         Assert.Contains("YQ==", (await PostAsync(http, "inspection/browse", root)).Body, StringComparison.Ordinal);
-        foreach (string path in (string[])["inspection/browse", "inspection/usage"])
+        foreach (string path in (string[])["inspection/browse", "inspection/usage", "inspection/search"])
             Assert.DoesNotContain("YQ==", (await ReadAsync(http, path, alice)).GetRawText(), StringComparison.Ordinal);
         await AssertFailsAsync("permission denied", http, "kv/range", alice);
+        foreach (string change in (string[])["user/delete", "user/grant", "user/changepw", "role/add", "role/revoke"])
+            await AssertFailsAsync("permission denied", http, $"auth/{change}", alice);
 
         Assert.True((await ReadAsync(http, "inspection/activity", root)).GetProperty("fsync_seconds").GetDouble() > 0);
         await CheckBackupsAsync(http, root, backups.Path);
@@ -129,7 +131,8 @@ public sealed class ConsoleApiTests
         HttpClient http, string path, string? token)
     {
         using var request = new HttpRequestMessage(HttpMethod.Post, $"/console/api/{path}");
-        request.Content = new StringContent(path is "kv/range" or "inspection/history" ? Key : "{}");
+        bool needsKey = path is "kv/range" or "inspection/history" or "inspection/describe";
+        request.Content = new StringContent(needsKey ? Key : "{}");
         request.Headers.Add("X-EtcdNet-Console", "1");
         if (token is not null)
             request.Headers.TryAddWithoutValidation("Authorization", token);

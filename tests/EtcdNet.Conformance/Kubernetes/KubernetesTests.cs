@@ -1,5 +1,8 @@
 using System.Text.Json;
+using EtcdNet.Protocol.Etcdnetpb;
+using EtcdNet.Testing.Clients;
 using EtcdNet.Testing.Processes;
+using Google.Protobuf;
 
 namespace EtcdNet.Conformance.Kubernetes;
 
@@ -29,6 +32,20 @@ public sealed class KubernetesTests(KubernetesCluster cluster) : IClassFixture<K
         Assert.Equal("5 [\"example.com/hold\"]", await Api.RunAsync(null, "get", "-n", "shop", "deployment", "web", "-o", "jsonpath={.spec.replicas} {.metadata.finalizers}"));
         await Api.RunAsync(null, "patch", "-n", "shop", "deployment", "web", "--type", "merge", "-p", """{"metadata":{"finalizers":null}}""");
         Assert.Contains("NotFound", (await Api.TryAsync(null, "get", "-n", "shop", "deployment", "web")).Error, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task A_stored_object_is_described()
+    {
+        ServerTarget.RequireEtcdNet();
+        string time = await Api.RunAsync(
+            null, "create", "namespace", "shown", "-o", "jsonpath={.metadata.creationTimestamp}");
+        using var client = new GrpcTestClient((await cluster.LeaderAsync()).ClientUrl);
+        var request = new DescribeRequest { Key = ByteString.CopyFromUtf8("/registry/namespaces/shown") };
+        string text = (await client.CallAsync<DescribeResponse>("/etcdnetpb.Inspection/Describe", request)).Answer.Text;
+        Assert.StartsWith("apiVersion: v1\nkind: Namespace\nmetadata:\n  name: shown", text, StringComparison.Ordinal);
+        Assert.Contains($"{time}\n  labels:\n    kubernetes.io/metadata.name: shown\n", text, StringComparison.Ordinal);
+        Assert.EndsWith("3:\n  1: Active\n", text, StringComparison.Ordinal);
     }
 
     [Fact]

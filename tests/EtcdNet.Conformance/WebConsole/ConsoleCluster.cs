@@ -68,6 +68,9 @@ internal sealed class ConsoleCluster : IAsyncDisposable
         (await CallAsync<PutResponse>(
             "KV/Put", new PutRequest { Key = Bytes(key), Value = Bytes(value), Lease = lease })).Header.Revision;
 
+    public Task DeleteAsync(string key) =>
+        CallAsync<DeleteRangeResponse>("KV/DeleteRange", new DeleteRangeRequest { Key = Bytes(key) });
+
     public async Task<KeyValue?> GetAsync(string key) =>
         (await CallAsync<RangeResponse>("KV/Range", new RangeRequest { Key = Bytes(key) })).Kvs.SingleOrDefault();
 

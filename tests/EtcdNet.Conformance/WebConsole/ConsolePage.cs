@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using System.Runtime.CompilerServices;
 using Deque.AxeCore.Commons;
 using EtcdNet.Testing.Processes;
 using Microsoft.Playwright;
@@ -95,14 +96,16 @@ internal sealed class ConsolePage
         await ClickAsync("Start watch");
     }
 
-    /// <summary>Checks the page with axe in the light and the dark theme.</summary>
-    public async Task AssertAccessibleAsync()
+    /// <summary>Checks the page with axe in the light and the dark theme, and saves screenshots on request.</summary>
+    public async Task AssertAccessibleAsync([CallerMemberName] string test = "", [CallerLineNumber] int line = 0)
     {
         if (!await Page.EvaluateAsync<bool>("'axe' in window"))
             await Page.EvaluateAsync($"() => {{ {s_axe}\n}}");
         foreach (ColorScheme scheme in (ColorScheme[])[ColorScheme.Dark, ColorScheme.Light])
         {
             await Page.EmulateMediaAsync(new() { ColorScheme = scheme });
+            if (Environment.GetEnvironmentVariable("ETCDNET_SCREENSHOTS") is { Length: > 0 } folder)
+                await Page.ScreenshotAsync(new() { Path = Path.Combine(folder, $"{test}-{line}-{scheme}.png") });
             // Only the colors differ between the themes, so the other rules run once.
             string violations = await Page.EvaluateAsync<string>("""
                 async isDark => {

@@ -82,6 +82,26 @@ public sealed class FailoverTests(ConsoleFixture console) : IAsyncLifetime
         });
     }
 
+    [Fact]
+    public async Task The_login_page_reports_a_lost_quorum_until_it_returns()
+    {
+        ConsoleCluster cluster = console.Secured;
+        Uri member = cluster.Members[0].ClientUrl;
+        await Task.WhenAll(cluster.Members.Skip(1).Select(static other => other.KillAsync()));
+        await console.VisitAsync(member, "/console/", async page =>
+        {
+            await page.SeeAsync("No quorum.");
+            string[] command = (await page.Page.GetByText("etcdnet doctor").InnerTextAsync()).Split(' ');
+            await Deadline.UntilAsync(
+                async () => (await Command.RunAsync(ServerTarget.EtcdNet.Binary, command[1..])).Output
+                    .Contains("Start the stopped members", StringComparison.Ordinal),
+                ConsoleCluster.Limit, "the doctor's advice");
+            await page.AssertAccessibleAsync();
+            await cluster.RestoreAsync();
+            await Expect(page.Page.GetByRole(AriaRole.Alert)).ToHaveCountAsync(0);
+        });
+    }
+
     private static async Task VisitOtherViewsAsync(ConsolePage page)
     {
         await page.NavigateAsync("Usage");

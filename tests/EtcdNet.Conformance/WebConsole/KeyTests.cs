@@ -147,6 +147,44 @@ public sealed class KeyTests(ConsoleFixture console)
         });
     }
 
+    [Theory]
+    [InlineData("\ufeff", "name=web")]
+    [InlineData("", "\U0001f469\u200d\U0001f4bb \u0645\u06cc\u200c\u0631\u0648\u0645")]
+    [InlineData("", "\U0001f3f4\U000e0067\U000e0062\U000e0073\U000e0063\U000e0074\U000e007f")]
+    public async Task Text_with_a_byte_order_mark_or_joiners_is_edited_as_text(string mark, string text)
+    {
+        await Cluster.PutAsync("/joined", Encoding.Latin1.GetString(Encoding.UTF8.GetBytes(mark + text)));
+        await console.VisitAsync("keys?key=/joined", async page =>
+        {
+            await page.ClickAsync("Edit");
+            Assert.Equal(text, await page.Find(AriaRole.Textbox, "Value").InputValueAsync());
+            await page.ClickAsync("Hex");
+            await page.ClickAsync("Text");
+            await SaveAsync(page, "#" + text);
+            await page.SeeToastAsync("The key was saved.");
+            Assert.Equal($"{mark}#{text}", (await Cluster.GetAsync("/joined"))!.Value.ToStringUtf8());
+        });
+    }
+
+    [Fact]
+    public async Task An_edit_that_breaks_json_gets_a_warning_but_can_be_saved()
+    {
+        await Cluster.PutAsync("/json", "[1]");
+        await console.VisitAsync("keys?key=/json", async page =>
+        {
+            await page.ClickAsync("Edit");
+            await page.ClickAsync("Review");
+            await Expect(page.Dialog.GetByRole(AriaRole.Alert)).ToHaveCountAsync(0);
+            await page.ClickAsync("Back");
+            await page.Find(AriaRole.Textbox, "Value").FillAsync("[1,]");
+            await page.ClickAsync("Review");
+            await page.SeeAsync("The value is no longer valid JSON.");
+            await page.AssertAccessibleAsync();
+            await page.ClickAsync("Save");
+            await page.SeeToastAsync("The key was saved.");
+        });
+    }
+
     internal static async Task SaveAsync(ConsolePage page, string value)
     {
         await page.Find(AriaRole.Textbox, "Value").FillAsync(value);

@@ -73,11 +73,19 @@ public sealed class LoginTests(ConsoleFixture console)
             string token = await Cluster.AuthenticateAsync("root", Cluster.Members[ConsoleCluster.ShortTokenMember]);
             await page.Page.EvaluateAsync("token => sessionStorage.setItem('etcdnet.token', token)", token);
             await page.SeeAsync("Sign in again to continue.");
+            await page.SeeAsync("Your edit is kept.");
+            await page.AssertAccessibleAsync();
             await Expect(page.Dialog).ToHaveCountAsync(0);
 
             await page.SignInAsync("root");
             await Expect(page.Find(AriaRole.Textbox, "Value")).ToHaveValueAsync("unsaved");
             await page.ClickAsync("Review");
+
+            // This time, the write itself finds that the session is over.
+            await page.Find(AriaRole.Button, "Save").EvaluateAsync(
+                "(save, token) => { sessionStorage.setItem('etcdnet.token', token); save.click(); }", token);
+            await page.SignInAsync("root");
+            await Expect(page.Dialog).ToContainTextAsync("Nothing was changed.");
             await page.ClickAsync("Save");
             await page.SeeToastAsync("The key was saved.");
             await Cluster.AssertValueAsync("/draft", "unsaved");

@@ -85,7 +85,7 @@ public sealed class ScriptPropertyTests(ConsoleFixture console)
               const pick = items => items[next(items.length)];
               const list = (lengthMax, create) => Array.from({ length: next(lengthMax + 1) }, create);
               const fragments = [
-                ...'ab /\\"%+&#?\0\t\r\né€😀\u202e\ufeff\u2028\u{e0001}', '\r\n', '\\x41', '\\u{41}', '\\n',
+                ...'ab /\\"%+&#?\0\t\r\né€😀\u202e\ufeff\u200c\u2028\u{e0001}', '\r\n', '\\x41', '\\u{41}', '\\n',
               ].map(encodeText).concat('\xff', '\xc0\x80', '\xed\xb2\x80', '\xf4\x90\x80\x80', '\xe2\x82');
               const bytes = () => list(8, () => next(8) ? pick(fragments) : String.fromCharCode(next(256))).join('');
               const check = (holds, rule) => { if (!holds) throw new Error(rule); };

@@ -10,7 +10,7 @@ using AccessType = EtcdNet.Protocol.Authpb.Permission.Types.Type;
 
 namespace EtcdNet.StateMachine.Tests.Inspection;
 
-/// <summary>Tests listing folders and keys.</summary>
+/// <summary>Tests listing folders and keys, and searching them.</summary>
 public sealed class KeyBrowserTests(ITestOutputHelper output)
 {
     [Fact]
@@ -52,6 +52,27 @@ public sealed class KeyBrowserTests(ITestOutputHelper output)
         KeySelection all = KeySelection.Of(default, AuthView.Initial, Caller.Anonymous);
         BrowseResponse page = KeyBrowser.Browse(machine.Store, all, new BrowseRequest());
         Assert.Equal((2, true), (page.Entries.Count, page.More));
+        SearchResponse found = KeySearch.Run(machine.Store, all, new SearchRequest(), default);
+        Assert.Equal((2, 3L), (found.Entries.Count, found.Total));
+    }
+
+    [Fact]
+    public void A_search_lists_the_latest_deletions_since_the_compaction()
+    {
+        var machine = new Machine();
+        string[] names = [.. Enumerable.Range(0, 300).Select(static n => $"Key{n * 7 % 300}")];
+        foreach (string name in names)
+            machine.Put(name);
+        long[] revisions = [.. names.Select(name => machine.Delete(name).Header.Revision)];
+        machine.Put(names[^1]);
+        Assert.Null(machine.Compact(revisions[9], physically: false));
+        KeySelection all = KeySelection.Of(default, AuthView.Initial, Caller.Anonymous);
+        var request = new SearchRequest { Text = Machine.Bytes("kE"), Deleted = true };
+        SearchResponse found = KeySearch.Run(machine.Store, all, request, default);
+        Assert.Equal(289, found.Total);
+        Assert.Equal(
+            names.Zip(revisions).Reverse().Skip(1).Take(200),
+            found.Entries.Select(static entry => (entry.Name.ToStringUtf8(), entry.ModRevision)));
     }
 
     private static string RandomKey(Random random, int lengthMax) =>
@@ -63,11 +84,14 @@ public sealed class KeyBrowserTests(ITestOutputHelper output)
         var caller = new Caller(user, auth.Revision);
         var permissions = new UserPermissions(auth.UserOf(user)!, auth.Roles.ToDictionary(static role => role.Name));
         var expected = new List<BrowseEntry>();
+        var matches = new List<BrowseEntry>();
         foreach (Protocol.Mvccpb.KeyValue pair in store.Machine.Range("\0", "\0").Kvs)
         {
             string key = pair.Key.ToString(Encoding.Latin1);
             if (!key.StartsWith(prefix, StringComparison.Ordinal) || !permissions.MayRead(pair.Key.Span, default))
                 continue;
+            if (key.Contains('a', StringComparison.Ordinal))
+                matches.Add(new BrowseEntry { Name = pair.Key, ModRevision = pair.ModRevision });
             int slash = key.IndexOf('/', prefix.Length);
             if (slash < 0)
                 expected.Add(new BrowseEntry { Name = pair.Key, ModRevision = pair.ModRevision });
@@ -78,6 +102,9 @@ public sealed class KeyBrowserTests(ITestOutputHelper output)
         }
         var request = new BrowseRequest { Prefix = Machine.Bytes(prefix), Limit = limit };
         KeySelection keys = KeySelection.Of(request.Prefix.Memory, auth, caller);
+        Assert.Equal(
+            new SearchResponse { Entries = { matches.Take(200) }, Total = matches.Count },
+            KeySearch.Run(store.Machine.Store, keys, new SearchRequest { Text = Machine.Bytes("A") }, default));
         for (int listed = 0; ; listed += limit)
         {
             BrowseResponse page = KeyBrowser.Browse(store.Machine.Store, keys, request);

@@ -15,17 +15,17 @@ const nextSignal = latestOnly();
 
 /**
  * The dialog that was open when the session expired. The same user gets it back, so that an edit is not lost.
- * @type {{user: string, restore: () => void} | null}
+ * If authentication was off, any user gets it.
+ * @type {{user?: string, restore: (() => void) | null} | null}
  */
 let interrupted = null;
 
 /** @param {boolean} hasExpired */
 function requireLogin(hasExpired) {
-  nextSignal();
   token.clear();
   detachDialog();
   fill(document.getElementById('toasts'));
-  showLogin(root, hasExpired, start);
+  showLogin(root, nextSignal(), { hasExpired, hasEdit: Boolean(interrupted?.restore) }, start);
 }
 
 function signOut() {
@@ -41,8 +41,12 @@ function start() {
   let session;
   let showState;
 
-  function expire() {
+  function keepDialog() {
     if (session) interrupted = { user: session.user, restore: detachDialog() };
+  }
+
+  function expire() {
+    keepDialog();
     requireLogin(Boolean(token.get()));
   }
 
@@ -62,8 +66,9 @@ function start() {
     }
     if (latest.auth_enabled && !latest.user) return expire();
     if (!session || identify(latest) !== identify(session)) {
+      keepDialog();
       showState = showShell(root, nextShellSignal(), latest, signOut);
-      if (interrupted && interrupted.user === latest.user) interrupted.restore();
+      if (!interrupted?.user || !latest.auth_enabled || interrupted.user === latest.user) interrupted?.restore?.();
       interrupted = null;
     }
     session = latest;

@@ -11,6 +11,7 @@ import { fromBase64, toBase64 } from './bytes.js';
  * @property {string} create_revision
  * @property {string} version
  * @property {string} [lease]
+ * @property {string} [description] The readable form of a Kubernetes value.
  */
 
 const WRITE_TIMEOUT_MS = 20_000;
@@ -26,7 +27,15 @@ const decode = kv => kv ? { ...kv, key: fromBase64(kv.key), value: fromBase64(kv
  * @type {(key: Bytes, signal: AbortSignal, fields?: object) => Promise<KeyValue | null>}
  */
 export async function readKey(key, signal, fields = {}) {
-  return decode((await call('kv/range', { key: toBase64(key), ...fields }, { signal })).kvs?.[0]);
+  const { header, kvs } = await call('kv/range', { key: toBase64(key), ...fields }, { signal });
+  const kv = decode(kvs?.[0]);
+  if (kv && /^k8s(\0|:enc:)/.test(kv.value)) {
+    const version = { key: toBase64(key), revision: fields.revision ?? header.revision };
+    // After a failure, such as a compaction between the two calls, the bytes can still be shown.
+    kv.description = (await call('inspection/describe', version, { signal }).catch(() => ({}))).text;
+    signal.throwIfAborted();
+  }
+  return kv;
 }
 
 /**

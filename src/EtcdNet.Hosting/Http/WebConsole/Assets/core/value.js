@@ -7,6 +7,36 @@ import { decodeText, encodeText, fromArray, hasHidden, hexByte } from './bytes.j
 export const HEX_ROW_BYTES = 16;
 const PRETTY_LENGTH_MAX = 8 << 20;
 const SPACED_HEX_BYTES_MAX = 64 << 10;
+const BYTE_ORDER_MARK = '\xef\xbb\xbf';
+
+// Hidden characters that belong to ordinary text: the non-joiner, the joiner and the tags of a flag emoji.
+const JOINERS = /[\u200c\u200d]|\u{1f3f4}[\u{e0030}-\u{e007a}]{3,7}\u{e007f}/gu;
+
+/**
+ * Splits a value into its byte order mark, which may be empty, and the rest.
+ * @type {(bytes: Bytes) => [Bytes, Bytes]}
+ */
+export const splitMark = bytes =>
+  bytes.startsWith(BYTE_ORDER_MARK) ? [BYTE_ORDER_MARK, bytes.slice(BYTE_ORDER_MARK.length)] : ['', bytes];
+
+/**
+ * Returns the syntax error if an edit turns a JSON object or array into something that is not JSON.
+ * @type {(before: Bytes, after: Bytes) => string | null}
+ */
+export function brokenJson(before, after) {
+  const [old, current] = [before, after].map(bytes => decodeText(splitMark(bytes)[1]));
+  if (old === null || !/^\s*[[{]/.test(old) || jsonError(old)) return null;
+  return current === null ? 'The value is not UTF-8' : jsonError(current);
+}
+
+function jsonError(text) {
+  try {
+    JSON.parse(text);
+    return null;
+  } catch (error) {
+    return error.message;
+  }
+}
 
 /**
  * Returns the value as text (null if it is binary) and as indented JSON (null if it is not JSON).
@@ -22,12 +52,7 @@ export function detect(bytes) {
  * @type {(text: string) => string | null}
  */
 export function indentJson(text) {
-  if (!/^\s*[[{]/.test(text)) return null;
-  try {
-    JSON.parse(text);
-  } catch {
-    return null;
-  }
+  if (!/^\s*[[{]/.test(text) || jsonError(text)) return null;
   const token = /\[\s*\]|\{\s*\}|[[\]{},:"]|[^\s[\]{},:"]+/g;
   let output = '';
   let depth = 0;
@@ -69,8 +94,8 @@ export function hexRow(row, offset) {
  * @type {(bytes: Bytes) => Encoding}
  */
 export function editableEncoding(bytes) {
-  const text = decodeText(bytes);
-  if (text === null) return 'hex';
+  const text = decodeText(splitMark(bytes)[1])?.replace(JOINERS, ' ');
+  if (text === undefined) return 'hex';
   if (!hasHidden(text)) return 'text';
   return hasHidden(text.replaceAll('\r\n', '\n')) || /(?<!\r)\n/.test(text) ? 'hex' : 'crlf';
 }

@@ -1,16 +1,35 @@
 // The login form.
 import { call, token } from '../core/api.js';
-import { fill, h } from '../ui/dom.js';
+import { poll } from '../core/poll.js';
+import { fill, h, patch } from '../ui/dom.js';
 import { errorNotice, notice } from '../ui/states.js';
-import { button } from '../ui/widgets.js';
+import { button, command } from '../ui/widgets.js';
 import { themeButton } from './theme.js';
 
-/** @type {(root: HTMLElement, hasExpired: boolean, onsuccess: () => void) => void} */
-export function showLogin(root, hasExpired, onsuccess) {
+const QUORUM_POLL_MS = 3000;
+
+const noQuorum = () => [
+  notice('error', 'No quorum.', 'Signing in needs a leader, and this member has none. If this lasts longer than an '
+    + 'election, start the stopped members or find the cause with this command.'),
+  command(`etcdnet doctor --endpoints ${location.origin}`),
+];
+
+/**
+ * @param {HTMLElement} root
+ * @param {AbortSignal} signal
+ * @param {{hasExpired: boolean, hasEdit: boolean}} state
+ * @param {() => void} onsuccess
+ */
+export function showLogin(root, signal, { hasExpired, hasEdit }, onsuccess) {
   const name = h('input', { autocomplete: 'username', autocapitalize: 'none', spellcheck: 'false', required: true });
   const password = h('input', { type: 'password', autocomplete: 'current-password' });
   const messages = h('div', null, hasExpired && notice('warning', 'Session expired.', 'Sign in again to continue.'));
   const submit = button('Sign in', null, { type: 'submit', class: 'primary' });
+  const quorum = h('div.stack');
+  const checkQuorum = poll(signal, QUORUM_POLL_MS, async () => {
+    const hasNoLeader = await call('inspection/session', {}, { signal }).then(() => false, error => error.isNoLeader);
+    patch(quorum, hasNoLeader && noQuorum());
+  });
 
   async function signIn(event) {
     event.preventDefault();
@@ -23,6 +42,7 @@ export function showLogin(root, hasExpired, onsuccess) {
       fill(messages, error.message.startsWith('authentication failed')
         ? notice('error', 'Sign-in failed.', 'The user name or password is incorrect.')
         : errorNotice(error));
+      checkQuorum();
       submit.disabled = false;
       password.focus();
       password.select();
@@ -33,8 +53,10 @@ export function showLogin(root, hasExpired, onsuccess) {
   fill(root, h('main.login', null, themeButton(),
     h('form.card', { onsubmit: signIn, 'aria-label': 'Sign in' },
       h('img', { src: 'logo.svg', alt: '', width: 40, height: 40 }),
-      h('div', null, h('h1', null, 'Sign in to EtcdNet'), h('p.muted', null, 'Use the same account as for etcdctl.')),
+      h('div', null, h('h1', null, 'Sign in to EtcdNet'), h('p.muted', null, 'Use your etcd user account.')),
+      quorum,
       messages,
+      hasEdit && notice('info', 'Your edit is kept.', 'It reopens when you sign in again. Do not reload this page.'),
       h('label.field', null, 'User name', name),
       h('label.field', null, 'Password', password),
       submit,

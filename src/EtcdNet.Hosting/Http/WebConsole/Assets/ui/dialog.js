@@ -1,6 +1,6 @@
 // Modal dialogs.
 import { fill, h } from './dom.js';
-import { writeErrorNotice } from './states.js';
+import { notice, writeErrorNotice } from './states.js';
 import { button, toast } from './widgets.js';
 
 /** @import { Child } from './dom.js' */
@@ -15,17 +15,18 @@ export function openDialog(title, ...children) {
 
 /**
  * Removes the open dialog from the page.
- * @returns {() => void} Shows the dialog again, with its contents.
+ * @returns {(() => void) | null} Shows the dialog again, with its contents. Null if no dialog is open.
  */
 export function detachDialog() {
   const dialog = document.querySelector('dialog[open]');
   dialog?.remove();
-  return () => {
-    if (!dialog) return;
+  return dialog && (() => {
+    // A write that was in progress may have succeeded since.
+    if (!dialog.open) return;
     dialog.removeAttribute('open');
     document.body.append(dialog);
     dialog.showModal();
-  };
+  });
 }
 
 /**
@@ -45,12 +46,29 @@ export async function submitDialog(dialog, messages, write) {
   const focused = document.activeElement;
   setBusy(true);
   fill(messages);
-  const problem = await write().catch(writeErrorNotice);
+  const problem = await write().catch(error => error.needsLogin
+    ? notice('info', 'Nothing was changed.', 'The session had expired. Try again when you are signed in.')
+    : writeErrorNotice(error));
   setBusy(false);
   if (!problem) return dialog.close();
   fill(messages, problem);
   if (dialog.isConnected) focused.focus();
   else toast(problem.textContent);
+}
+
+/**
+ * Opens a dialog with a form that runs a write.
+ * @type {(title: string, action: string, fields: Child, write: () => Promise<HTMLElement | void>) => HTMLDialogElement}
+ */
+export function openForm(title, action, fields, write) {
+  const messages = h('div');
+  function onsubmit(event) {
+    event.preventDefault();
+    submitDialog(dialog, messages, write);
+  }
+  const dialog = openDialog(title, messages, h('form.stack', { onsubmit }, fields, h('div.dialog-actions', null,
+    button('Cancel', () => dialog.close()), button(action, null, { type: 'submit', class: 'primary' }))));
+  return dialog;
 }
 
 /**

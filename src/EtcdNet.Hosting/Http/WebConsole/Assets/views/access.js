@@ -1,49 +1,69 @@
-// The Users and roles view, which is read-only.
+// The Users and roles view.
 import { call, loadEach } from '../core/api.js';
 import { count } from '../core/format.js';
 import { fill, h } from '../ui/dom.js';
 import { empty, live, notice } from '../ui/states.js';
-import { badge, button, card, clampPage, command, keyRange, muted, pageHeader, pager, table } from '../ui/widgets.js';
+import {
+  badge, button, card, clampPage, iconButton, keyRange, muted, pageHeader, pager, table,
+} from '../ui/widgets.js';
+import * as editor from './access-editor.js';
 
 const PAGE_SIZE = 25;
-const ACCESS = { READ: 'Read', WRITE: 'Write', READWRITE: 'Read and write' };
 
-function roles(user) {
-  const badges = user.roles?.map(role => [badge(role, role === 'root' ? 'info' : 'neutral'), ' ']);
-  return badges ? h('div.wrap', null, badges) : muted('No roles');
+const action = (label, onclick) => button(label, onclick, { class: 'quiet' });
+
+function userCells({ name, roles = [] }, allRoles) {
+  // The root role can be granted even if it was never added.
+  const others = [...new Set([...allRoles, 'root'])].filter(role => !roles.includes(role));
+  const granted = role => [
+    badge(role, role === 'root' ? 'info' : 'neutral'),
+    iconButton(`Revoke ${role}`, 'close', () => editor.revokeRole(name, role)), ' ',
+  ];
+  return [roles.length ? h('div.wrap', null, roles.map(granted)) : muted('No roles'), [
+    others.length > 0 && action('Grant role', () => editor.grantRole(name, others)),
+    action('Change password', () => editor.changePassword(name)), action('Delete', () => editor.deleteUser(name)),
+  ]];
 }
 
-function permissions(role) {
-  if (role.name === 'root') return [badge('Full access', 'info'), ' ', muted('All keys and administration')];
-  if (!role.perm) return muted('No permissions');
-  return h('ul.plain-list', null, role.perm.map(permission =>
-    h('li', null, badge(ACCESS[permission.permType ?? 'READ']), ' ', keyRange(permission))));
+function roleCells({ name, perm }) {
+  const remove = action('Delete', () => editor.deleteRole(name));
+  if (name === 'root') return [[badge('Full access', 'info'), ' ', muted('All keys and administration')], remove];
+  const granted = permission => h('li', null,
+    badge(editor.ACCESS[permission.permType ?? 'READ']), ' ', keyRange(permission),
+    iconButton(`Revoke ${keyRange(permission).textContent}`, 'close', () => editor.revokePermission(name, permission)));
+  return [
+    perm ? h('ul.plain-list', null, perm.map(granted)) : muted('No permissions'),
+    [action('Grant permission', () => editor.grantPermission(name)), remove],
+  ];
 }
 
 const SECTIONS = [
-  { title: 'Users', kind: 'user', field: 'name', columns: ['User', 'Roles'], describe: roles },
-  { title: 'Roles', kind: 'role', field: 'role', columns: ['Role', 'Permissions'], describe: permissions },
+  { title: 'Users', kind: 'user', field: 'name', columns: ['User', 'Roles', '>Actions'], cells: userCells },
+  { title: 'Roles', kind: 'role', field: 'role', columns: ['Role', 'Permissions', '>Actions'], cells: roleCells },
 ];
 
 /** Lists the users or the roles, and reads the details of one page of them. */
-function section({ title, kind, field, columns, describe }, signal) {
+function section({ title, kind, field, columns, cells }, signal) {
   let page = 0;
+  const list = async what => (await call(`auth/${what}/list`, {}, { signal }))[`${what}s`] ?? [];
   async function load() {
-    const names = (await call(`auth/${kind}/list`, {}, { signal }))[`${kind}s`] ?? [];
+    const roles = await list('role');
+    const names = kind === 'role' ? roles : await list(kind);
     const shownPage = page = clampPage(page, PAGE_SIZE, names.length);
     const items = await loadEach(names.slice(page * PAGE_SIZE, (page + 1) * PAGE_SIZE),
       async name => ({ ...await call(`auth/${kind}/get`, { [field]: name }, { signal }), name }));
-    return { items, shownPage, total: names.length };
+    return { items, roles, shownPage, total: names.length };
   }
   function goTo(target) {
     page = target;
     view.refresh();
   }
-  const toRow = item => ({ key: item.name, cells: [h('strong.wrap', null, item.name), describe(item)] });
-  const view = live(signal, Infinity, load, ({ items, shownPage, total }) => card(title, muted(count(total)),
+  const toRow = (item, roles) =>
+    ({ key: item.name, cells: [h('strong.wrap', null, item.name), ...cells(item, roles)] });
+  const view = live(signal, Infinity, load, ({ items, roles, shownPage, total }) => card(title, muted(count(total)),
     total
-      ? h('div.access', null, table(title, columns, items.map(toRow)))
-      : empty('user', `No ${kind}s`, `Add the first ${kind} with etcdctl.`, command(`etcdctl ${kind} add root`)),
+      ? h('div.access', null, table(title, columns, items.map(item => toRow(item, roles))))
+      : empty('user', `No ${kind}s`, `Select New ${kind} to add the first one.`),
     pager(shownPage, PAGE_SIZE, total, goTo)));
   return view;
 }
@@ -51,12 +71,15 @@ function section({ title, kind, field, columns, describe }, signal) {
 /** @type {import('../shell/pages.js').View} */
 export function showAccess(root, signal, params, session) {
   const sections = SECTIONS.map(definition => section(definition, signal));
+  const refresh = () => sections.forEach(view => view.refresh());
+  editor.accessEvents.addEventListener('change', refresh, { signal });
   fill(root,
-    pageHeader('Users and roles', 'Who may read and write which keys. Use etcdctl to make changes.',
-      button('Refresh', () => sections.forEach(view => view.refresh()), { icon: 'refresh' })),
+    pageHeader('Users and roles', 'Who may read and write which keys.',
+      button('Refresh', refresh, { icon: 'refresh' }), button('New role', editor.addRole, { icon: 'plus' }),
+      button('New user', editor.addUser, { icon: 'plus', class: 'primary' })),
     !session.auth_enabled && notice('warning', 'Authentication is off.', [
       'Every client has full access. Add a root user with the root role, then run ',
-      h('code', null, 'etcdctl auth enable'), '.',
+      h('code', null, 'etcdnet auth enable'), '.',
     ]),
     sections.map(view => view.element));
 }

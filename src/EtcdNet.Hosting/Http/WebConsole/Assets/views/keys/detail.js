@@ -51,7 +51,7 @@ export function createDetail(key, signal, tabLink) {
 
   function renderBody() {
     const bodySignal = nextBodySignal();
-    if (tab === 'history') fill(body, historyList(key, bodySignal));
+    if (tab === 'history') fill(body, historyList(key, shown, bodySignal));
     else if (shown) fill(body, valueViewer(shown));
     else fill(body, empty('file', 'This key does not exist', 'If it was deleted, its history may still be available.'));
   }

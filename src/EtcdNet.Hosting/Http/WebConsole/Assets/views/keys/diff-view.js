@@ -1,10 +1,12 @@
 // Shows the difference between two values.
+import { encodeText } from '../../core/bytes.js';
 import { diffLines } from '../../core/diff.js';
 import { detect, HEX_ROW_BYTES, hexRow } from '../../core/value.js';
 import { h } from '../../ui/dom.js';
 import { markedText } from './value-viewer.js';
 
 /** @import { Bytes } from '../../core/bytes.js' */
+/** @import { KeyValue } from '../../core/keys.js' */
 
 const ROWS_MAX = 300;
 const TAGS = { added: 'ins', removed: 'del', same: 'span', gap: 'span' };
@@ -13,6 +15,16 @@ const SIGNS = { added: '+', removed: '−', same: ' ', gap: '⋯' };
 /** Splits text into lines, and long lines into several. Each line keeps its line feed. */
 const textLines = text => text.match(/[^\n]{1,240}\n?|\n/gu) ?? [];
 const hexLines = bytes => bytes.match(new RegExp(`[^]{1,${HEX_ROW_BYTES}}`, 'g')) ?? [];
+
+/**
+ * Compares two stored versions, by their descriptions unless that would hide the difference.
+ * @type {(before: KeyValue | null, after: KeyValue | null) => HTMLElement}
+ */
+export function versionDiff(before, after) {
+  const isDescribed = [before, after].every(kv => !kv || kv.description) && before?.description !== after?.description;
+  const content = kv => !kv ? '' : isDescribed ? encodeText(kv.description) : kv.value;
+  return diffView(content(before), content(after));
+}
 
 /** @type {(before: Bytes, after: Bytes) => HTMLElement} */
 export function diffView(before, after) {

@@ -1,16 +1,19 @@
-// The dialogs that create, edit and delete a key.
+// The dialogs that create, edit, restore and delete a key.
 import { formatKey, parseKey } from '../../core/bytes.js';
 import { size } from '../../core/format.js';
 import { writeKey } from '../../core/keys.js';
 import { currentRoute, href } from '../../core/route.js';
-import { confirmAction, openDialog, submitDialog } from '../../ui/dialog.js';
+import { brokenJson } from '../../core/value.js';
+import { confirmAction, openDialog, openForm, submitDialog } from '../../ui/dialog.js';
 import { fill, h } from '../../ui/dom.js';
 import { notice } from '../../ui/states.js';
 import { button, keyText, toast } from '../../ui/widgets.js';
-import { diffView } from './diff-view.js';
+import { diffView, versionDiff } from './diff-view.js';
 import { createValueInput } from './value-input.js';
 
 /** @import { KeyValue } from '../../core/keys.js' */
+
+const guard = shown => shown ? `it is still at revision ${shown.mod_revision}` : 'it does not exist';
 
 function conflict(shown, current, value) {
   const cause = !shown ? 'A key with this name already exists.'
@@ -23,11 +26,27 @@ function conflict(shown, current, value) {
 
 /** @param {KeyValue} shown */
 export function confirmDelete(shown) {
-  const text = ['This deletes ', keyText(shown.key), ` if it is still at revision ${shown.mod_revision}.`];
+  const text = ['This deletes ', keyText(shown.key), ` if ${guard(shown)}.`];
   confirmAction('Delete key?', text, 'Delete', async () => {
     const { succeeded, current } = await writeKey(shown.key, shown, null);
     return succeeded ? toast('The key was deleted.') : conflict(shown, current, null);
   });
+}
+
+/**
+ * Writes an earlier value as a new version, after the user has reviewed the change.
+ * @type {(shown: KeyValue | null, earlier: KeyValue) => void}
+ */
+export function confirmRestore(shown, earlier) {
+  const { key, value, lease, mod_revision } = earlier;
+  openForm('Restore version?', 'Restore', [
+    h('p', null, `This writes the value of revision ${mod_revision} to `, keyText(key), ` if ${guard(shown)}.`,
+      shown?.lease ? ' The key keeps its current lease.' : lease && ' The key will have no lease and will not expire.'),
+    versionDiff(shown, earlier),
+  ], async () => {
+    const { succeeded, current } = await writeKey(key, shown, value);
+    return succeeded ? toast('The version was restored.') : conflict(shown, current, value);
+  }).classList.add('wide');
 }
 
 /**
@@ -62,9 +81,10 @@ export function openEditor(shown, prefix = '') {
     const key = shown?.key ?? parseKey(name.value);
     const value = input.read();
     if (value === null) return;
-    const guard = shown ? `it is still at revision ${shown.mod_revision}` : 'it does not exist';
+    const syntaxError = shown && brokenJson(shown.value, value);
     fill(review,
-      h('p', null, `This writes ${size(value.length)} to `, keyText(key), ` if ${guard}.`,
+      syntaxError && notice('warning', 'The value is no longer valid JSON.', `${syntaxError}.`),
+      h('p', null, `This writes ${size(value.length)} to `, keyText(key), ` if ${guard(shown)}.`,
         shown?.lease && ' The key keeps its lease.'),
       diffView(shown?.value ?? '', value),
       h('div.dialog-actions', null, button('Back', () => setReviewing(false)),

@@ -1,5 +1,5 @@
 // Edits a value as text or hex without changing bytes that the user did not touch.
-import { editableEncoding, fromEditable, toEditable } from '../../core/value.js';
+import { editableEncoding, fromEditable, splitMark, toEditable } from '../../core/value.js';
 import { h, patch } from '../../ui/dom.js';
 import { notice } from '../../ui/states.js';
 import { muted, segmented } from '../../ui/widgets.js';
@@ -17,20 +17,23 @@ export function createValueInput(initial, report) {
   const toolbar = h('div.input-header');
   const area = h('textarea.mono', { 'aria-label': 'Value', rows: 14, spellcheck: 'false', autocapitalize: 'none' });
   let encoding;
+  let mark; // A byte order mark stays out of the textarea, where it could be deleted or displaced unseen.
 
   function show(bytes, chosen) {
     encoding = chosen;
+    [mark, bytes] = encoding === 'hex' ? ['', bytes] : splitMark(bytes);
+    const hint = HINTS[encoding] + (mark && '; the byte order mark is kept');
     area.classList.toggle('unwrapped', encoding === 'hex');
     area.value = toEditable(bytes, encoding);
     area.setSelectionRange(0, 0);
-    patch(toolbar, h('span', null, h('strong', null, 'Value'), ' ', muted(HINTS[encoding])),
+    patch(toolbar, h('span', null, h('strong', null, 'Value'), ' ', muted(hint)),
       segmented('Encoding', ['Text', 'Hex'], encoding === 'hex' ? 'Hex' : 'Text', convert));
   }
 
   function read() {
     const bytes = fromEditable(area.value, encoding);
     report(bytes === null && notice('error', 'Invalid hex.', 'Enter two hexadecimal digits for each byte.'));
-    return bytes;
+    return bytes === null ? null : mark + bytes;
   }
 
   function convert(option) {

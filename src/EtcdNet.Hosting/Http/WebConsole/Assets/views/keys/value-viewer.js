@@ -1,4 +1,4 @@
-// Shows a value as text, JSON or hex. A large value is rendered in parts, so that the page stays responsive.
+// Shows a value in one of several formats. A large value is rendered in parts, so that the page stays responsive.
 import { decodeLossless, formatKey, splitHidden, toArray } from '../../core/bytes.js';
 import { percent } from '../../core/format.js';
 import { detect, HEX_ROW_BYTES, hexRow } from '../../core/value.js';
@@ -33,11 +33,11 @@ function renderPart(format, source, start, isBinary) {
     for (let i = start; i < end; i += HEX_ROW_BYTES) rows += `${hexRow(source.slice(i, i + HEX_ROW_BYTES), i)}\n`;
     return { end, content: rows };
   }
-  const continuation = format === 'JSON' ? /^[\udc00-\udfff]?/ : /^[\x80-\xbf]{0,3}/;
+  const continuation = format === 'Text' ? /^[\x80-\xbf]{0,3}/ : /^[\udc00-\udfff]?/;
   end += continuation.exec(source.slice(end, end + 3))[0].length;
   const part = source.slice(start, end);
   if (format === 'Text') return { end, content: markedText(decodeLossless(part)) };
-  return { end, content: source.length <= TEXT_PART ? highlightJson(part) : markedText(part) };
+  return { end, content: format === 'JSON' && source.length <= TEXT_PART ? highlightJson(part) : markedText(part) };
 }
 
 /** @param {KeyValue} kv */
@@ -51,12 +51,13 @@ function download({ key, value }) {
 export function valueViewer(kv) {
   if (!kv.value) return h('p.muted.padded', null, 'The value is empty.');
   const { text, json } = detect(kv.value);
+  const sources = { Kubernetes: kv.description, Text: kv.value, JSON: json, Hex: kv.value };
   const [toolbar, footer] = [h('div.toolbar'), h('div')];
   const output = h('pre.value', { tabindex: 0, role: 'region', 'aria-label': 'Value' });
 
   function append(format, start) {
-    const source = format === 'JSON' ? json : kv.value;
-    const { end, content } = renderPart(format, source, start, text === null);
+    const source = sources[format];
+    const { end, content } = renderPart(format, source, start, format === 'Text' && text === null);
     output.append(h('span', null, content));
     if (end === source.length && footer.contains(document.activeElement)) output.focus();
     patch(footer, end < source.length && h('div.pager', null,
@@ -64,13 +65,13 @@ export function valueViewer(kv) {
   }
 
   function show(format) {
-    patch(toolbar, segmented('Format', json ? ['Text', 'JSON', 'Hex'] : ['Text', 'Hex'], format, show),
+    patch(toolbar, segmented('Format', Object.keys(sources).filter(name => sources[name]), format, show),
       button('Download', () => download(kv), { icon: 'download', class: 'quiet' }));
     output.classList.toggle('hex', format === 'Hex');
     fill(output);
     append(format, 0);
   }
 
-  show(json ? 'JSON' : text === null ? 'Hex' : 'Text');
+  show(kv.description ? 'Kubernetes' : json ? 'JSON' : text === null ? 'Hex' : 'Text');
   return [toolbar, output, footer];
 }

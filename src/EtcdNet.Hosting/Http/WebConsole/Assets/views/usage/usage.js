@@ -13,7 +13,6 @@ import { treemap } from './treemap.js';
 
 const TIMEOUT_MS = 60_000;
 const PAGE_SIZE = 25;
-const DEPTH_MAX = 3;
 const MEASURES = {
   Total: group => Number(group.live_bytes ?? 0) + Number(group.history_bytes ?? 0),
   Live: group => Number(group.live_bytes ?? 0),
@@ -21,15 +20,8 @@ const MEASURES = {
   Keys: group => Number(group.keys ?? 0),
 };
 
-/** Groups by more segments while everything is in one folder, such as /registry/, which would be a single tile. */
-async function loadUsage(prefix, signal) {
-  for (let depth = 1, length = prefix.length; ; depth++) {
-    const usage = await call('inspection/usage', { prefix: toBase64(prefix), depth }, { signal, timeout: TIMEOUT_MS });
-    const only = usage.groups?.length === 1 ? fromBase64(usage.groups[0].prefix) : '';
-    if (only.length <= length || depth === DEPTH_MAX) return usage;
-    length = only.length;
-  }
-}
+const loadUsage = (prefix, signal) =>
+  call('inspection/usage', { prefix: toBase64(prefix), descend: true }, { signal, timeout: TIMEOUT_MS });
 
 const browseHref = prefix => href('keys', { prefix: formatKey(prefix) });
 

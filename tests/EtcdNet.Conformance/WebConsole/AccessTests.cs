@@ -1,0 +1,129 @@
+using EtcdNet.Conformance.Authentication;
+using EtcdNet.Testing.Processes;
+using Microsoft.Playwright;
+using static Microsoft.Playwright.Assertions;
+
+namespace EtcdNet.Conformance.WebConsole;
+
+/// <summary>Changes users and roles. That would invalidate the shared tokens, so each test has a member.</summary>
+[Collection(ConsoleFixture.Name)]
+[Trait("needs", "tools")]
+public sealed class AccessTests(ConsoleFixture console)
+{
+    private const string Role = ConsoleCluster.Markup;
+
+    [Fact]
+    public Task Root_gives_a_user_access_and_takes_it_away() => VisitAsync("access", async (page, http) =>
+    {
+        await HttpUsers.EnableAsync(http);
+        await page.SignInAsync("root", "root");
+        await AddRoleAsync(page);
+        await AddUsersAsync(page);
+        await console.VisitAsync(http.BaseAddress!, "/console/#/keys?key=/team/a", async ann =>
+        {
+            await ann.SignInAsync("ann", "second");
+            await ann.SeeAsync("This key does not exist");
+            await OpenAsync(page.Rows("Roles", Role), "Revoke Prefix /team/");
+            await SubmitAsync(page, "Revoke");
+            await ann.SeeAsync("Permission denied");
+        });
+        await Expect(page.Rows("Roles", Role).GetByRole(AriaRole.Listitem)).ToHaveCountAsync(2);
+        await OpenAsync(page.Rows("Users", "ann"), $"Revoke {Role}");
+        await SubmitAsync(page, "Revoke");
+        await Expect(page.Rows("Users", "ann")).ToContainTextAsync("No roles");
+        foreach (ILocator row in (ILocator[])[page.Rows("Users", "ann"), page.Rows("Roles", Role)])
+        {
+            await OpenAsync(row, "Delete");
+            await SubmitAsync(page, "Delete");
+            await Expect(row).ToHaveCountAsync(0);
+        }
+        await OpenAsync(page.Rows("Users", "root"), "Delete");
+        await page.ClickAsync("Delete");
+        await Expect(page.Dialog).ToContainTextAsync("Invalid auth management");
+    });
+
+    [Fact]
+    public Task An_edit_survives_enabling_auth_but_not_another_user() => VisitAsync("keys", async (page, http) =>
+    {
+        await page.ClickAsync("New key");
+        await page.Find(AriaRole.Textbox, "Value").FillAsync("unsaved");
+        await HttpUsers.EnableAsync(http, "ann");
+        await page.SignInAsync("root", "root");
+        await Expect(page.Find(AriaRole.Textbox, "Value")).ToHaveValueAsync("unsaved");
+
+        await page.Page.EvaluateAsync("sessionStorage.clear()");
+        await page.SignInAsync("ann", "ann");
+        await page.SeeAsync("No key selected");
+        await Expect(page.Dialog).ToHaveCountAsync(0);
+    });
+
+    private static async Task AddRoleAsync(ConsolePage page)
+    {
+        await page.ClickAsync("New role");
+        await page.Find(AriaRole.Textbox, "Name").FillAsync(Role);
+        await SubmitAsync(page, "Add");
+        await GrantAsync("Read and write", "Prefix", "/team/");
+        await GrantAsync("Read", "Range", "a", @"b\xff");
+        await GrantAsync("Write", "All keys");
+
+        async Task GrantAsync(string access, string scope, params string[] keys)
+        {
+            await OpenAsync(page.Rows("Roles", Role), "Grant permission");
+            await page.Find(AriaRole.Combobox, "Access").SelectOptionAsync(access);
+            await page.Find(AriaRole.Combobox, "Applies to").SelectOptionAsync(scope);
+            for (int i = 0; i < keys.Length; i++)
+                await page.Dialog.GetByRole(AriaRole.Textbox).Nth(i).FillAsync(keys[i]);
+            if (scope == "Range")
+                await page.AssertAccessibleAsync();
+            await SubmitAsync(page, "Grant");
+            await page.SeeAsync($"{access} {scope} {string.Join(" up to, not including ", keys)}");
+        }
+    }
+
+    private static async Task AddUsersAsync(ConsolePage page)
+    {
+        await page.ClickAsync("New user");
+        await page.Find(AriaRole.Textbox, "Name").FillAsync("service");
+        await page.Find(AriaRole.Combobox, "Authentication").SelectOptionAsync("Client certificate only");
+        await SubmitAsync(page, "Add");
+        await page.ClickAsync("New user");
+        await page.Find(AriaRole.Textbox, "Name").FillAsync("ann");
+        await EnterPasswordsAsync("first", "other");
+        await page.ClickAsync("Add");
+        await page.SeeAsync("The passwords differ.");
+        await page.AssertAccessibleAsync();
+        await EnterPasswordsAsync("first", "first");
+        await SubmitAsync(page, "Add");
+        await OpenAsync(page.Rows("Users", "ann"), "Change password");
+        await EnterPasswordsAsync("second", "second");
+        await SubmitAsync(page, "Change");
+        await OpenAsync(page.Rows("Users", "ann"), "Grant role");
+        await page.Find(AriaRole.Combobox, "Role").SelectOptionAsync(Role);
+        await SubmitAsync(page, "Grant");
+        await Expect(page.Rows("Users")).ToContainTextAsync([Role, "root", "service"]);
+        await page.AssertAccessibleAsync();
+
+        async Task EnterPasswordsAsync(string first, string second)
+        {
+            await page.Find(AriaRole.Textbox, "Password").FillAsync(first);
+            await page.Find(AriaRole.Textbox, "Repeat the password").FillAsync(second);
+        }
+    }
+
+    private static Task OpenAsync(ILocator row, string button) =>
+        row.GetByRole(AriaRole.Button, new() { Name = button, Exact = true }).ClickAsync();
+
+    // Also waits for the tables, which move and are dimmed while they reload.
+    private static async Task SubmitAsync(ConsolePage page, string button)
+    {
+        await page.ClickAsync(button);
+        await Expect(page.Page.Locator("dialog, .refreshing")).ToHaveCountAsync(0);
+    }
+
+    private async Task VisitAsync(string route, Func<ConsolePage, HttpClient, Task> test)
+    {
+        await using var server = await ServerProcess.StartAsync(ServerTarget.EtcdNet, null, "--bcrypt-cost=4");
+        using var http = new HttpClient(new SocketsHttpHandler { UseProxy = false }) { BaseAddress = server.ClientUrl };
+        await console.VisitAsync(server.ClientUrl, $"/console/#/{route}", page => test(page, http));
+    }
+}
