@@ -35,7 +35,7 @@ internal static class ExportCommand
                 + "etcd 3.6 refuses to start on it, and 3.7 drops it.");
         if (needs37)
             call.Terminal.Output.WriteLine(
-                $"For etcd 3.6, delete {target} instead, restart this member, run `etcdctl downgrade enable 3.6`, "
+                $"For etcd 3.6, delete {target} instead, restart this member, run `etcdnet downgrade enable 3.6`, "
                 + "and export again.");
         return Task.FromResult(0);
     }

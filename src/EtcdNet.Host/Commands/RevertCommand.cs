@@ -38,7 +38,7 @@ internal static class RevertCommand
         long revision = await PlanAsync(call, plan).ConfigureAwait(false);
         if (!call.Show(plan))
             return;
-        call.Print("A large revert is not atomic. Keys that change from now on are skipped.");
+        call.Print("A large revert is not atomic, so repeat it if it is interrupted. Keys that change are skipped.");
         if (!call.Flags.Bool("yes") && !call.Call.Terminal.Confirms("Apply this plan?"))
             throw new IOException("the plan was not confirmed; answer y or use --yes. Nothing was changed");
         // This is printed first so that it is also available after an interruption.

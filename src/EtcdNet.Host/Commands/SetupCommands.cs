@@ -27,7 +27,7 @@ internal static class SetupCommands
             Command.Flag("client-port", FlagKind.UInt, "2379", "Client port of all members."),
             Command.Flag("peer-port", FlagKind.UInt, "2380", "Peer port of all members.")),
         Define("cert client", "NAME", "Issues a certificate and a browser bundle for a user.", AddClient, s_days),
-        Define("cert member", "NAME=HOST", "Issues the certificates of an additional member.", AddMember, s_days),
+        Define("cert member", "NAME=HOST", "Issues the certificates of a new or revoked member.", AddMember, s_days),
         Define("cert renew", "[NAME...]", "Renews the certificates of some or all members and clients.", Renew, s_days),
         Define("cert revoke", "NAME", "Revokes all certificates of a member or client.", Revoke),
         new("cert jwt", "NAME", "Writes the ES256 key pair NAME.key and NAME.pub for --auth-token.", [], WriteJwtKeys),
@@ -90,12 +90,12 @@ internal static class SetupCommands
 
     private static string StartSteps(ClusterPlan plan, ClusterFolder folder, MemberAddress member)
     {
-        string source = folder.OfMember(member.Name);
+        string source = folder.OfMember(member.Name), place = $"# on {member.Hosts[0]}";
         return plan.InstallDirectory is null
             ? $"""
                 scp -r {NextStep.Quote(source)} {NextStep.Quote(member.UrlHost + ":")}
-                sudo install -o etcdnet -m 600 {member.Name}/* /etc/etcdnet/ && rm -r {member.Name}    # on {member.Hosts[0]}
-                sudo systemctl restart --no-block etcdnet    # on {member.Hosts[0]}
+                sudo install -o etcdnet -m 600 {member.Name}/* /etc/etcdnet/ && rm {member.Name}/*.key    {place}
+                sudo systemctl restart --no-block etcdnet    {place}
             """
             : $"""
                On {member.Hosts[0]}, with the folder {source} in {plan.InstallDirectory}:
@@ -118,8 +118,9 @@ internal static class SetupCommands
         MemberAddress member = ReadMembers(call)[0];
         folder.AddMember(member, Days(call));
         Print(call, $"""
-            Wrote {folder.OfMember(member.Name)}. Register the member with 'etcdnet member add --learner'. Copy another
-            member's etcdnet.yml, replace its name and host, and set the initial-cluster values from 'member add'.
+            Wrote {folder.OfMember(member.Name)}. If the member is new, register it with 'etcdnet member add --learner'.
+            Then copy another member's etcdnet.yml, replace its name and host, and set the initial-cluster values
+            from 'member add'.
             """);
     }
 
@@ -135,7 +136,7 @@ internal static class SetupCommands
             if (folder.Renew(name, Days(call)) is { } end)
                 Print(call, $"Renewed {name} until {end:yyyy-MM-dd}.");
             else if (call.Words.Count > 0)
-                throw new IOException($"{name} is revoked; move its folder elsewhere and issue a new certificate");
+                throw new IOException($"{name} is revoked; issue a new key with 'etcdnet cert member' or 'cert client'");
             else
                 Print(call, $"Skipped {name}, which is revoked.");
         }

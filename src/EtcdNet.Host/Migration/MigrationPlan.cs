@@ -198,7 +198,7 @@ internal sealed class MigrationPlan
             Block(
                 "downgrade",
                 $"etcd {release} cannot join a cluster at version {cluster}; downgrade it with etcdctl 3.6 or later",
-                ShellCommand.Etcdctl(_report, $"downgrade enable {lower}"));
+                ShellCommand.Etcdnet(_report, $"downgrade enable {lower}"));
         }
         else if (release.Major != cluster.Major || release.Minor > cluster.Minor + 1)
         {

@@ -64,9 +64,9 @@ internal sealed class CertificateAuthority(string stem, DateTimeOffset now)
     /// <returns>The new expiry; null if the certificate is revoked.</returns>
     public DateTimeOffset? Renew(string target, int days)
     {
-        using X509Certificate2 issuer = ReadPair(stem), old = Read(target + ".crt");
-        if (File.Exists(Path.Combine(Revoked, old.SerialNumber)))
+        if (IsRevoked(target))
             return null;
+        using X509Certificate2 issuer = ReadPair(stem), old = Read(target + ".crt");
         string record = Path.Combine(Issued, old.SerialNumber + ".crt");
         using X509Certificate2? known = File.Exists(record) ? Read(record) : null;
         if (known is null || !known.RawDataMemory.Span.SequenceEqual(old.RawDataMemory.Span))
@@ -75,6 +75,13 @@ internal sealed class CertificateAuthority(string stem, DateTimeOffset now)
         foreach (X509Extension extension in old.Extensions)
             request.CertificateExtensions.Add(extension);
         return Sign(request, issuer, target, days);
+    }
+
+    /// <summary>Whether TARGET.crt exists and is revoked.</summary>
+    public bool IsRevoked(string target)
+    {
+        using X509Certificate2? certificate = File.Exists(target + ".crt") ? Read(target + ".crt") : null;
+        return certificate is not null && File.Exists(Path.Combine(Revoked, certificate.SerialNumber));
     }
 
     /// <summary>Marks all certificates with a common name as revoked, and returns their number.</summary>

@@ -7,6 +7,8 @@ namespace EtcdNet.Host.Setup;
 /// <summary>The output of <c>etcdnet init</c>: the CAs in ca, a folder per member, and clients/NAME.</summary>
 internal sealed class ClusterFolder(string root, DateTimeOffset now)
 {
+    private const string PasswordFile = "client.p12.password";
+
     private readonly CertificateAuthority _clientCa = new(Path.Combine(root, "ca", "ca"), now);
     private readonly CertificateAuthority _peerCa = new(Path.Combine(root, "ca", "peer-ca"), now);
 
@@ -37,13 +39,14 @@ internal sealed class ClusterFolder(string root, DateTimeOffset now)
             RequireUnused(name, "Use another --output, or 'etcdnet cert' to add and renew certificates");
         _clientCa.Create($"EtcdNet client CA {plan.Token}");
         _peerCa.Create($"EtcdNet peer CA {plan.Token}");
-        PrivateFile.Write(EndpointsFile, string.Join(',', plan.Members.Select(plan.ClientUrl)));
+        PrivateFile.Write(EndpointsFile, string.Join('\n', plan.Members.Select(plan.ClientUrl)));
     }
 
-    /// <summary>Writes the certificates, keys and revocation lists of a new member.</summary>
+    /// <summary>Writes the certificates, keys and revocation lists of a new or revoked member.</summary>
     public void AddMember(MemberAddress member, int days)
     {
-        RequireUnused(member.Name);
+        if (!_peerCa.IsRevoked(OfMember(member.Name, "peer")))
+            RequireUnused(member.Name);
         string[] hosts = [.. member.Hosts, "localhost", "127.0.0.1"];
         foreach ((CertificateAuthority authority, string file) in new[] { (_clientCa, "server"), (_peerCa, "peer") })
         {
@@ -53,17 +56,20 @@ internal sealed class ClusterFolder(string root, DateTimeOffset now)
         }
     }
 
-    /// <summary>Writes the certificate, key, browser bundle and variables of a new client.</summary>
+    /// <summary>Writes the certificate, key, browser bundle and variables of a new or revoked client.</summary>
     public void AddClient(string name, int days)
     {
-        RequireUnused(name);
+        if (!_clientCa.IsRevoked(OfClient(name, "client")))
+            RequireUnused(name);
         _clientCa.Issue(OfClient(name, "client"), name, [], days);
+        File.Delete(OfClient(name, PasswordFile));
         _clientCa.WriteCertificate(OfClient(name));
         WriteBundle(name);
+        var urls = File.ReadAllText(EndpointsFile).Replace(',', ' ').Split().Where(static url => url.Length > 0);
         string Quoted(string file) => ShellCommand.Quote(Path.GetFullPath(OfClient(name, file)));
         PrivateFile.Write(OfClient(name, "client.env"), $"""
             # Load this file with the shell's "." command. Update the paths if you move the folder.
-            export ETCDCTL_ENDPOINTS={ShellCommand.Quote(File.ReadAllText(EndpointsFile).Trim())}
+            export ETCDCTL_ENDPOINTS={ShellCommand.Quote(string.Join(',', urls))}
             export ETCDCTL_CACERT={Quoted("ca.crt")}
             export ETCDCTL_CERT={Quoted("client.crt")}
             export ETCDCTL_KEY={Quoted("client.key")}
@@ -106,7 +112,7 @@ internal sealed class ClusterFolder(string root, DateTimeOffset now)
     ];
 
     private void RequireUnused(string name, string advice =
-        "Use 'etcdnet cert renew'. To replace a key, first use 'etcdnet cert revoke' and move the folder elsewhere")
+        "Use 'etcdnet cert renew'. To replace a key, first use 'etcdnet cert revoke'")
     {
         if (Array.Find([OfMember(name), OfClient(name)], Path.Exists) is { } path)
             throw new IOException($"{path} already exists and is not overwritten. {advice}");
@@ -114,7 +120,7 @@ internal sealed class ClusterFolder(string root, DateTimeOffset now)
 
     private void WriteBundle(string name)
     {
-        string file = OfClient(name, "client.p12.password");
+        string file = OfClient(name, PasswordFile);
         if (!File.Exists(file))
             PrivateFile.Write(file, RandomNumberGenerator.GetHexString(32, lowercase: true));
         using X509Certificate2 pair = CertificateAuthority.ReadPair(OfClient(name, "client"));

@@ -152,7 +152,7 @@ internal static class ClientFailure
             $". If it uses TLS, use https:// in {flag}endpoints and set {flag}cacert. "
             + $"If the member is running without TLS, {WrongPortAdvice(flag)}",
         _ when options is { CertFile.Length: > 0 } =>
-            $". It may have rejected the client certificate: check that {flag}cert has not expired "
+            $". It may have rejected the client certificate: check that {flag}cert has not expired or been revoked "
             + "and was issued by a CA in the server's --trusted-ca-file",
         _ => $". If it requires a client certificate, set {flag}cert and {flag}key",
     };

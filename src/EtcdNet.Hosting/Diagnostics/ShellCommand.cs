@@ -25,21 +25,14 @@ internal static class ShellCommand
         return $"curl -sS{flags} {Quote(member.Url() + path)}";
     }
 
-    /// <summary>Returns an etcdctl command for the given members, or by default for one responding voter.</summary>
-    public static string Etcdctl(ClusterReport report, string arguments, params MemberReport[] members) =>
-        Client("etcdctl", report, arguments, members);
-
-    /// <summary>Returns an etcdnet command for the given members, or by default for one responding voter.</summary>
-    public static string Etcdnet(ClusterReport report, string arguments, params MemberReport[] members) =>
-        Client("etcdnet", report, arguments, members);
-
     /// <summary>Quotes a word, unless it has only characters that no shell interprets.</summary>
     public static string Quote(string word) =>
         word.Length > 0 && word.All(static c => char.IsAsciiLetterOrDigit(c) || "-_./:,".Contains(c))
             ? word
             : $"'{word.Replace("'", "'\\''", StringComparison.Ordinal)}'";
 
-    private static string Client(string program, ClusterReport report, string arguments, MemberReport[] members)
+    /// <summary>Returns an etcdnet command for the given members, or by default for one responding voter.</summary>
+    public static string Etcdnet(ClusterReport report, string arguments, params MemberReport[] members)
     {
         if (members.Length == 0)
         {
@@ -58,10 +51,11 @@ internal static class ShellCommand
         string flags = string.Concat(report.ConnectionFlags.TakeWhile(word => !hasUser || word != "--user")
             .Select(static word => " " + Quote(word)));
         if (urls.Length == 0)
-            return $"{program} {arguments}{flags}";
-        return report.HasEndpointsVariable
-            ? $"ETCDCTL_ENDPOINTS={Quote(urls)} {program} {arguments}{flags}"
-            : $"{program} {arguments} --endpoints {Quote(urls)}{flags}";
+            return $"etcdnet {arguments}{flags}";
+        // The console cannot name TLS files, so they come from variables. Those often include the endpoints.
+        return report.HasEndpointsVariable || (report.IsFromPeerPorts && HasScheme(members[0], "https:"))
+            ? $"ETCDCTL_ENDPOINTS={Quote(urls)} etcdnet {arguments}{flags}"
+            : $"etcdnet {arguments} --endpoints {Quote(urls)}{flags}";
 
         // A password must not go to a plaintext URL that a member of a cluster with TLS advertises.
         bool IsSafe(MemberReport member) => !HasScheme(member, "http:") || !report.ConnectionFlags.Contains("--user")

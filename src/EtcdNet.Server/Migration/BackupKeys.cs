@@ -30,6 +30,8 @@ public sealed class BackupKeys : IDisposable
             Progress = progress,
         };
         restore(plan);
+        // The restore has built a key index for verification. Release it before another one is built.
+        GC.Collect(GC.MaxGeneration, GCCollectionMode.Aggressive, blocking: true, compacting: true);
         _member = StoppedMember.Open(plan.DataDirectory, null, FileDisk.Create(), progress);
         return _member.Machine.Store;
     }

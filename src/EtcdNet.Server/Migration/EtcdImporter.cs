@@ -144,7 +144,7 @@ public sealed class EtcdImporter
         {
             throw new DataDirectoryException(
                 $"the data was written by etcd {later}, but only versions up to {EtcdVersion.Cluster} can be "
-                + "imported: downgrade its cluster first (etcdctl downgrade). Nothing was changed");
+                + "imported: downgrade its cluster first (etcdnet downgrade). Nothing was changed");
         }
     }
 

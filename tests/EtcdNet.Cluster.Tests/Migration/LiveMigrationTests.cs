@@ -69,7 +69,7 @@ public sealed class LiveMigrationTests(ITestOutputHelper output)
             await Deadline.UntilAsync(async () => (await cluster.StatusAsync(i)).StorageVersion == "3.6.0", s_limit);
         CommandResult plan = await member.PlanAsync("--to", Etcd, "--etcd-version", "3.5");
         Assert.Equal(1, plan.ExitCode);
-        Assert.Contains("etcdctl downgrade enable 3.5", plan.Output, StringComparison.Ordinal);
+        Assert.Contains("etcdnet downgrade enable 3.5", plan.Output, StringComparison.Ordinal);
         Assert.DoesNotContain("the-password", plan.Output, StringComparison.Ordinal);
         AssertFailed(await member.MigrateAsync(Etcd), "downgrade enable 3.5", "was not stopped");
         var enable = new DowngradeRequest { Action = DowngradeRequest.Types.DowngradeAction.Enable, Version = "3.5" };

@@ -18,7 +18,7 @@ public sealed class SecureSetupTests
     private const string StartOthers = """
         for m in etcd2 etcd3; do
           install -D -o etcdnet -m 600 -t /etc/$m cluster/$m/*
-          systemd-run -u $m -p User=etcdnet -p BindPaths=/etc/$m:/etc/etcdnet -p Restart=on-failure \
+          systemd-run -p User=etcdnet -p BindPaths=/etc/$m:/etc/etcdnet -p Restart=on-failure \
             -p EnvironmentFile=/etc/default/etcdnet /usr/bin/etcdnet --config-file /etc/etcdnet/etcdnet.yml
         done
         """;

@@ -44,6 +44,24 @@ public sealed class OwnCommandTests
         Assert.True(wrong.Count == 0, string.Join('\n', wrong));
     }
 
+    /// <summary>etcdctl 3.5 has no such command to compare with.</summary>
+    [Fact]
+    public async Task A_downgrade_is_validated_enabled_and_canceled()
+    {
+        ServerTarget.RequireEtcdNet();
+        await using ServerProcess server = await ServerProcess.StartAsync(ServerTarget.EtcdNet);
+        const string Valid = "Downgrade validate success, cluster version 3.6\n";
+        await Deadline.UntilAsync(
+            async () => (await RunAsync("validate", "3.5")).Output == Valid, TimeSpan.FromMinutes(1));
+        Assert.Equal(1, (await RunAsync("enable", "3.1")).ExitCode);
+        Assert.Equal(0, (await RunAsync("enable", "3.5")).ExitCode);
+        Assert.Equal(1, (await RunAsync("validate", "3.5")).ExitCode);
+        Assert.Equal(0, (await RunAsync("cancel")).ExitCode);
+
+        Task<CommandResult> RunAsync(params string[] words) => Command.RunAsync(
+            ServerTarget.EtcdNet.Binary, ["downgrade", .. words, "--endpoints", server.Endpoint, "--dial-timeout=1m"]);
+    }
+
     /// <summary>Whether both programs offer a command line. The command reference lists the differences.</summary>
     private static bool IsShared(SessionLine line) => line.Command switch
     {

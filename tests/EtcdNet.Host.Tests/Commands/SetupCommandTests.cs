@@ -96,6 +96,10 @@ public sealed class SetupCommandTests : IDisposable
 
         Assert.Equal(4, later.Revoke("a"));
         Assert.Null(later.Renew("a", 365));
+        later.AddMember(new MemberAddress("a", ["localhost"]), 1);
+        using X509Certificate2 replaced = CertificateAuthority.ReadPair($"{Root}/a/server");
+        Assert.NotEqual(renewed.GetPublicKey(), replaced.GetPublicKey());
+        Assert.NotNull(later.Renew("a", 365));
         Assert.Throws<IOException>(() => new ClusterFolder(Root, DateTimeOffset.UtcNow.AddYears(11)).Renew("root", 1));
         File.Copy($"{Root}/a/peer.crt", $"{Root}/clients/root/client.crt", overwrite: true);
         Assert.Throws<IOException>(() => later.Renew("root", 1));

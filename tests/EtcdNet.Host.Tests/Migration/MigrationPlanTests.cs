@@ -77,7 +77,7 @@ public sealed class MigrationPlanTests
         printer.WriteJson(new TerminalStream(text));
         const string Last = "etcdnet migrate run --to etcd --endpoints http://127.0.0.1:1 --user root";
         Assert.EndsWith($"3. On the host of m1:\n   {Last}\n", table.ToString(), StringComparison.Ordinal);
-        Assert.Contains("etcdctl downgrade enable 3.6", table.ToString(), StringComparison.Ordinal);
+        Assert.Contains("etcdnet downgrade enable 3.6", table.ToString(), StringComparison.Ordinal);
         using var json = JsonDocument.Parse(text.ToString());
         Assert.Equal(Last, json.RootElement.GetProperty("steps")[2].GetProperty("command").GetString());
         Assert.Equal("downgrade", json.RootElement.GetProperty("blockers")[0].GetProperty("check").GetString());

@@ -6,7 +6,7 @@ using Google.Protobuf;
 
 namespace EtcdNet.Host.Commands.Admin;
 
-/// <summary><c>etcdnet alarm</c>, <c>compaction</c>, <c>defrag</c> and <c>endpoint hashkv</c>.</summary>
+/// <summary>The commands for alarms, compaction, defragmentation, hashes and downgrades.</summary>
 internal static class MaintenanceCommands
 {
     private const string Alarm = "Maintenance/Alarm";
@@ -28,7 +28,20 @@ internal static class MaintenanceCommands
                 (name, _) => call.PrintLine($"Finished defragmenting etcd member[{name}]")), s_cluster),
         AdminCall.Define("endpoint hashkv", "", "Prints a hash of the key history on each endpoint.", HashAsync,
             s_cluster, Command.Flag("rev", FlagKind.Int, "0", "Last revision to hash; 0 for the current one.")),
+        Downgrade("validate", "VERSION", "Checks whether the cluster can be downgraded to a version, such as 3.5."),
+        Downgrade("enable", "VERSION", "Lowers the cluster version, so that members of that version can join."),
+        Downgrade("cancel", "", "Cancels a downgrade."),
     ];
+
+    private static Command Downgrade(string action, string words, string help) =>
+        AdminCall.Define($"downgrade {action}", words, help, call => call.WriteAsync<DowngradeResponse>(
+            "Maintenance/Downgrade",
+            new DowngradeRequest
+            {
+                Action = Enum.Parse<DowngradeRequest.Types.DowngradeAction>(action, ignoreCase: true),
+                Version = call[0],
+            },
+            response => [$"Downgrade {action} success, cluster version {response.Version}"]));
 
     private static IEnumerable<string> Describe(AlarmResponse response) => response.Alarms.Select(static alarm =>
         $"{(alarm.MemberID == 0 ? "" : $"memberID:{alarm.MemberID} ")}alarm:{$"{alarm.Alarm}".ToUpperInvariant()} ");
@@ -97,7 +110,7 @@ internal static class MaintenanceCommands
                 // etcd does not serve while it defragments, and this member may still be doing so.
                 if (request is DefragmentRequest && ClientFailure.IsUnavailable(error))
                 {
-                    failures.Add("Any later endpoints were skipped, because defragmenting one could cost the quorum.");
+                    failures.Add("Any later endpoints were skipped, because this member may still be blocked.");
                     break;
                 }
             }

@@ -11,7 +11,9 @@ const QUORUM_POLL_MS = 3000;
 const noQuorum = () => [
   notice('error', 'No quorum.', 'Signing in needs a leader, and this member has none. If this lasts longer than an '
     + 'election, start the stopped members or find the cause with this command.'),
-  command(`etcdnet doctor --endpoints ${location.origin}`),
+  // With TLS, the command needs ETCDCTL_* variables. Those often include the endpoints, which rules out the flag.
+  command(location.protocol === 'https:'
+    ? `ETCDCTL_ENDPOINTS=${location.origin} etcdnet doctor` : `etcdnet doctor --endpoints ${location.origin}`),
 ];
 
 /**
