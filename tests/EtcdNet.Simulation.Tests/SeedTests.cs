@@ -11,6 +11,7 @@ public sealed class SeedTests
     [InlineData(401, 400)]
     [InlineData(801, 400)]
     [InlineData(1201, 400)]
+    [InlineData(950019, 1)] // A new member has a higher term than the leader, and cannot campaign.
     public void Promises_are_kept_under_faults_and_all_agree_afterwards(int from, int count) =>
         Assert.Empty(Runs.Many(from, count, Runs.DefaultLength));
 

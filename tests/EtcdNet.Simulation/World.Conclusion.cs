@@ -15,6 +15,8 @@ internal sealed partial class World
     private const long CheckInterval = 20_000;
     private const long PauseOfTheRemoved = 2_000_000;
 
+    private bool _isStuckInJoint;
+
     private void Recover()
     {
         _faults = false;
@@ -95,7 +97,11 @@ internal sealed partial class World
         while (!condition())
         {
             if (Schedule.Now >= end)
+            {
+                _isStuckInJoint = Leader() is null && _members.Exists(NeedsRemovedVoters);
                 throw new SimulationFailure($"liveness: the members do not {what}: {Picture()}");
+            }
+
             long until = Schedule.Now + CheckInterval;
             while (Schedule.Step(until))
             {
@@ -105,6 +111,16 @@ internal sealed partial class World
             LeaveJoint();
         }
     }
+
+    /// <summary>
+    /// Whether a voter is in a joint configuration that another voter has left, and cannot win an election without
+    /// voters whose messages the other one already rejects. A server never proposes a joint change.
+    /// </summary>
+    private bool NeedsRemovedVoters(SimMember member) =>
+        member.IsUp && member.Core!.State.Configuration is { VotersOutgoing: { Count: > 0 } outgoing } joint
+        && joint.Voters.Contains(member.Id)
+        && joint.Voters.Select(Find).Any(other =>
+            other is { IsUp: true } && 2 * outgoing.Count(other.Core!.Inbox.IsRemoved) >= outgoing.Count);
 
     private void LeaveJoint()
     {
@@ -143,6 +159,14 @@ internal sealed partial class World
         foreach (SimMember member in Members(leader))
             CheckLog(member, leader);
         CheckReference(leader);
+        CheckLinearizability();
+        Tell("end", $"{Oracle.LastApplied} entries, {Oracle.Elections} elections, {Answered} operations answered, "
+            + $"{Comparisons} summaries compared, revision {leader.Machine.Store.CurrentRevision}, "
+            + $"hash {leader.Machine.Hash():x8}");
+    }
+
+    private void CheckLinearizability()
+    {
         for (int key = 0; key < Settings.Keys; key++)
         {
             if (!RegisterHistory.IsLinearizable(Histories[key]))
@@ -151,10 +175,6 @@ internal sealed partial class World
                 throw new SimulationFailure($"linearizability: the history of k{key} has no order:\n  {shown}");
             }
         }
-
-        Tell("end", $"{Oracle.LastApplied} entries, {Oracle.Elections} elections, {Answered} operations answered, "
-            + $"{Comparisons} summaries compared, revision {leader.Machine.Store.CurrentRevision}, "
-            + $"hash {leader.Machine.Hash():x8}");
     }
 
     private void CheckLog(SimMember member, SimMember leader)

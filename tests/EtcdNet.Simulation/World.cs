@@ -113,7 +113,17 @@ internal sealed partial class World
             // Each event schedules its successors.
         }
 
-        Recover();
+        try
+        {
+            Recover();
+        }
+        catch (SimulationFailure) when (_isStuckInJoint)
+        {
+            Tell("end", "a joint configuration has lost its quorum, so the members cannot converge");
+            CheckLinearizability();
+            return;
+        }
+
         Conclude();
         if (IsBatched)
             PlantDivergence();
