@@ -9,6 +9,8 @@ using EtcdNet.Server.Backups;
 using EtcdNet.Server.Migration;
 using EtcdNet.StateMachine.Errors;
 using EtcdNet.StateMachine.Mvcc;
+using EtcdNet.Storage.Bolt;
+using EtcdNet.Storage.Snapshots;
 using Grpc.Core;
 using Serilog.Events;
 
@@ -62,10 +64,19 @@ internal static class RevertCommand
             throw CommandArguments.Wrong("revert needs --to-revision or --source");
         // Report a wrong endpoint or user before the slow restore.
         ResponseHeader cluster = await call.Cluster.HeaderAsync(call.Prefix).ConfigureAwait(false);
-        using BackupKeys? backup = source.Length > 0 ? new BackupKeys() : null;
-        IAsyncEnumerable<KeyValue> wanted = backup is null
-            ? call.Cluster.ScanAsync(call.Prefix, revision!.Value)
-            : Scan(call, await OpenAsync(call, backup, target, cluster.ClusterId).ConfigureAwait(false), revision);
+        using BackupKeys? backups = target is null ? null : new();
+        using SnapshotKeys? snapshot = target is null && source.Length > 0 ? new() : null;
+        IAsyncEnumerable<KeyValue> wanted;
+        try
+        {
+            wanted = snapshot is not null ? Scan(call, snapshot, revision)
+                : backups is null ? call.Cluster.ScanAsync(call.Prefix, revision!.Value)
+                : Scan(call, await RestoreAsync(call, backups, target!, cluster.ClusterId).ConfigureAwait(false));
+        }
+        catch (Exception error) when (error is InvalidDataException or OutOfMemoryException)
+        {
+            throw new IOException($"{source}: {error.Message}", error);
+        }
         long current = (await call.Cluster.HeaderAsync(call.Prefix).ConfigureAwait(false)).Revision;
         call.Note($"Cluster {cluster.ClusterId:x} is at revision {current}.");
         call.Progress.Begin("comparing the keys");
@@ -75,45 +86,40 @@ internal static class RevertCommand
         return current;
     }
 
-    private static async Task<MvccStore> OpenAsync(BulkCall call, BackupKeys keys, RestoreTarget? target, ulong cluster)
+    private static async Task<MvccStore> RestoreAsync(
+        BulkCall call, BackupKeys keys, RestoreTarget target, ulong cluster)
     {
         string source = call.Flags.Text("source");
-        try
+        using var log = ServerLog.ToWriter(call.Log, LogEventLevel.Warning);
+        using IBackupTarget location = BackupLocation.Open(call.Call, source, log.Logger);
+        var histories = BackupHistory.In(await location.ListAsync(default).ConfigureAwait(false));
+        return keys.Open(source, call.Progress, plan =>
         {
-            if (target is null)
-                return keys.Open(source, call.Progress, static plan => SnapshotRestore.Run(plan));
-            using var log = ServerLog.ToWriter(call.Log, LogEventLevel.Warning);
-            using IBackupTarget location = BackupLocation.Open(call.Call, source, log.Logger);
-            var histories = BackupHistory.In(await location.ListAsync(default).ConfigureAwait(false));
-            return keys.Open(source, call.Progress, plan =>
+            RestoredState state = DestinationRestore.Run(plan, location, histories, target, log.Logger);
+            call.Progress.End();
+            LocationRestore.Describe(call.Call.Terminal.Output, target, state, histories);
+            // A relative time and the latest state move, and could be after the mistake next time.
+            if (target.Revision == 0)
+                call.Print($"To repeat this revert, use --to-revision {state.Revision} without --to-time.");
+            if (state.History.Cluster != cluster && target.Cluster == 0)
             {
-                RestoredState state = DestinationRestore.Run(plan, location, histories, target, log.Logger);
-                call.Progress.End();
-                LocationRestore.Describe(call.Call.Terminal.Output, target, state, histories);
-                // A relative time and the latest state move, and could be after the mistake next time.
-                if (target.Revision == 0)
-                    call.Print($"To repeat this revert, use --to-revision {state.Revision} without --to-time.");
-                if (state.History.Cluster != cluster && target.Cluster == 0)
-                {
-                    throw new IOException($"the backups are not of this cluster ({cluster:x}). To use them anyway, add "
-                        + $"--cluster-id {state.History.Cluster:x}");
-                }
-            });
-        }
-        catch (InvalidDataException error)
-        {
-            throw new IOException($"{source}: {error.Message}", error);
-        }
+                throw new IOException($"the backups are not of this cluster ({cluster:x}). To use them anyway, add "
+                    + $"--cluster-id {state.History.Cluster:x}");
+            }
+        });
     }
 
-    private static IAsyncEnumerable<KeyValue> Scan(BulkCall call, MvccStore store, long? requested)
+    private static IAsyncEnumerable<KeyValue> Scan(BulkCall call, SnapshotKeys keys, long? revision)
     {
-        long revision = requested ?? store.CurrentRevision;
-        if (revision > store.CurrentRevision || revision < store.CompactRevision)
-        {
-            throw new IOException($"the snapshot has only the revisions {Math.Max(1, store.CompactRevision)} to "
-                + $"{store.CurrentRevision}; set --source to another one, or to the directory of the backups");
-        }
+        string source = call.Flags.Text("source");
+        using SnapshotFile file = SnapshotInput.Open(source, Path.GetTempPath(), call.Progress);
+        call.Note($"Using revision {keys.Collect(file, call.Prefix, revision)} from {source}.");
+        return keys.ReadAsync();
+    }
+
+    private static IAsyncEnumerable<KeyValue> Scan(BulkCall call, MvccStore store)
+    {
+        long revision = store.CurrentRevision;
         call.Note($"Using revision {revision} from {call.Flags.Text("source")}.");
         store.ResponseBytesMax = KeyScan.ResponseBytesMax;
         return KeyScan.ReadAsync(RangeAsync, call.Prefix, revision, call.Progress);

@@ -5,7 +5,7 @@ using EtcdNet.Storage.Progress;
 
 namespace EtcdNet.Server.Migration;
 
-/// <summary>Reads the keys of a backup from a private, temporary restore. The restored member never runs.</summary>
+/// <summary>Reads keys from a private, temporary restore, which a replay of the log needs. No member runs.</summary>
 public sealed class BackupKeys : IDisposable
 {
     private readonly string _directory = Directory.CreateTempSubdirectory("etcdnet-revert-").FullName;
@@ -30,8 +30,6 @@ public sealed class BackupKeys : IDisposable
             Progress = progress,
         };
         restore(plan);
-        // The restore has built a key index for verification. Release it before another one is built.
-        GC.Collect(GC.MaxGeneration, GCCollectionMode.Aggressive, blocking: true, compacting: true);
         _member = StoppedMember.Open(plan.DataDirectory, null, FileDisk.Create(), progress);
         return _member.Machine.Store;
     }

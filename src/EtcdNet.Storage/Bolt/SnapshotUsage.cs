@@ -28,7 +28,7 @@ public static class SnapshotUsage
         return table.Finish(newest);
     }
 
-    private static KeyValue Parse(Revision revision, ReadOnlySpan<byte> record)
+    internal static KeyValue Parse(Revision revision, ReadOnlySpan<byte> record)
     {
         try
         {

@@ -122,14 +122,34 @@ public sealed class UndoTests : IAsyncLifetime, IDisposable
         Assert.Empty(Directory.GetFileSystemEntries(_files.Path, "etcdnet-*"));
     }
 
+    [Theory]
+    [MemberData(nameof(Servers))]
+    public async Task A_snapshot_gives_the_same_keys_as_the_history_at_every_revision(bool isEtcd)
+    {
+        await StartAsync(isEtcd);
+        await RunAsync("""
+            for step in 'put k2 a' 'put k1 b' 'put k1 c' 'put l d' 'del k2' 'put k2 e' 'del --prefix k' 'put k3 f'; do
+              etcdctl $step
+            done
+            etcdctl compaction 4 --physical; etcdctl snapshot save backup.db; etcdctl del l
+            for revision in {4..9}; do
+              etcdnet revert k --source backup.db --to-revision $revision --yes
+              cmp <(etcdctl get --prefix '') <(etcdctl get --prefix k --rev $revision)
+            done
+            """);
+        await FailAsync("etcdnet revert k --source backup.db --to-revision 3", "has only the revisions 4 to 9");
+        await FailAsync("head -c -32 backup.db | etcdnet revert k --source -", "has no checksum");
+        await FailAsync("LC_ALL=C sed s/k3/k4/g backup.db | etcdnet revert k --source -", "its SHA-256 is");
+    }
+
     [Fact]
     public async Task A_page_that_is_too_large_is_read_in_parts()
     {
         await StartAsync(isEtcd: false);
         await LoadAsync(130, static i => i < 90 ? 1 : 1 << 20);
         await RunAsync("""
-            etcdnet dump k dump.json; [ $(wc -l < dump.json) = 132 ]; etcdnet snapshot save backup.db
-            etcdnet revert k --source backup.db | grep 'Plan: 0 added, 0 changed, 0 deleted'
+            etcdnet dump k dump.json; [ $(wc -l < dump.json) = 132 ]
+            etcdnet load dump.json | grep 'Plan: 0 added, 0 changed, 0 deleted'
             """);
     }
 
