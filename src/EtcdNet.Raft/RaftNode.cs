@@ -241,7 +241,8 @@ public sealed partial class RaftNode
     {
         switch (message.Type)
         {
-            case MessageType.Heartbeat or MessageType.App when _options.CheckQuorum || _options.PreVote || !IsPromotable:
+            case MessageType.Heartbeat or MessageType.App
+                when _options.CheckQuorum || _options.PreVote || !IsPromotable:
                 // The sender is a stale leader. With PreVote or CheckQuorum, or if this node cannot campaign, it would
                 // not learn the new term from our vote requests, so respond with our term to make it step down.
                 Send(new Message { Type = MessageType.AppResp, To = message.From, From = _id, Term = _term });

@@ -12,6 +12,7 @@ public sealed class SeedTests
     [InlineData(801, 400)]
     [InlineData(1201, 400)]
     [InlineData(950019, 1)] // A new member has a higher term than the leader, and cannot campaign.
+    [InlineData(951955, 1)] // A joint configuration loses its quorum, so convergence is not checked.
     public void Promises_are_kept_under_faults_and_all_agree_afterwards(int from, int count) =>
         Assert.Empty(Runs.Many(from, count, Runs.DefaultLength));
 

@@ -98,7 +98,8 @@ internal sealed partial class World
         {
             if (Schedule.Now >= end)
             {
-                _isStuckInJoint = Leader() is null && _members.Exists(NeedsRemovedVoters);
+                _isStuckInJoint = !_members.Exists(static member => member.IsUp && member.Node.Role == RaftRole.Leader)
+                    && _members.Exists(NeedsRemovedVoters);
                 throw new SimulationFailure($"liveness: the members do not {what}: {Picture()}");
             }
 
@@ -113,12 +114,14 @@ internal sealed partial class World
     }
 
     /// <summary>
-    /// Whether a voter is in a joint configuration that another voter has left, and cannot win an election without
-    /// voters whose messages the other one already rejects. A server never proposes a joint change.
+    /// Whether a voter is in a joint configuration that only voters with shorter logs have left, and cannot win an
+    /// election without voters whose messages they already reject. A server never proposes a joint change.
     /// </summary>
     private bool NeedsRemovedVoters(SimMember member) =>
         member.IsUp && member.Core!.State.Configuration is { VotersOutgoing: { Count: > 0 } outgoing } joint
         && joint.Voters.Contains(member.Id)
+        && joint.Voters.Select(Find).All(other => other is not { IsUp: true }
+            || other.Core!.State.Configuration.VotersOutgoing.Count > 0 || other.Node.LastIndex < member.Node.LastIndex)
         && joint.Voters.Select(Find).Any(other =>
             other is { IsUp: true } && 2 * outgoing.Count(other.Core!.Inbox.IsRemoved) >= outgoing.Count);
 

@@ -25,7 +25,7 @@ internal static class RevertCommand
         after the plan. A large revert is not atomic; repeat it after an interruption.
         """, RunAsync,
     [
-        Command.Flag("to-revision", FlagKind.UInt, "0", "The revision to return to; by default, the latest of --source."),
+        Command.Flag("to-revision", FlagKind.UInt, "0", "The revision to return to; optional with --source."),
         Command.Flag("source", FlagKind.Text, "",
             "A snapshot file, a backup directory or s3://BUCKET/PREFIX to read instead of the cluster's history."),
         Command.Switch("yes", "Do not ask for confirmation."),

@@ -136,7 +136,7 @@ internal static class SetupCommands
             if (folder.Renew(name, Days(call)) is { } end)
                 Print(call, $"Renewed {name} until {end:yyyy-MM-dd}.");
             else if (call.Words.Count > 0)
-                throw new IOException($"{name} is revoked; issue a new key with 'etcdnet cert member' or 'cert client'");
+                throw new IOException($"{name} is revoked; replace it with 'etcdnet cert member' or 'cert client'");
             else
                 Print(call, $"Skipped {name}, which is revoked.");
         }

@@ -26,13 +26,21 @@ public sealed class SnapshotKeys : IDisposable
             throw new InvalidDataException("the file has no checksum; use one from 'etcdnet snapshot save'");
         file.VerifyChecksum();
         long oldest = Math.Max(1, state.Small.CompactRevision), newest = oldest;
+        Revision previous = default;
         foreach (BoltPair row in file.BeginPass("reading the snapshot").Pairs("key"))
         {
             Revision revision = KeyRows.Parse(row.Key.Span, out bool isTombstone);
-            ByteString key = SnapshotUsage.Parse(revision, row.Value.Span).Key;
+            KeyValue pair = SnapshotUsage.Parse(revision, row.Value.Span);
+            ByteString key = pair.Key;
             newest = Math.Max(newest, revision.Main);
-            // A record without a key only bumps the revision.
-            if (revision.Main > requested || key.IsEmpty || !key.Span.StartsWith(prefix.Span))
+            // An empty put only bumps the revision.
+            if (row.Value.IsEmpty && !isTombstone)
+                continue;
+            // The checksum does not reveal damage that happened before the snapshot was saved.
+            if (key.IsEmpty || revision == previous || (!isTombstone && pair.ModRevision != revision.Main))
+                throw new InvalidDataException($"the database is damaged at revision {revision}");
+            previous = revision;
+            if (revision.Main > requested || !key.Span.StartsWith(prefix.Span))
                 continue;
             _versions.Add((key.ToByteArray(), _records.Position, isTombstone ? 0 : row.Value.Length));
             _records.Write(row.Value.Span);
