@@ -38,7 +38,11 @@ public sealed class ManualTests
             string dashes = shell == "fish" ? "-l " : "--";
             Assert.All(CommandTable.All, command =>
             {
-                Assert.Contains(command.Name, script, StringComparison.Ordinal);
+                // In fish, a subcommand without flags appears only among the words of its group.
+                if (shell == "fish" && command.Flags.Count == 0 && command.Name.Split(' ') is [var group, var word])
+                    Assert.Matches($@"__etcdnet_at {group}' -a '[^']*\b{word}\b", script);
+                else
+                    Assert.Contains(command.Name, script, StringComparison.Ordinal);
                 Assert.All(command.Flags, flag => Assert.Contains(dashes + flag.Name, script, StringComparison.Ordinal));
             });
             Assert.All(FlagTable.All.Where(static flag => flag.Status != FlagStatus.Removed), flag => Assert.Contains(dashes + flag.Name, script, StringComparison.Ordinal));
