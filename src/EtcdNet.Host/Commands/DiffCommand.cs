@@ -7,6 +7,8 @@ namespace EtcdNet.Host.Commands;
 /// <summary><c>etcdnet diff</c>.</summary>
 internal static class DiffCommand
 {
+    private const string FormatHelp = "Output format: simple, or json for one event per line.";
+
     public static Command Definition { get; } = BulkCall.Define("diff", "PREFIX", """
         Shows the keys that were added (+), changed (~) and deleted (-) between two revisions.
         A key that has the same value and lease at both revisions is not shown.
@@ -14,8 +16,7 @@ internal static class DiffCommand
         Command.Flag("from", FlagKind.UInt, "0", "The first revision; required."),
         Command.Flag("to", FlagKind.UInt, "0", "The second revision; the current one if omitted."),
         Command.Switch("keys-only", "Omit the values."),
-        Command.Flag("write-out", FlagKind.Choice, "simple", "Output format: simple, or json for one event per line.")
-            with { Choices = ["simple", "json"] });
+        Command.Flag("write-out", FlagKind.Choice, "simple", FormatHelp) with { Choices = ["simple", "json"] });
 
     private static async Task RunAsync(BulkCall call)
     {
