@@ -115,6 +115,7 @@ public sealed partial class GrpcCall
     {
         if (_memory is null && !Method.MayWait)
             return;
+        _memory?.ArrivingBytes = 0;
         long bytes = RequestCopies * (long)request.CalculateSize();
         _memory?.Release(Math.Max(0, _memory.Bytes - (Method.MayWait ? 0 : bytes)));
         if (!Method.MayWait || bytes <= FreeRequestBytes)
@@ -164,6 +165,7 @@ public sealed partial class GrpcCall
             Memory.UnreadBytes = 0;
         }
         Memory.IsPacedByClient = true;
+        Memory.ArrivingBytes = prefix.Length;
     }
 
     private Status OverBudget()

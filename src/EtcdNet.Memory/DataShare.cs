@@ -14,6 +14,7 @@ internal sealed class DataShare(MemoryBudget budget)
     private long _reserved;
     private long _anonymous;
     private long _buffered;
+    private long _arriving;
     private long _overdraftHandled;
     private int _blockedTicks;
     private int _passingTicksLeft;
@@ -23,7 +24,12 @@ internal sealed class DataShare(MemoryBudget budget)
 
     public long Buffered => Volatile.Read(ref _buffered);
 
+    public long Arriving => Volatile.Read(ref _arriving);
+
     private long Used => Reserved + Buffered;
+
+    // The excess over what admitted work and its waiters may hold together.
+    private long Overdraft => Used - Arriving - (budget.DataBytes / 4 * 5);
 
     // The most that one reservation counts. Two such reservations do not fit, but small ones fit beside one.
     private long ReservationMax => budget.DataBytes / 16 * 9;
@@ -83,12 +89,13 @@ internal sealed class DataShare(MemoryBudget budget)
         }
     }
 
-    public void SetPaced(MemoryReservation reservation, bool isPaced)
+    public void SetTransfer(MemoryReservation reservation, bool? isPaced = null, long? arriving = null)
     {
         lock (budget.Gate)
         {
             AddTotals(reservation, -1);
-            reservation.IsPaced = isPaced;
+            reservation.IsPaced = isPaced ?? reservation.IsPaced;
+            reservation.Arriving = arriving ?? reservation.Arriving;
             AddTotals(reservation, 1);
         }
     }
@@ -167,13 +174,17 @@ internal sealed class DataShare(MemoryBudget budget)
         }
         // Closing takes a moment, so the accounts are examined again only if the overdraft has grown further.
         long step = budget.DataBytes / 8;
-        long overdraft = Used - budget.DataBytes - (2 * step);
+        long overdraft = Overdraft;
         if (overdraft <= 0 && _overdraftHandled > 0)
             _overdraftHandled = 0;
         if (overdraft <= _overdraftHandled + step)
             return;
         lock (budget.Gate)
         {
+            // Without the lock, the totals may have been read in the middle of a change.
+            overdraft = Overdraft;
+            if (overdraft <= _overdraftHandled + step)
+                return;
             _overdraftHandled = overdraft;
             SlowClients.CloseLargest(budget.Accounts, overdraft);
         }
@@ -228,6 +239,7 @@ internal sealed class DataShare(MemoryBudget budget)
 
     private void AddTotals(MemoryReservation reservation, int sign)
     {
+        _arriving += sign * Math.Min(reservation.Arriving, reservation.Counted);
         if (reservation.IsAnonymous)
             _anonymous += sign * reservation.Counted;
         if (reservation.IsPaced)

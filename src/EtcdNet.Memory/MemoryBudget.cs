@@ -56,6 +56,9 @@ public sealed class MemoryBudget
     /// <summary>The bytes that reservations hold.</summary>
     public long Reserved => Data.Reserved;
 
+    /// <summary>The part of <see cref="Reserved"/> that arrives in the transports' buffers.</summary>
+    public long Arriving => Data.Arriving;
+
     /// <summary>The bytes in the transports' buffers.</summary>
     public long Buffered => Data.Buffered;
 

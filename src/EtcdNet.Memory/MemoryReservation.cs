@@ -19,7 +19,7 @@ public sealed class MemoryReservation(MemoryAccount account) : IDisposable
     public bool IsPacedByClient
     {
         get => IsPaced;
-        set => Data.SetPaced(this, value);
+        set => Data.SetTransfer(this, isPaced: value);
     }
 
     /// <summary>
@@ -28,10 +28,22 @@ public sealed class MemoryReservation(MemoryAccount account) : IDisposable
     /// </summary>
     public long UnreadBytes { get; set; }
 
+    /// <summary>
+    /// The part of <see cref="Bytes"/> for a request that is arriving. The transport counts the same bytes as buffers,
+    /// which must not be mistaken for an overdraft.
+    /// </summary>
+    public long ArrivingBytes
+    {
+        get => Arriving;
+        set => Data.SetTransfer(this, arriving: value);
+    }
+
     /// <summary>The part of <see cref="Bytes"/> in the totals, which is less for an oversized reservation.</summary>
     internal long Counted { get; set; }
 
     internal bool IsPaced { get; set; }
+
+    internal long Arriving { get; set; }
 
     /// <summary>Whether <see cref="Counted"/> is part of the total of the unauthenticated clients.</summary>
     internal bool IsAnonymous { get; set; }

@@ -57,6 +57,25 @@ public sealed class BudgetedHostTests
     }
 
     [Fact]
+    public async Task Admitted_requests_and_their_waiters_do_not_overdraw_the_budget()
+    {
+        const int Size = 1_300_000;
+        await using EchoHost host = await StartAsync();
+        using RawHttp2 client = await RawHttp2.ConnectAsync(host.Port);
+        byte[] part = GrpcClient.Frame(new byte[Size])[..16_000];
+        foreach (int id in (int[])[1, 3])
+            await client.SendAsync(Open(id, EchoHost.Put), new Frame(Frame.Data, 0, id, part));
+        await Eventually.TrueAsync(() => _budget.Arriving == 2 * Size, "both requests are admitted");
+
+        // This stands for the rest of both requests, and for all that waiters may hold.
+        _budget.Internal.AddBuffered((2 * Size) + (_budget.DataBytes / 4));
+        Assert.Equal(0, _budget.CountOf(Shortage.ClosedConnection));
+        _budget.Internal.AddBuffered(_budget.DataBytes / 4);
+        Assert.Equal(1, _budget.CountOf(Shortage.ClosedConnection));
+        await Eventually.TrueAsync(() => _budget.Arriving == 0, "the requests have ended");
+    }
+
+    [Fact]
     public async Task Unfinished_stream_messages_end_their_connection()
     {
         await using EchoHost host = await StartAsync();

@@ -217,6 +217,7 @@ public sealed class MemoryBudgetTests
                 () => work[i].TryReserveSpare(bytes),
                 () => work[i].Release(bytes),
                 () => work[i].IsPacedByClient = bytes % 2 == 0,
+                () => work[i].ArrivingBytes = bytes,
                 () => Pass(0.1),
                 () =>
                 {
@@ -227,6 +228,7 @@ public sealed class MemoryBudgetTests
             steps[random.Next(steps.Length)]();
             Assert.Equal(work.Sum(static memory => Math.Min(memory.Bytes, 9 * MiB)), _budget.Reserved);
             Assert.InRange(_budget.Reserved, 0, _budget.DataBytes);
+            Assert.InRange(_budget.Arriving, 0, _budget.Reserved);
         }
         Array.ForEach(work, static memory => memory.Dispose());
         Array.ForEach(accounts, static account => account.Dispose());
