@@ -3,6 +3,7 @@ using EtcdNet.Hosting.Configuration.Options;
 using EtcdNet.Hosting.Rpc;
 using EtcdNet.Server.Consensus;
 using EtcdNet.Server.Consensus.Stalls;
+using EtcdNet.Server.Policies;
 using EtcdNet.StateMachine.Errors;
 using Google.Protobuf;
 using Grpc.Core;
@@ -60,8 +61,10 @@ internal sealed class ClusterClient(ClientOptions options) : IDisposable
             }
             catch (RpcException error)
             {
-                Dispose();
                 string detail = error.Status.Detail;
+                // A caller that waits for its rate limit must not need a handshake and a login for each attempt.
+                if (!LimitErrors.NamesRate(detail))
+                    Dispose();
                 if (isReused && (error.StatusCode == StatusCode.Unauthenticated
                     || detail == EtcdError.AuthOldRevision.Message || detail == EtcdError.UserEmpty.Message))
                     continue;

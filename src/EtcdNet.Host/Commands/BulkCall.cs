@@ -1,3 +1,4 @@
+using System.Runtime.InteropServices;
 using EtcdNet.Host.Client;
 using EtcdNet.Host.Terminal;
 using EtcdNet.Host.Undo;
@@ -107,6 +108,8 @@ internal sealed record BulkCall(CommandCall Call, LiveKeys Cluster, ProgressMete
     public async Task ApplyAsync(WritePlan plan)
     {
         var written = new ChangeCounts();
+        string Unfinished() => $"Confirmed so far: {written}. Repeat the command to plan the rest.";
+        using var interrupt = PosixSignalRegistration.Create(PosixSignal.SIGINT, _ => Note(Unfinished()));
         Progress.Begin("writing the keys", plan.Bytes);
         try
         {
@@ -120,8 +123,7 @@ internal sealed record BulkCall(CommandCall Call, LiveKeys Cluster, ProgressMete
         }
         catch (ClientCallException error)
         {
-            throw new IOException(
-                $"{error.Message}\nConfirmed so far: {written}. Repeat the command to plan the rest.");
+            throw new IOException($"{error.Message}\n{Unfinished()}");
         }
         Progress.End();
         Print($"Done: {written}.");

@@ -1,7 +1,9 @@
 using EtcdNet.Host.Client;
 using EtcdNet.Hosting.Client;
+using EtcdNet.Memory;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.Mvccpb;
+using EtcdNet.Server.Policies;
 using EtcdNet.StateMachine.Errors;
 using EtcdNet.Storage.Progress;
 using Google.Protobuf;
@@ -62,7 +64,11 @@ internal sealed class LiveKeys(ClusterClient client, ProgressMeter progress)
     private static bool Is(ClientCallException error, EtcdError known) =>
         error.Message.Contains(known.Message, StringComparison.Ordinal);
 
-    /// <summary>Repeats a call that a rate limit rejects, for less than a minute.</summary>
+    private static bool IsThrottled(ClientCallException error) => Is(error, EtcdError.RequestTooManyRequests)
+        || LimitErrors.NamesRate(error.Message)
+        || error.Message.Contains(MemoryBudgetException.Text, StringComparison.Ordinal);
+
+    /// <summary>Repeats a call that a rate limit or a busy member rejects, for less than a minute.</summary>
     private static async Task<T> ThrottledAsync<T>(Func<Task<T>> call)
     {
         for (int delay = 20; ; delay *= 2)
@@ -71,8 +77,7 @@ internal sealed class LiveKeys(ClusterClient client, ProgressMeter progress)
             {
                 return await call().ConfigureAwait(false);
             }
-            catch (ClientCallException error) when (
-                Is(error, EtcdError.RequestTooManyRequests) && delay < BackoffMillisecondsMax)
+            catch (ClientCallException error) when (IsThrottled(error) && delay < BackoffMillisecondsMax)
             {
                 await Task.Delay(delay).ConfigureAwait(false);
             }
@@ -166,7 +171,7 @@ internal sealed class LiveKeys(ClusterClient client, ProgressMeter progress)
         }
         catch (ClientCallException error) when (error.StatusCode
             is StatusCode.InvalidArgument or StatusCode.ResourceExhausted or StatusCode.PermissionDenied
-            && !Is(error, EtcdError.RequestTooManyRequests) && !Is(error, EtcdError.NoSpace))
+            && !IsThrottled(error) && !Is(error, EtcdError.NoSpace))
         {
             if (batch is [var only])
                 throw new ClientCallException(error.StatusCode, $"key {only.Key.ToStringUtf8()}: {error.Message}");

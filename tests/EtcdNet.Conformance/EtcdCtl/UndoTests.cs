@@ -174,6 +174,18 @@ public sealed class UndoTests : IAsyncLifetime, IDisposable
         Assert.DoesNotContain("secret", printed, StringComparison.Ordinal);
     }
 
+    [Theory]
+    [InlineData("requests-per-second: 10, burst: 1")]
+    [InlineData("bytes-per-second: 200KiB")]
+    public async Task The_commands_wait_for_a_rate_limit(string limit)
+    {
+        await File.WriteAllTextAsync(_files.At("policy.yaml"), $"anonymous: {{{limit}}}");
+        await StartAsync(isEtcd: false, "--etcdnet-policy-file", _files.At("policy.yaml"));
+        await LoadAsync(400, static _ => 1000);
+        string printed = await RunAsync("etcdnet revert k --to-revision 1 --yes");
+        Assert.Contains("Done: 0 added, 0 changed, 400 deleted", printed, StringComparison.Ordinal);
+    }
+
     private async Task StartAsync(bool isEtcd, params string[] flags)
     {
         ServerTarget.RequireEtcdNet();

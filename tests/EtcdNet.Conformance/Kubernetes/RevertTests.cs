@@ -8,6 +8,12 @@ namespace EtcdNet.Conformance.Kubernetes;
 public sealed class RevertTests
 {
     private const string Prefix = "/registry/configmaps/shop/";
+    private const string Encryption = """
+        apiVersion: apiserver.config.k8s.io/v1
+        kind: EncryptionConfiguration
+        resources: [{resources: [secrets], providers: [aescbc: {keys: [{name: k1, secret: AAAAAAAAAAAAAAAAAAAAAA==}]}]}]
+        """;
+
     private static readonly TimeSpan s_limit = TimeSpan.FromMinutes(2);
 
     [Fact]
@@ -24,7 +30,10 @@ public sealed class RevertTests
             "--cert-file", certificate, "--key-file", key, "--trusted-ca-file", authority.Authority,
             "--backup-interval=1h", "--backup-log", "--backup-dir", backups.Path);
         await server.StartAsync();
-        await using ApiServer api = await ApiServer.StartAsync(authority, url);
+        using var files = new TempDirectory();
+        await File.WriteAllTextAsync(files.At("encryption.yaml"), Encryption);
+        await using ApiServer api = await ApiServer.StartAsync(
+            authority, url, "--encryption-provider-config", files.At("encryption.yaml"));
         await api.RunAsync(null, "create", "namespace", "shop");
         await api.RunAsync(null, "create", "namespace", "other");
         foreach (string name in (string[])["a", "b", "c"])
@@ -52,6 +61,11 @@ public sealed class RevertTests
         Assert.Equal(expected, await ListAsync("shop"));
         Assert.Equal(await writer, (await ListAsync("other")).Count(static c => c == ';'));
         await api.RunAsync(null, "label", "-n", "shop", "configmap", "a", "restored=yes");
+
+        string latest = await RevisionAsync();
+        await api.RunAsync(null, "create", "-n", "shop", "secret", "generic", "login", "--from-literal=a=b");
+        CommandResult secrets = await EtcdnetAsync("diff", "/registry/secrets/", "--from", latest);
+        Assert.Matches("(?s)Encrypted by Kubernetes.*aescbc v1.*name: k1", secrets.Output);
 
         Task<string> ListAsync(string space) => api.RunAsync(
             null, "get", "-n", space, "configmaps", "-o", "jsonpath={range .items[*]}{.metadata.uid}{.data};{end}");

@@ -216,6 +216,25 @@ public sealed class S3BackupTests : IAsyncLifetime, IDisposable
         Assert.DoesNotContain(Failed, server.Log, StringComparison.Ordinal);
     }
 
+    [Fact]
+    public async Task A_revert_reads_the_bucket()
+    {
+        ServerTarget.RequireEtcdNet();
+        Configure("variables");
+        await using ServerProcess server = CreateServer("--backup-log");
+        await server.StartAsync();
+        await Deadline.UntilAsync(() => Task.FromResult(server.Log.Contains(Saved, StringComparison.Ordinal)), s_limit);
+        Assert.Equal(0, (await RunAsync("put k old")).ExitCode);
+        Assert.Equal(0, (await RunAsync("put k new")).ExitCode);
+        await Deadline.UntilAsync(
+            async () => (await RunAsync("revert k --to-revision 2 --source s3://backups/prod --yes")).ExitCode == 0,
+            s_limit);
+        Assert.Equal("k\nold\n", (await RunAsync("get k")).Output);
+
+        Task<CommandResult> RunAsync(string words) => Command.RunAsync(
+            ServerTarget.EtcdNet.Binary, [.. words.Split(' '), "--endpoints", server.Endpoint], null, _environment);
+    }
+
     private void Configure(string source)
     {
         switch (source)

@@ -4,6 +4,7 @@ using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.StateMachine;
 using EtcdNet.Storage.Bolt;
 using EtcdNet.Storage.Records;
+using EtcdNet.Storage.Snapshots;
 using EtcdNet.Storage.Tests.Support;
 using EtcdNet.Testing;
 using Google.Protobuf;
@@ -111,6 +112,18 @@ public sealed class SnapshotCheckTests : IDisposable
         }
         _output.WriteLine($"{refused} refused, {passed} passed");
         Assert.True(refused > 100 && passed > 5, $"{refused} refused, {passed} passed");
+    }
+
+    [Fact]
+    public void A_revert_rejects_a_damaged_record_even_if_the_checksum_matches()
+    {
+        // This is the key k1, its create revision, and its mod revision, which then differs from the record's own.
+        ReadOnlySpan<byte> record = "k1\u0010\u0002\u0018\u0002"u8;
+        _database[_database.AsSpan().IndexOf(record) + record.Length - 1]++;
+        using SnapshotFile file = Write([.. _database, .. SHA256.HashData(_database)]);
+        using var keys = new SnapshotKeys();
+        var error = Assert.Throws<InvalidDataException>(() => keys.Collect(file, ByteString.Empty, null));
+        Assert.StartsWith("the database is damaged at revision 2", error.Message, StringComparison.Ordinal);
     }
 
     private IReadOnlyList<string> Check(byte[] bytes, bool needsChecksum)
