@@ -39,7 +39,7 @@ internal static class CoverageCheck
                 Wording.Sentence($"Could not check {string.Join("; ", gaps)}"), Why,
                 "Resolve any other error first, and list the client URLs of all members in --endpoints. With "
                 + "authentication, the doctor needs a quorum and a user that has the root role.",
-                ShellCommand.Etcdnet(report, "doctor" + (report.IsAuthEnabled == true ? " --user root" : ""))));
+                NextCommand(report)));
         }
         return findings.Count > 0
             ? findings
@@ -47,4 +47,10 @@ internal static class CoverageCheck
                 report.Members.Where(static member => member.Responds() && (member.Metrics is null
                     || member.Status is null)))];
     }
+
+    // A login needs a leader. Without one, the member's log names the peers that it cannot reach.
+    private static string NextCommand(ClusterReport report) =>
+        report.Members.Where(MemberFacts.Responds).All(static member => member.HasLeader() == false)
+            ? ShellCommand.Log(report.Members.First(MemberFacts.Responds))
+            : ShellCommand.Etcdnet(report, "doctor" + (report.IsAuthEnabled == true ? " --user root" : ""));
 }

@@ -15,7 +15,8 @@ namespace EtcdNet.Hosting.Diagnostics;
 internal sealed class KubernetesValue
 {
     public const int DepthMax = 24;
-    public const int LengthMax = 4 << 20;
+    public const int LengthMax = 2 << 20;
+    public const int FieldsMax = 100_000;
 
     // A wrong guess can cost an exception. After this many, bytes are no longer tried as messages.
     private const int FailuresMax = 1000;
@@ -25,7 +26,11 @@ internal sealed class KubernetesValue
         SearchValues.Create([.. Enumerable.Range(0, ' ').Except(['\t', '\n', '\r']).Select(code => (byte)code)]);
 
     private readonly StringBuilder _text = new();
+    private readonly int _lengthMax;
     private int _failures;
+    private int _fields;
+
+    private KubernetesValue(int valueBytes) => _lengthMax = LengthFor(valueBytes);
 
     private enum Shape { Unknown, Text, Time, Pair, Type, Resource, Metadata, Owner, Manager }
 
@@ -39,20 +44,25 @@ internal sealed class KubernetesValue
             return DescribeEncrypted(value);
         if (!value.StartsWith("k8s\0"u8))
             return null;
-        var writer = new KubernetesValue();
+        var writer = new KubernetesValue(value.Length);
         if (writer.Parse(value[4..].ToArray()) is not [{ Number: 1 } type, { Number: 2 } body, .. var rest]
             || writer.Parse(type.Bytes) is not [_, ..] names || writer.Parse(body.Bytes) is not { } fields)
             return null;
         writer.WriteFields(names, Shape.Type, 0);
         writer.WriteFields(fields, Shape.Resource, 0);
         writer.WriteFields(rest, Shape.Type, 0);
-        if (writer._text.Length >= LengthMax)
+        if (writer._text.Length >= writer._lengthMax)
             writer._text.Append($"The rest is not shown. Value: {Fingerprint(value)}\n");
         return writer._text.ToString();
     }
 
-    /// <summary>Estimates the bytes that describing a value needs if it consists of many small fields.</summary>
-    public static long MemoryFor(ReadOnlySpan<byte> value) => value.StartsWith("k8s\0"u8) ? 32L * value.Length : 0;
+    /// <summary>Estimates the most bytes for the copies of a value, of its text and of its parsed fields.</summary>
+    public static long MemoryFor(ReadOnlySpan<byte> value) => value.StartsWith("k8s\0"u8)
+        ? (4L * value.Length) + (16L * LengthFor(value.Length)) + (120L * Math.Min(value.Length / 2, FieldsMax))
+        : 0;
+
+    // Without this limit, indentation could make the text 50 times as long as the value.
+    private static int LengthFor(int valueBytes) => (int)Math.Min((16 << 10) + (8L * valueBytes), LengthMax);
 
     // The format is k8s:enc:PROVIDER:VERSION:NAME:CIPHERTEXT.
     private static string? DescribeEncrypted(ReadOnlySpan<byte> value) =>
@@ -101,7 +111,7 @@ internal sealed class KubernetesValue
 
     private void WriteFields(List<Field> fields, Shape parent, int depth)
     {
-        for (int i = 0; i < fields.Count && _text.Length < LengthMax; i++)
+        for (int i = 0; i < fields.Count && _text.Length < _lengthMax; i++)
         {
             (int number, long? integer, ArraySegment<byte> bytes) = fields[i];
             (string? name, Shape shape) = Identify(parent, number);
@@ -139,7 +149,7 @@ internal sealed class KubernetesValue
         {
             // As in YAML, "|-" marks text without a final line feed.
             (string mark, ArraySegment<byte> lines) = bytes[^1] == '\n' ? ("|", bytes[..^1]) : ("|-", bytes);
-            WriteBlock(depth, $"{label}: {mark}", Encoding.UTF8.GetString(lines).Split('\n').Select(Escape));
+            WriteBlock(depth, $"{label}: {mark}", EscapeLines(lines));
         }
         else
             WriteLine(depth, $"{label}: {(bytes.Count == 0 ? "\"\"" : Escape(Encoding.UTF8.GetString(bytes)))}");
@@ -148,14 +158,14 @@ internal sealed class KubernetesValue
     private void WriteBlock(int depth, string heading, IEnumerable<string> lines)
     {
         WriteLine(depth, heading);
-        foreach (string line in lines)
+        foreach (string line in lines.TakeWhile(_ => _text.Length < _lengthMax))
             WriteLine(depth + 1, line);
     }
 
     private void WriteLine(int depth, string line)
     {
-        if (_text.Length < LengthMax)
-            _text.Append(' ', 2 * depth).Append(line, 0, Math.Min(line.Length, LengthMax)).Append('\n');
+        if (_lengthMax - _text.Length is > 0 and var left)
+            _text.Append(' ', 2 * depth).Append(line, 0, Math.Min(line.Length, left)).Append('\n');
     }
 
     // Reads one level of a message without copying it. Returns null if the bytes are not a message.
@@ -169,6 +179,8 @@ internal sealed class KubernetesValue
         {
             while (input.ReadTag() is not 0 and var tag)
             {
+                if (++_fields > FieldsMax)
+                    return null;
                 int number = WireFormat.GetTagFieldNumber(tag);
                 switch (WireFormat.GetTagWireType(tag))
                 {
@@ -203,6 +215,13 @@ internal sealed class KubernetesValue
 
     private static bool IsText(ReadOnlySpan<byte> bytes) => !bytes.ContainsAny(Controls) && Utf8.IsValid(bytes);
 
+    private static IEnumerable<string> EscapeLines(ArraySegment<byte> text)
+    {
+        for (int end; (end = text.AsSpan().IndexOf((byte)'\n')) >= 0; text = text[(end + 1)..])
+            yield return Escape(Encoding.UTF8.GetString(text[..end]));
+        yield return Escape(Encoding.UTF8.GetString(text));
+    }
+
     // Escapes the characters that could control a terminal or reorder a line.
     private static string Escape(string text)
     {
@@ -210,6 +229,8 @@ internal sealed class KubernetesValue
         Span<char> units = stackalloc char[2];
         foreach (Rune rune in text.EnumerateRunes())
         {
+            if (escaped.Length >= LengthMax)
+                break;
             if (Rune.GetUnicodeCategory(rune) is UnicodeCategory.Control or UnicodeCategory.Format
                 or UnicodeCategory.LineSeparator or UnicodeCategory.ParagraphSeparator)
                 escaped.Append(rune.Value switch { '\t' => @"\t", '\r' => @"\r", int code => $@"\u{{{code:x}}}" });

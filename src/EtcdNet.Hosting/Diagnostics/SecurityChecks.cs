@@ -61,9 +61,10 @@ internal static class SecurityChecks
                 left < ErrorSeconds && !hasSuccessor ? Finding.Error : Finding.Warning,
                 $"{(member is null ? "Your own" : $"On {member.Name()}, the")} certificate {name} {when}.",
                 "New TLS connections that depend on an expired certificate fail.",
-                member is null
+                (member is null
                     ? "Renew the file, then check again."
-                    : "Replace the file on the member's host; only etcd's CA files need a restart. Then check again.",
+                    : "Replace the file on the member's host; only etcd's CA files need a restart. Then check again.")
+                + " If the init command created it, see 'etcdnet cert renew --help'.",
                 ShellCommand.Etcdnet(report, "doctor --skip-hash")));
         }
 

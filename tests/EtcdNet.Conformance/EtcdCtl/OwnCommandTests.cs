@@ -62,6 +62,27 @@ public sealed class OwnCommandTests
             ServerTarget.EtcdNet.Binary, ["downgrade", .. words, "--endpoints", server.Endpoint, "--dial-timeout=1m"]);
     }
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_grant_warns_if_the_server_keeps_the_earlier_access(bool isEtcd)
+    {
+        ServerTarget.RequireEtcdNet();
+        await using var server = await ServerProcess.StartAsync(isEtcd ? ServerTarget.Oracle : ServerTarget.EtcdNet);
+        await RoleAsync("add app");
+        foreach (string grant in (string[])["readwrite a", "read a", "readwrite a b"])
+            Assert.Empty((await RoleAsync($"grant-permission app {grant}")).Error);
+        Assert.Contains("keeps", (await RoleAsync("grant-permission app read a b")).Error, StringComparison.Ordinal);
+        Assert.Contains("Write:\n\t[a, b)", (await RoleAsync("get app")).Output, StringComparison.Ordinal);
+
+        await RoleAsync("revoke-permission app a b");
+        Assert.Empty((await RoleAsync("grant-permission app read a b")).Error);
+        Assert.EndsWith("Write:\n", (await RoleAsync("get app")).Output, StringComparison.Ordinal);
+
+        Task<CommandResult> RoleAsync(string words) => Command.RunAsync(ServerTarget.EtcdNet.Binary,
+            ["role", .. words.Split(' '), "--endpoints", server.Endpoint, "--dial-timeout=1m", "--command-timeout=1m"]);
+    }
+
     /// <summary>Whether both programs offer a command line. The command reference lists the differences.</summary>
     private static bool IsShared(SessionLine line) => line.Command switch
     {

@@ -51,10 +51,30 @@ public sealed class AccessTests(ConsoleFixture console)
         await page.SignInAsync("root", "root");
         await Expect(page.Find(AriaRole.Textbox, "Value")).ToHaveValueAsync("unsaved");
 
-        await page.Page.EvaluateAsync("sessionStorage.clear()");
+        await page.Page.EvaluateAsync("history.replaceState(null, '', '#/keys?key=secret'); sessionStorage.clear()");
         await page.SignInAsync("ann", "ann");
-        await page.SeeAsync("No key selected");
+        await Expect(page.Find(AriaRole.Button, "Sign out")).ToBeVisibleAsync();
+        Assert.False(await page.Page.EvaluateAsync<bool>("location.hash.includes('secret')"));
         await Expect(page.Dialog).ToHaveCountAsync(0);
+    });
+
+    [Fact]
+    public Task A_grant_that_would_leave_the_old_access_is_rejected() => VisitAsync("access", async (page, http) =>
+    {
+        await page.AssertAccessibleAsync();
+        CommandResult setup = await ConsolePage.RunAsync($"""
+            for step in 'user add root:root' 'role add app' 'role grant-permission app read /app/' \
+                'role grant-permission app readwrite /app/ --prefix'; do
+              etcdnet $step --endpoints {http.BaseAddress!.Authority}
+            done
+            {await page.Page.GetByText("etcdnet auth enable").InnerTextAsync()}
+            """);
+        Assert.True(setup.ExitCode == 0, $"{setup}");
+        await page.SignInAsync("root", "root");
+        await OpenAsync(page.Rows("Roles", "app"), "Grant permission");
+        await page.Dialog.GetByRole(AriaRole.Textbox).FillAsync("/app/");
+        await page.ClickAsync("Grant");
+        await page.SeeAsync("Revoke it, then grant the new one.");
     });
 
     private static async Task AddRoleAsync(ConsolePage page)

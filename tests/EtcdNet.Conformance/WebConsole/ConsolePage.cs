@@ -20,6 +20,13 @@ internal sealed class ConsolePage
 
     public ILocator Dialog => Page.GetByRole(AriaRole.Dialog);
 
+    /// <summary>Runs commands that a page shows, as printed.</summary>
+    public static Task<CommandResult> RunAsync(string script) => Command.RunAsync("bash",
+    [
+        "-ec", $"export ETCDCTL_DIAL_TIMEOUT=10s; etcdnet() {{ \"$0\" \"$@\"; }}\n{script}",
+        ServerTarget.EtcdNet.Binary,
+    ]);
+
     public static async Task<ConsolePage> CreateAsync(IBrowserContext context, Uri origin)
     {
         context.SetDefaultTimeout((float)ConsoleCluster.Limit.TotalMilliseconds);

@@ -91,9 +91,9 @@ public sealed class FailoverTests(ConsoleFixture console) : IAsyncLifetime
         await console.VisitAsync(member, "/console/", async page =>
         {
             await page.SeeAsync("No quorum.");
-            string[] command = (await page.Page.GetByText("etcdnet doctor").InnerTextAsync()).Split(' ');
+            string command = await page.Page.GetByText("etcdnet doctor").InnerTextAsync();
             await Deadline.UntilAsync(
-                async () => (await Command.RunAsync(ServerTarget.EtcdNet.Binary, command[1..])).Output
+                async () => (await ConsolePage.RunAsync(command)).Output
                     .Contains("Start the stopped members", StringComparison.Ordinal),
                 ConsoleCluster.Limit, "the doctor's advice");
             await page.AssertAccessibleAsync();

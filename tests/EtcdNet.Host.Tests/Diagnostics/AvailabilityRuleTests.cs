@@ -114,6 +114,8 @@ public sealed class AvailabilityRuleTests(ITestOutputHelper output)
         ClusterReport denied = Of(Up(1), Up(2) with { Status = null, Error = "set --user" });
         Assert.Equal("member-unchecked", Problems(denied));
         Assert.Equal("warning", (denied with { IsFromPeerPorts = true }).Check("coverage").Severity);
+        ClusterReport alone = Of(Up(1, "", static status => status.Leader = 0)) with { MemberListError = "timeout" };
+        Assert.StartsWith("journalctl -u", alone.Check("coverage").Command, StringComparison.Ordinal);
     }
 
     [Fact]

@@ -57,10 +57,14 @@ public sealed class KubernetesValueTests(ITestOutputHelper output)
     {
         string deep = KubernetesValue.Describe(Pod(Nest(Field(1, 1), 5000)))!;
         Assert.Equal(KubernetesValue.DepthMax, deep.Split("2:\n").Length - 1);
-        byte[] wide = Field(2, Enumerable.Repeat(Field(1, new byte[] { 0x80 }), 400_000).ToArray());
+        byte[] wide = Field(2, Enumerable.Repeat(Field(1, new byte[] { 0x80 }), 90_000).ToArray());
         string text = KubernetesValue.Describe(Pod(Nest(wide, 20)))!;
         Assert.InRange(text.Length, KubernetesValue.LengthMax, KubernetesValue.LengthMax + 500);
         Assert.Contains("The rest is not shown", text, StringComparison.Ordinal);
+        byte[] lines = Pod(Nest(Field(2, "a" + new string('\n', 85_000)), 23));
+        Assert.InRange(KubernetesValue.Describe(lines)!.Length, lines.Length, 9 * lines.Length);
+        byte[] many = Field(2, Enumerable.Repeat(Field(1, 0), KubernetesValue.FieldsMax).ToArray());
+        Assert.StartsWith(Heading + "2: (hex)\n", KubernetesValue.Describe(Pod(many)), StringComparison.Ordinal);
 
         static byte[] Nest(byte[] leaf, int depth) =>
             Enumerable.Range(0, depth).Aggregate(leaf, static (inner, _) => Field(2, inner));

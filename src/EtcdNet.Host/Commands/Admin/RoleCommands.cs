@@ -37,7 +37,7 @@ internal static class RoleCommands
             "KV Write:", .. role.Perm.Where(static one => one.PermType != Access.Read).Select(Describe),
         ]);
 
-    private static Task GrantAsync(AdminCall call)
+    private static async Task GrantAsync(AdminCall call)
     {
         (ByteString key, ByteString end) = KeyArguments.Range(call.Call, first: 2);
         Access type = call[1].ToUpperInvariant() switch
@@ -50,9 +50,18 @@ internal static class RoleCommands
         if (key.IsEmpty)
             throw CommandArguments.Wrong("KEY is empty; add --prefix if you mean all keys");
         var permission = new Permission { PermType = type, Key = key, RangeEnd = end };
-        return call.WriteAsync<AuthRoleGrantPermissionResponse>(
+        var before = await call.Client.ReadAsync<AuthRoleGetResponse>(
+            "Auth/RoleGet", new AuthRoleGetRequest { Role = call[0] }).ConfigureAwait(false);
+        await call.WriteAsync<AuthRoleGrantPermissionResponse>(
             "Auth/RoleGrantPermission", new AuthRoleGrantPermissionRequest { Name = call[0], Perm = permission },
-            _ => [$"Role {call[0]} updated"]);
+            _ => [$"Role {call[0]} updated"]).ConfigureAwait(false);
+        // Like etcd, the server replaces only the first permission with this start key.
+        if (type != Access.Readwrite
+            && before.Perm.Where(old => old.Key == key).Skip(1).Any(old => old.RangeEnd == end && old.PermType != type))
+        {
+            call.Call.Terminal.ErrorStream.WriteLine("Warning: the role also keeps its earlier access to these keys. "
+                + "To replace it, revoke the permission and then grant it again.");
+        }
     }
 
     private static Task RevokeAsync(AdminCall call)

@@ -67,8 +67,11 @@ function start() {
     if (latest.auth_enabled && !latest.user) return expire();
     if (!session || identify(latest) !== identify(session)) {
       keepDialog();
+      const mayResume = !interrupted?.user || !latest.auth_enabled || interrupted.user === latest.user;
+      // The address has the previous user's key name and search text.
+      if (!mayResume) history.replaceState(null, '', '#/');
       showState = showShell(root, nextShellSignal(), latest, signOut);
-      if (!interrupted?.user || !latest.auth_enabled || interrupted.user === latest.user) interrupted?.restore?.();
+      if (mayResume) interrupted?.restore?.();
       interrupted = null;
     }
     session = latest;

@@ -3,7 +3,7 @@ import { call, token } from '../core/api.js';
 import { poll } from '../core/poll.js';
 import { fill, h, patch } from '../ui/dom.js';
 import { errorNotice, notice } from '../ui/states.js';
-import { button, command } from '../ui/widgets.js';
+import { button, memberCommand } from '../ui/widgets.js';
 import { themeButton } from './theme.js';
 
 const QUORUM_POLL_MS = 3000;
@@ -11,9 +11,7 @@ const QUORUM_POLL_MS = 3000;
 const noQuorum = () => [
   notice('error', 'No quorum.', 'Signing in needs a leader, and this member has none. If this lasts longer than an '
     + 'election, start the stopped members or find the cause with this command.'),
-  // With TLS, the command needs ETCDCTL_* variables. Those often include the endpoints, which rules out the flag.
-  command(location.protocol === 'https:'
-    ? `ETCDCTL_ENDPOINTS=${location.origin} etcdnet doctor` : `etcdnet doctor --endpoints ${location.origin}`),
+  memberCommand('doctor'),
 ];
 
 /**

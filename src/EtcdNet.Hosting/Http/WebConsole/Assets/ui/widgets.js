@@ -147,3 +147,10 @@ export function command(text) {
   }
   return h('div.command', null, h('code', null, text), iconButton('Copy command', 'copy', copy));
 }
+
+/**
+ * An etcdnet command for this member. It sets the variable, because the flag conflicts with one that is already set.
+ * @param {string} words
+ */
+export const memberCommand = words =>
+  command(`ETCDCTL_ENDPOINTS='${location.origin.replaceAll("'", '%27')}' etcdnet ${words}`);

@@ -4,7 +4,7 @@ import { count } from '../core/format.js';
 import { fill, h } from '../ui/dom.js';
 import { empty, live, notice } from '../ui/states.js';
 import {
-  badge, button, card, clampPage, iconButton, keyRange, muted, pageHeader, pager, table,
+  badge, button, card, clampPage, iconButton, keyRange, memberCommand, muted, pageHeader, pager, table,
 } from '../ui/widgets.js';
 import * as editor from './access-editor.js';
 
@@ -77,9 +77,10 @@ export function showAccess(root, signal, params, session) {
     pageHeader('Users and roles', 'Who may read and write which keys.',
       button('Refresh', refresh, { icon: 'refresh' }), button('New role', editor.addRole, { icon: 'plus' }),
       button('New user', editor.addUser, { icon: 'plus', class: 'primary' })),
-    !session.auth_enabled && notice('warning', 'Authentication is off.', [
-      'Every client has full access. Add a root user with the root role, then run ',
-      h('code', null, 'etcdnet auth enable'), '.',
-    ]),
+    !session.auth_enabled && [
+      notice('warning', 'Authentication is off.',
+        'Every client has full access. Add a root user with the root role, then run this command.'),
+      memberCommand('auth enable'),
+    ],
     sections.map(view => view.element));
 }
