@@ -1,6 +1,7 @@
 using EtcdNet.Hosting.Client;
 using EtcdNet.Hosting.Configuration.Options;
 using EtcdNet.Hosting.Rpc;
+using EtcdNet.Memory;
 using EtcdNet.Server.Consensus;
 using EtcdNet.Server.Consensus.Stalls;
 using EtcdNet.Server.Policies;
@@ -20,8 +21,11 @@ internal sealed class ClusterClient(ClientOptions options) : IDisposable
     private static readonly Marshaller<byte[]> s_bytes = new(static bytes => bytes, static bytes => bytes);
 
     // A member returns these errors before it executes a unary call.
-    private static readonly EtcdError[] s_redirections =
-        [EtcdError.NotSupportedForLearner, RejectedCalls.NotAdmitted, Divergence.Error, MemberProgress.Error];
+    private static readonly string[] s_redirections =
+    [
+        EtcdError.NotSupportedForLearner.Message, RejectedCalls.NotAdmitted.Message, Divergence.Error.Message,
+        MemberProgress.Error.Message, MemoryBudgetException.Text,
+    ];
 
     private ClientConnection? _connection;
 
@@ -71,7 +75,7 @@ internal sealed class ClusterClient(ClientOptions options) : IDisposable
                 // The endpoints before that of a new connection have just failed.
                 IEnumerable<EtcdUrl> untried = remaining.Endpoints.SkipWhile(url => !isReused && url != endpoint);
                 remaining = remaining with { Endpoints = [.. untried.Where(url => url != endpoint)] };
-                bool isRedirected = Array.Exists(s_redirections, known => known.Message == detail);
+                bool isRedirected = s_redirections.Contains(detail);
                 bool isUnavailable = !isRedirected && ClientFailure.IsUnavailable(error);
                 if (remaining.Endpoints.Count > 0 && (isRedirected || (isUnavailable && !isWrite)))
                     continue;

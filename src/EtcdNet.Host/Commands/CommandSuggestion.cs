@@ -15,7 +15,7 @@ internal static class CommandSuggestion
             return StartServer;
         if (word is "grpc-proxy" or "gateway")
             return $". EtcdNet has no {word}; run that command of etcd's own executable in front of EtcdNet.";
-        if (word is "downgrade" or "elect" or "lock" or "make-mirror" or "txn")
+        if (word is "elect" or "lock" or "make-mirror" or "txn")
             return $". Use 'etcdctl {word}', which works with EtcdNet.";
         string? name = word switch
         {

@@ -197,7 +197,7 @@ internal sealed class MigrationPlan
             string lower = $"{cluster.Major}.{cluster.Minor - 1}";
             Block(
                 "downgrade",
-                $"etcd {release} cannot join a cluster at version {cluster}; downgrade it with etcdctl 3.6 or later",
+                $"etcd {release} cannot join a cluster at version {cluster}; downgrade the cluster first",
                 ShellCommand.Etcdnet(_report, $"downgrade enable {lower}"));
         }
         else if (release.Major != cluster.Major || release.Minor > cluster.Minor + 1)

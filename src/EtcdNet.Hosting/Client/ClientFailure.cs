@@ -72,7 +72,7 @@ internal static class ClientFailure
         if (message.EndsWith(EtcdError.AuthFailed.Message, StringComparison.Ordinal))
             return $". Check {flag}user and {flag}password";
         if (message.EndsWith(EtcdError.PermissionDenied.Message, StringComparison.Ordinal))
-            return $". Set {flag}user to a user whose roles allow this request";
+            return $". Use a user whose roles allow this request; {flag}user or the client certificate selects it";
         return "";
     }
 

@@ -22,6 +22,12 @@ internal static class ShellCommand
             "--insecure-skip-tls-verify" => " -k",
             _ => "",
         }));
+        // The console cannot name TLS files, so they come from the variables that are set.
+        if (report.IsFromPeerPorts && HasScheme(member, "https:"))
+        {
+            flags = " ${ETCDCTL_CACERT:+--cacert \"$ETCDCTL_CACERT\"}"
+                + " ${ETCDCTL_CERT:+--cert \"$ETCDCTL_CERT\" --key \"$ETCDCTL_KEY\"}";
+        }
         return $"curl -sS{flags} {Quote(member.Url() + path)}";
     }
 

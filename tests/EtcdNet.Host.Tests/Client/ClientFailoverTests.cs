@@ -4,6 +4,7 @@ using System.Net.Sockets;
 using System.Text;
 using EtcdNet.Host.Commands;
 using EtcdNet.Hosting.Client;
+using EtcdNet.Memory;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.Mvccpb;
 using EtcdNet.Server.Consensus;
@@ -55,6 +56,21 @@ public sealed class ClientFailoverTests
             End(context, calls > 1 ? "0" : "14", calls > 1 ? "" : Divergence.Error.Message);
         });
         Assert.Equal((exitCode, expected), ((await RunAsync([.. arguments, .. FlagsOf(members)])).Code, calls));
+    }
+
+    [Fact]
+    public async Task A_write_that_the_memory_budget_rejects_is_known_to_have_no_effect()
+    {
+        int calls = 0;
+        await using WebApplication members = await StartAsync(context =>
+        {
+            calls++;
+            End(context, "14", MemoryBudgetException.Text);
+            return Task.CompletedTask;
+        });
+        (int code, _, string error) = await RunAsync(["put", "k", "v", .. FlagsOf(members)]);
+        Assert.Equal((1, 2), (code, calls));
+        Assert.DoesNotContain("may have been applied", error, StringComparison.Ordinal);
     }
 
     [Fact]

@@ -2,6 +2,7 @@ using EtcdNet.Hosting.Diagnostics;
 using EtcdNet.Protocol.Etcdnetpb;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Testing;
+using EtcdNet.Testing.Processes;
 using Xunit.Abstractions;
 using static EtcdNet.Host.Tests.Diagnostics.SampleCluster;
 
@@ -116,6 +117,17 @@ public sealed class AvailabilityRuleTests(ITestOutputHelper output)
         Assert.Equal("warning", (denied with { IsFromPeerPorts = true }).Check("coverage").Severity);
         ClusterReport alone = Of(Up(1, "", static status => status.Leader = 0)) with { MemberListError = "timeout" };
         Assert.StartsWith("journalctl -u", alone.Check("coverage").Command, StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData("", "")]
+    [InlineData("ETCDCTL_CACERT='a b' ETCDCTL_CERT=c ETCDCTL_KEY=k", "--cacert|a b|--cert|c|--key|k|")]
+    public async Task A_curl_command_of_the_console_uses_the_TLS_variables(string variables, string flags)
+    {
+        MemberReport member = new(new Member { ClientURLs = { "https://127.0.0.1:1" } });
+        string curl = ShellCommand.Curl(Of(member) with { IsFromPeerPorts = true }, member, "/metrics");
+        CommandResult result = await Command.RunAsync("sh", ["-c", $"{variables}\nprintf '%s|' {curl}"]);
+        Assert.Equal($"curl|-sS|{flags}https://127.0.0.1:1/metrics|\n", result.Output);
     }
 
     [Fact]
