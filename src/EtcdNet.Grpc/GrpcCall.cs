@@ -233,6 +233,8 @@ public sealed partial class GrpcCall : IServiceProvidersFeature, IServiceProvide
         _host.Observer?.CallHandled(this, (GrpcStatusCode)status.StatusCode, status.Detail ?? "", Stopwatch.GetElapsedTime(_startedAt));
         _ended?.Dispose();
         _http = null;
+        // Kestrel's pooled streams keep the call reachable after its messages have left the memory budget.
+        (State, ObserverState, Answer) = (null, null, null);
         ReleaseMemory();
     }
 

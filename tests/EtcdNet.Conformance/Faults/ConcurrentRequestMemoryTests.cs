@@ -12,10 +12,12 @@ public sealed class ConcurrentRequestMemoryTests
     private const int Keys = 3;
     private static readonly ByteString s_value = ByteString.CopyFrom(new byte[1_000_000]);
 
-    [Fact]
-    public async Task Every_kind_of_large_response_waits_or_is_rejected_with_a_retriable_error()
+    [Theory]
+    [InlineData("epoll")]
+    [InlineData("kestrel")]
+    public async Task Every_kind_of_large_response_waits_or_is_rejected_with_a_retriable_error(string transport)
     {
-        await using ServerProcess server = await StartAsync();
+        await using ServerProcess server = await StartAsync(transport: transport);
         using var client = new EtcdClient(server.ClientUrl);
         for (int i = 0; i < Keys; i++)
             _ = (await client.PutAsync(new PutRequest { Key = Text($"k{i}"), Value = s_value })).Answer;
@@ -99,12 +101,12 @@ public sealed class ConcurrentRequestMemoryTests
         Assert.Contains(GrpcStatus.OK, results);
     }
 
-    private static async Task<ServerProcess> StartAsync(string flag = "--unsafe-no-fsync")
+    private static async Task<ServerProcess> StartAsync(string flag = "--unsafe-no-fsync", string? transport = null)
     {
-        var place = ServerPlace.OnLoopback("default") with
-        {
-            Environment = new Dictionary<string, string> { ["DOTNET_GCHeapHardLimit"] = "6000000" },
-        };
+        var environment = new Dictionary<string, string> { ["DOTNET_GCHeapHardLimit"] = "6000000" };
+        if (transport is not null)
+            environment["ETCD_ETCDNET_TRANSPORT"] = transport;
+        var place = ServerPlace.OnLoopback("default") with { Environment = environment };
         var server = ServerProcess.Create(ServerTarget.EtcdNet, place, null, flag);
         await server.StartAsync();
         return server;
