@@ -2,6 +2,7 @@ using System.Globalization;
 using EtcdNet.Protocol;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Testing.Clients;
+using EtcdNet.Testing.Load;
 using EtcdNet.Testing.Processes;
 using Google.Protobuf;
 
@@ -66,8 +67,7 @@ internal static class MaintenanceComparison
     /// <summary>Waits while only the put load runs.</summary>
     private static async Task ListenAsync(TimeSpan length)
     {
-        using var timer = new PeriodicTimer(length);
-        await timer.WaitForNextTickAsync();
+        await SimulatedDelay.PassAsync(length);
     }
 
     private static async Task CallAsync(EtcdClient client, string method, IMessage request)

@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using EtcdNet.Benchmarks.Rows;
 using EtcdNet.Testing.Clients;
+using EtcdNet.Testing.Load;
 using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Benchmarks;
@@ -46,8 +47,7 @@ internal static class StartComparison
         await server.StartAsync();
         _ = (await client.PutAsync("greeting", "hello")).Answer;
         (TimeSpan took, double first) = (Stopwatch.GetElapsedTime(started), ProcessMeter.ResidentMebibytes(server.Id));
-        using (var timer = new PeriodicTimer(_idle))
-            await timer.WaitForNextTickAsync();
+        await SimulatedDelay.PassAsync(_idle);
         return new Start(took.TotalMilliseconds, first, ProcessMeter.ResidentMebibytes(server.Id), new FileInfo(target.Binary).Length / 1e6);
     }
 

@@ -37,24 +37,19 @@ public sealed class ReadmeTests(DockerEngine engine, ITestOutputHelper output)
     }
 
     [Fact]
+    [Trait("tier", "release")]
     public async Task Five_cold_builds_in_a_row_succeed()
     {
         await using Shell shell = await Shell.OpenAsync(engine);
-        await shell.RunAsync("cd docker; export COMPOSE_FILE=compose.cluster.yaml");
         for (int build = 0; build < 5; build++)
-        {
-            await shell.RunAsync("""
-                docker compose down --volumes
-                docker images --format '{{.Repository}}:{{.Tag}}' etcdnet | xargs -r docker rmi
-                """);
-            // Pruning skips the records that the previous build has not released yet.
-            await shell.UntilAsync("""
-                docker builder prune --all --force
-                docker system df --format '{{.Type}} {{.TotalCount}}' | grep -x 'Build Cache 0'
-                """);
-            Assert.DoesNotContain("CACHED", await shell.RunAsync("docker compose up --build --no-start 2>&1"));
-        }
-        // A cluster can also have TLS and a password from its first start.
+            await BuildColdAsync(shell);
+    }
+
+    [Fact]
+    public async Task A_cold_build_starts_with_TLS_and_a_password()
+    {
+        await using Shell shell = await Shell.OpenAsync(engine);
+        await BuildColdAsync(shell);
         await shell.RunAsync("""
             sh certificates.sh
             ETCD_TLS_DIR=./tls/members ETCD_ROOT_PASSWORD=secret docker compose up -d --wait
@@ -67,6 +62,22 @@ public sealed class ReadmeTests(DockerEngine engine, ITestOutputHelper output)
         Assert.DoesNotContain("member update", await shell.RunAsync("docker compose logs"));
         await shell.RunAsync("docker compose up -d --no-deps etcd3");
         await shell.UntilAsync($"docker compose logs etcd3 | grep '{Advice}'");
+    }
+
+    private static async Task BuildColdAsync(Shell shell)
+    {
+        await shell.RunAsync("""
+            [ -f compose.cluster.yaml ] || cd docker
+            export COMPOSE_FILE=compose.cluster.yaml
+            docker compose down --volumes
+            docker images --format '{{.Repository}}:{{.Tag}}' etcdnet | xargs -r docker rmi
+            """);
+        // Pruning skips the records that the previous build has not released yet.
+        await shell.UntilAsync("""
+            docker builder prune --all --force
+            docker system df --format '{{.Type}} {{.TotalCount}}' | grep -x 'Build Cache 0'
+            """);
+        Assert.DoesNotContain("CACHED", await shell.RunAsync("docker compose up --build --no-start 2>&1"));
     }
 
     private static async Task SingleMemberKeptItsDataAsync(Shell shell)

@@ -5,6 +5,7 @@ using Microsoft.Extensions.Logging;
 
 namespace EtcdNet.Embedded.Tests;
 
+[Trait("tier", "default")]
 public abstract class EtcdMemberTests
 {
     [Fact]

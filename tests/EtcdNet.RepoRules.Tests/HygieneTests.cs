@@ -13,6 +13,12 @@ public sealed partial class HygieneTests
     public void Tests_wait_for_conditions_and_not_for_time() =>
         AssertNowhere(Sleep(), "tests", except: ["DelayingProxy.cs", "SimulatedDelay.cs"]);
 
+    /// <summary>A timer paces a loop. One whose tick is awaited right after its creation is a sleep.</summary>
+    [Fact]
+    public void Tests_do_not_sleep_through_a_timer() => Assert.DoesNotContain(
+        Repository.SourceFiles("tests"),
+        static path => TimerSleep().IsMatch(string.Join('\n', Repository.Lines(path))));
+
     /// <summary>Use <c>CreateDirectoryWithParents</c>: .NET creates missing parents with mode 0755.</summary>
     [Fact]
     public void Directories_are_created_with_a_private_mode() =>
@@ -34,6 +40,9 @@ public sealed partial class HygieneTests
 
     [GeneratedRegex(@"Thread\.Sleep\(|Task\.Delay\(")]
     private static partial Regex Sleep();
+
+    [GeneratedRegex(@"new PeriodicTimer\(.*\n\s*await \w+\.WaitForNextTickAsync\(")]
+    private static partial Regex TimerSleep();
 
     [GeneratedRegex(@"\bDirectory\.CreateDirectory\(|\.CreateSubdirectory\(")]
     private static partial Regex CreateDirectory();

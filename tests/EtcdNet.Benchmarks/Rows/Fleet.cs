@@ -1,6 +1,7 @@
 using System.Globalization;
 using EtcdNet.Testing.Certificates;
 using EtcdNet.Testing.Clients;
+using EtcdNet.Testing.Load;
 using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Benchmarks.Rows;
@@ -66,8 +67,7 @@ internal sealed class Fleet : IAsyncDisposable
         await UntilQuietAsync();
         double cpu = CpuSeconds();
         Played played = await play();
-        using (var timer = new PeriodicTimer(_afterwards))
-            await timer.WaitForNextTickAsync();
+        await SimulatedDelay.PassAsync(_afterwards);
         cpu = CpuSeconds() - cpu;
         return new Measurement(
             requests / played.Seconds, played.Within(0.5), played.Within(0.99), cpu * 1e6 / requests,

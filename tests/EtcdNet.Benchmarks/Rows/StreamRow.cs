@@ -2,6 +2,7 @@ using System.Diagnostics;
 using EtcdNet.Benchmarks.Http2;
 using EtcdNet.Benchmarks.Limits;
 using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Testing.Load;
 
 namespace EtcdNet.Benchmarks.Rows;
 
@@ -58,8 +59,7 @@ internal sealed class StreamRow(string word, string title, int requests, Func<Fl
         int length = Math.Max(1, seconds);
         return fleet.MeasureAsync(length * fleet.Urls.Count, () => TimeAsync(async () =>
         {
-            using var timer = new PeriodicTimer(TimeSpan.FromSeconds(length));
-            await timer.WaitForNextTickAsync();
+            await SimulatedDelay.PassAsync(TimeSpan.FromSeconds(length));
         }));
     }
 

@@ -1,5 +1,6 @@
 using System.Text.Json;
 using EtcdNet.Testing.Clients;
+using EtcdNet.Testing.Clusters;
 using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Cluster.Tests.Deployment;
@@ -32,9 +33,10 @@ public sealed class ClusterTests
     {
         using var directory = new TempDirectory();
         int[] ports = FreePorts.Take(3), probed = FreePorts.Take(3);
-        int next = 0;
-        await using ProcessCluster cluster = await ProcessCluster.OnLoopbackAsync(
-            [.. Enumerable.Repeat(ServerTarget.UnderTest, 3)], _ => ["--listen-metrics-urls", $"http://127.0.0.1:{probed[next++]}"]);
+        await using ProcessCluster cluster = await ProcessCluster.StartAsync(new()
+        {
+            Configure = member => member.Flags.Add($"--listen-metrics-urls=http://127.0.0.1:{probed[member.Number]}"),
+        });
         var (clients, statistics, metrics) = ($"127.0.0.1:{ports[0]}", $"127.0.0.1:{ports[1]}", $"127.0.0.1:{ports[2]}");
         await using Command haproxy = Command.Start("/usr/sbin/haproxy", ["-db", "-f", WriteProxy(directory, cluster, probed, clients, statistics)]);
         await using Command prometheus = Command.Start(

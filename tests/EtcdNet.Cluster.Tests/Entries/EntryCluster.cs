@@ -1,6 +1,7 @@
 using EtcdNet.Protocol;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Testing.Clients;
+using EtcdNet.Testing.Clusters;
 using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Cluster.Tests.Entries;
@@ -22,7 +23,8 @@ internal sealed class EntryCluster : IAsyncDisposable
 
     public ProcessCluster Processes { get; }
 
-    public static async Task<EntryCluster> StartAsync(params string[] arguments) => new(await ProcessCluster.OnLoopbackAsync(3, arguments));
+    public static async Task<EntryCluster> StartAsync(params string[] arguments) =>
+        new(await ProcessCluster.StartAsync(new() { Flags = arguments }));
 
     /// <summary>Sends a serialized request to a member.</summary>
     public Task<GrpcReply<byte[]>> AskAsync(int member, string path, byte[] request) =>

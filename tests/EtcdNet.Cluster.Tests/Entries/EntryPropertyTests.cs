@@ -49,7 +49,9 @@ public sealed class EntryPropertyTests(ITestOutputHelper output)
         catch (Exception error) when (error is not SkipException)
         {
             throw new InvalidOperationException(
-                $"seed {seed}: {error.Message}\nlogs: {cluster.Processes.KeepLogs("entries")}\nlast accepted:\n{string.Join('\n', _last)}", error);
+                $"seed {seed}: {error.Message}\nlogs: {cluster.Processes.Logs}\n"
+                    + $"last accepted:\n{string.Join('\n', _last)}",
+                error);
         }
 
         output.WriteLine($"accepted: {string.Join(", ", _accepted.OrderByDescending(static rpc => rpc.Value).Select(static rpc => $"{rpc.Key} {rpc.Value}"))}");

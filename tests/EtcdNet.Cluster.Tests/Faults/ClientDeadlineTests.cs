@@ -4,6 +4,7 @@ using System.Text;
 using System.Text.RegularExpressions;
 using EtcdNet.Protocol;
 using EtcdNet.Testing.Clients;
+using EtcdNet.Testing.Clusters;
 using EtcdNet.Testing.Processes;
 using EtcdNet.Testing.Requests;
 using Google.Protobuf;
@@ -22,7 +23,7 @@ public sealed partial class ClientDeadlineTests
     [Fact]
     public async Task Every_unary_call_ends_with_its_deadline()
     {
-        await using ProcessCluster cluster = await ProcessCluster.OnLoopbackAsync(2);
+        await using ProcessCluster cluster = await ProcessCluster.StartAsync(new() { Size = 2 });
         ServerProcess server = cluster.Members[0].Server;
         string[] methods = await UnaryMethodsAsync(server);
         Assert.Contains("/etcdserverpb.KV/Put", methods);

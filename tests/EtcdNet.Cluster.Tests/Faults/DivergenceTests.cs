@@ -5,6 +5,7 @@ using EtcdNet.Storage.Disk;
 using EtcdNet.Storage.WriteAhead;
 using EtcdNet.Testing;
 using EtcdNet.Testing.Clients;
+using EtcdNet.Testing.Clusters;
 using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Cluster.Tests.Faults;
@@ -18,7 +19,7 @@ public sealed class DivergenceTests
     public async Task A_member_with_one_wrong_value_stops_serving_and_says_why()
     {
         ServerTarget.RequireEtcdNet();
-        await using ProcessCluster cluster = await ProcessCluster.OnLoopbackAsync(3, "--enable-v2");
+        await using ProcessCluster cluster = await ProcessCluster.StartAsync(new() { Flags = ["--enable-v2"] });
         ServerProcess victim = cluster.Members[0].Server;
         await EtcdCtl.UntilDoneAsync(victim.Endpoint, "put", "key", "right value");
         await victim.KillAsync();

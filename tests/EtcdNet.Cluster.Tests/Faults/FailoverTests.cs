@@ -1,5 +1,6 @@
 using System.Globalization;
 using EtcdNet.Testing.Clients;
+using EtcdNet.Testing.Clusters;
 
 namespace EtcdNet.Cluster.Tests.Faults;
 
@@ -11,7 +12,7 @@ public sealed class FailoverTests
     [Fact]
     public async Task After_the_death_of_the_leader_another_takes_writes()
     {
-        await using ProcessCluster cluster = await ProcessCluster.OnLoopbackAsync(3);
+        await using ProcessCluster cluster = await ProcessCluster.StartAsync(new());
         try
         {
             for (int round = 0; round < Rounds; round++)
@@ -32,7 +33,7 @@ public sealed class FailoverTests
         }
         catch (Exception error)
         {
-            throw new InvalidOperationException($"{error.Message}\nlogs: {cluster.KeepLogs("failover")}", error);
+            throw new InvalidOperationException($"{error.Message}\nlogs: {cluster.Logs}", error);
         }
     }
 

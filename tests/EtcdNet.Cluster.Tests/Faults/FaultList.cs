@@ -1,6 +1,7 @@
 using EtcdNet.Protocol;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Testing.Clients;
+using EtcdNet.Testing.Clusters;
 using EtcdNet.Testing.Load;
 using EtcdNet.Testing.Processes;
 
@@ -39,13 +40,8 @@ internal sealed class FaultList(ProcessCluster cluster, Endpoints endpoints, Wal
     ];
 
     /// <summary>Lets a fault last for a fixed time.</summary>
-    private static async Task LastAsync(TimeSpan time)
-    {
-        using var timer = new PeriodicTimer(time);
-        await timer.WaitForNextTickAsync();
-    }
-
-    private static Task LastAsync(Random random) => LastAsync(TimeSpan.FromMilliseconds(random.Next(1_500, 3_500)));
+    private static Task LastAsync(Random random) =>
+        SimulatedDelay.PassAsync(TimeSpan.FromMilliseconds(random.Next(1_500, 3_500)));
 
     private static async Task KillAsync(ClusterMember member, LoadProgress progress)
     {
@@ -181,7 +177,7 @@ internal sealed class FaultList(ProcessCluster cluster, Endpoints endpoints, Wal
         await member.Disk!.FreezeAsync();
         try
         {
-            await LastAsync(TimeSpan.FromSeconds(5));
+            await SimulatedDelay.PassAsync(TimeSpan.FromSeconds(5));
             // Writes must succeed while the disk is still stalled: a leader transfers leadership, and a follower is not
             // needed.
             await progress.MoreWritesAsync(SomeWrites);

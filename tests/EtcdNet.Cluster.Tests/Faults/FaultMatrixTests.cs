@@ -10,6 +10,7 @@ namespace EtcdNet.Cluster.Tests.Faults;
 /// <c>all</c>, or parts of their names, separated by commas.
 /// </summary>
 [Collection(nameof(RunsAlone))]
+[Trait("tier", "default")]
 public sealed class FaultMatrixTests(ITestOutputHelper output)
 {
     private const string Selection = "frozen-wal-leader,partition-follower,wrong-mtu-leader,all-paused";
@@ -36,7 +37,7 @@ public sealed class FaultMatrixTests(ITestOutputHelper output)
                 MatrixResult result =
                     await matrix.RunAsync(row, row.Scope == FaultScope.All ? FaultMatrix.FullDuration : s_duration);
                 Tell($"{row.Name}: {result}");
-                if (Violation(row, result, isStrict: wanted.Length > 0) is { } violation)
+                if (Violation(row, result) is { } violation)
                     failures.Add($"{row.Name}: {violation}: {result}\nlogs: {matrix.LogsOf(row)}");
             }
             catch (InvalidOperationException error)
@@ -49,18 +50,15 @@ public sealed class FaultMatrixTests(ITestOutputHelper output)
         Assert.True(failures.Count == 0, $"seed {seed}\n{string.Join('\n', failures)}");
     }
 
-    /// <summary>
-    /// A watch survives only if its member moves it before reporting that there is no leader. That is a matter of a
-    /// second or two, so it is required only if ETCDNET_MATRIX is set.
-    /// </summary>
-    private static string? Violation(MatrixRow row, MatrixResult result, bool isStrict)
+    /// <summary>When all members pause, they lose their leader, and etcd also ends the watches that need one.</summary>
+    private static string? Violation(MatrixRow row, MatrixResult result)
     {
         bool isHarmless = row is { Scope: FaultScope.All, IsPause: false };
         return result switch
         {
             { LostLeases: > 0 } => "leases were lost",
-            { LostWatches: > 0 } when isStrict && !row.IsPause => "watches were lost",
-            { LostEarlier: > 0 } when isStrict => "leases or watches were lost without a fault",
+            { LostWatches: > 0 } when !row.IsPause => "watches were lost",
+            { LostEarlier: > 0 } => "leases or watches were lost without a fault",
             { Terms: > 0 } when isHarmless => "the leader changed",
             { Rejections: > 0 } when isHarmless => "calls were rejected",
             _ => null,
@@ -71,7 +69,7 @@ public sealed class FaultMatrixTests(ITestOutputHelper output)
     {
         using var probe = new HealthProbe(run.Cluster);
         Task settled = run.Row.IsPause ? elapsed : SettleAsync();
-        var answering = run.Cluster.Members.Where((_, member) => run.VerdictOf(member) != Verdict.Silent);
+        var answering = run.Cluster.Where((_, member) => run.VerdictOf(member) != Verdict.Silent);
         await Task.WhenAll(settled, probe.StaysLiveAsync(answering, settled));
 
         async Task SettleAsync()

@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using EtcdNet.Testing;
+using EtcdNet.Testing.Clusters;
 using EtcdNet.Testing.Load;
 using EtcdNet.Testing.Processes;
 using Xunit.Abstractions;
@@ -26,7 +27,11 @@ public sealed class FaultTests(ITestOutputHelper output)
         Tell($"seed {seed}, {minutes} minutes, each fault at least once");
         var random = new Random(seed);
         using WallClocks clocks = await WallClocks.CreateAsync(Members);
-        await using ProcessCluster cluster = await ProcessCluster.IsolatedAsync(Members, clocks.EnvironmentOf, "--snapshot-count", "500");
+        await using ProcessCluster cluster = await ProcessCluster.StartAsync(new()
+        {
+            Size = Members, HasNamespaces = true, Disks = ClusterDisks.Data, Flags = ["--snapshot-count", "500"],
+            Configure = one => one.Place = one.Place with { Environment = clocks.EnvironmentOf(one.Number) },
+        });
         await using var session = new FaultSession(cluster, random.Next());
         (string Name, Func<LoadProgress, Random, Task> Run)[] faults =
             [.. new FaultList(cluster, session.Endpoints, clocks).All.Where(fault => fault.Name.Contains(only, StringComparison.Ordinal))];
@@ -47,7 +52,8 @@ public sealed class FaultTests(ITestOutputHelper output)
         }
         catch (Exception error) when (error is not SkipException)
         {
-            throw new InvalidOperationException($"seed {seed}, {current}: {error.Message}\nlogs: {cluster.KeepLogs($"faults-{seed}")}", error);
+            throw new InvalidOperationException(
+                $"seed {seed}, {current}: {error.Message}\nlogs: {cluster.Logs}", error);
         }
 
         var leases = session.Leases;

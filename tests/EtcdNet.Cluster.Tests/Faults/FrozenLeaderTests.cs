@@ -2,6 +2,7 @@ using System.Diagnostics;
 using EtcdNet.Protocol;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Testing.Clients;
+using EtcdNet.Testing.Clusters;
 using Google.Protobuf;
 
 namespace EtcdNet.Cluster.Tests.Faults;
@@ -20,7 +21,7 @@ public sealed class FrozenLeaderTests
     [Fact]
     public async Task Leases_that_are_renewed_at_other_members_live_on_and_questions_find_the_next_leader()
     {
-        await using ProcessCluster cluster = await ProcessCluster.OnLoopbackAsync(3);
+        await using ProcessCluster cluster = await ProcessCluster.StartAsync(new());
         ClusterMember leader = await cluster.LeaderAsync();
         ClusterMember[] others = [.. cluster.Members.Where(member => member != leader)];
         using var client = new EtcdClient(others[0].Server.ClientUrl);
@@ -60,7 +61,7 @@ public sealed class FrozenLeaderTests
         }
         catch (Exception error) when (error is not SkipException)
         {
-            throw new InvalidOperationException($"{error.Message}\nlogs: {cluster.KeepLogs("frozen-leader")}", error);
+            throw new InvalidOperationException($"{error.Message}\nlogs: {cluster.Logs}", error);
         }
     }
 

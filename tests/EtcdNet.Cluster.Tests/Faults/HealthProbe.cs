@@ -4,6 +4,7 @@ using EtcdNet.Protocol;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.Health;
 using EtcdNet.Testing.Clients;
+using EtcdNet.Testing.Clusters;
 using EtcdNet.Testing.Load;
 using EtcdNet.Testing.Matrix;
 using EtcdNet.Testing.Processes;
@@ -12,7 +13,7 @@ using Google.Protobuf;
 namespace EtcdNet.Cluster.Tests.Faults;
 
 /// <summary>Compares what members and the doctor report with what a client of each member experiences.</summary>
-internal sealed class HealthProbe(MatrixCluster cluster) : IDisposable
+internal sealed class HealthProbe(ProcessCluster cluster) : IDisposable
 {
     private static readonly TimeSpan s_limit = TimeSpan.FromSeconds(90);
     private static readonly TimeSpan s_answerLimit = TimeSpan.FromSeconds(20);
@@ -38,7 +39,7 @@ internal sealed class HealthProbe(MatrixCluster cluster) : IDisposable
 
         async Task<bool> AgreesAsync()
         {
-            Sample[] samples = await Task.WhenAll(cluster.Members
+            Sample[] samples = await Task.WhenAll(cluster
                 .Select((member, number) => (Member: member, Expected: expected(number)))
                 .Where(static entry => entry.Expected != Verdict.Unstable)
                 .Select(entry => SampleAsync(entry.Member, entry.Expected)));
@@ -117,9 +118,9 @@ internal sealed class HealthProbe(MatrixCluster cluster) : IDisposable
 
     private async Task<(int ExitCode, string[] Errors)> DoctorAsync()
     {
-        string endpoints = string.Join(',', cluster.Members.Select(static member => member.ClientUrl.OriginalString));
+        string endpoints = string.Join(',', cluster.Select(static member => member.ClientUrl.OriginalString));
         CommandResult result = await Command.RunAsync(
-            cluster.Members[0].Target.Binary,
+            cluster[0].Target.Binary,
             ["doctor", "--endpoints", endpoints, "-w", "json", .. cluster.Security.RootFlags],
             limit: s_limit);
         if (result.Output.Length == 0)

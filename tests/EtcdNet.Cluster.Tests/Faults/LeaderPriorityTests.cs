@@ -1,3 +1,4 @@
+using EtcdNet.Testing.Clusters;
 using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Cluster.Tests.Faults;
@@ -12,10 +13,10 @@ public sealed class LeaderPriorityTests
     {
         ServerTarget.RequireEtcdNet();
         int[] priorities = [-5, 0, 7];
-        int created = 0;
-        await using ProcessCluster cluster = await ProcessCluster.OnLoopbackAsync(
-            [.. priorities.Select(static _ => ServerTarget.UnderTest)],
-            _ => ["--etcdnet-leader-priority", $"{priorities[created++]}"]);
+        await using ProcessCluster cluster = await ProcessCluster.StartAsync(new()
+        {
+            Configure = member => member.Flags.Add($"--etcdnet-leader-priority={priorities[member.Number]}"),
+        });
         ClusterMember preferred = cluster.Members[2];
         await cluster.LeadAsync(cluster.Members[0]);
 

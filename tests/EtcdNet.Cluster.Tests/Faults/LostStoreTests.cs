@@ -1,6 +1,7 @@
 using EtcdNet.Protocol;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Testing.Clients;
+using EtcdNet.Testing.Clusters;
 using EtcdNet.Testing.Processes;
 using Google.Protobuf;
 
@@ -19,8 +20,8 @@ public sealed class LostStoreTests
     [InlineData(30)]
     public async Task It_is_fetched_from_the_others(int missed)
     {
-        await using ProcessCluster cluster = await ProcessCluster.OnLoopbackAsync(
-            3, "--snapshot-count", "20", "--snapshot-catchup-entries", "5", "--enable-v2");
+        await using ProcessCluster cluster = await ProcessCluster.StartAsync(
+            new() { Flags = ["--snapshot-count", "20", "--snapshot-catchup-entries", "5", "--enable-v2"] });
         ClusterMember leader = await cluster.LeaderAsync();
         ClusterMember member = cluster.Members.First(other => other != leader);
         using var client = new EtcdClient(leader.Server.ClientUrl);
@@ -54,7 +55,8 @@ public sealed class LostStoreTests
     [Fact]
     public async Task It_waits_for_the_others_until_it_is_told_to_end()
     {
-        await using ProcessCluster cluster = await ProcessCluster.OnLoopbackAsync(3, "--snapshot-count", "20", "--snapshot-catchup-entries", "5");
+        await using ProcessCluster cluster = await ProcessCluster.StartAsync(
+            new() { Flags = ["--snapshot-count", "20", "--snapshot-catchup-entries", "5"] });
         ClusterMember leader = await cluster.LeaderAsync();
         ClusterMember member = cluster.Members.First(other => other != leader);
         using (var client = new EtcdClient(leader.Server.ClientUrl))

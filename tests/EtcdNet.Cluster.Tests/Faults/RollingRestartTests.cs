@@ -1,4 +1,5 @@
 using System.Globalization;
+using EtcdNet.Testing.Clusters;
 using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Cluster.Tests.Faults;
@@ -13,7 +14,7 @@ public sealed class RollingRestartTests
     public async Task Authenticated_watches_leases_and_locks_survive_a_rolling_restart()
     {
         await using ProcessCluster cluster =
-            await ProcessCluster.OnLoopbackAsync([.. Enumerable.Repeat(ServerTarget.EtcdNet, 3)], BcryptCost);
+            await ProcessCluster.StartAsync(new() { Target = ServerTarget.EtcdNet, Flags = ["--bcrypt-cost", "4"] });
         ClusterMember leader = await cluster.LeaderAsync();
         await EnableAuthAsync(cluster);
         // Versions 3.4 and 3.5 of the client log in differently.
@@ -35,11 +36,9 @@ public sealed class RollingRestartTests
         }
         catch (Exception error) when (error is not SkipException)
         {
-            throw new InvalidOperationException($"{error.Message}\nlogs: {cluster.KeepLogs("rolling-restart")}", error);
+            throw new InvalidOperationException($"{error.Message}\nlogs: {cluster.Logs}", error);
         }
     }
-
-    private static string[] BcryptCost(ServerTarget target) => ["--bcrypt-cost", "4"];
 
     private static async Task EnableAuthAsync(ProcessCluster cluster)
     {

@@ -2,6 +2,7 @@ using System.Globalization;
 using System.Text.RegularExpressions;
 using EtcdNet.Cluster.Tests.Faults;
 using EtcdNet.Testing;
+using EtcdNet.Testing.Clusters;
 using EtcdNet.Testing.Load;
 using EtcdNet.Testing.Processes;
 using Xunit.Abstractions;
@@ -11,6 +12,7 @@ namespace EtcdNet.Cluster.Tests.Growth;
 /// <summary>
 /// Grows a cluster from one member to five and shrinks it to three with etcdctl, while clients read, write and watch.
 /// </summary>
+[Trait("tier", "default")]
 public sealed partial class GrowthTests(ITestOutputHelper output)
 {
     [Fact]
@@ -18,7 +20,7 @@ public sealed partial class GrowthTests(ITestOutputHelper output)
     {
         int seed = TestSeed.Next();
         output.WriteLine($"seed {seed}");
-        await using ProcessCluster cluster = await ProcessCluster.OnLoopbackAsync(1);
+        await using ProcessCluster cluster = await ProcessCluster.StartAsync(new() { Size = 1 });
         await using var session = new FaultSession(cluster, seed);
         try
         {
@@ -47,7 +49,7 @@ public sealed partial class GrowthTests(ITestOutputHelper output)
         }
         catch (Exception error) when (error is not SkipException)
         {
-            throw new InvalidOperationException($"seed {seed}: {error.Message}\nlogs: {cluster.KeepLogs($"growth-{seed}")}", error);
+            throw new InvalidOperationException($"seed {seed}: {error.Message}\nlogs: {cluster.Logs}", error);
         }
     }
 

@@ -1,5 +1,6 @@
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Testing.Clients;
+using EtcdNet.Testing.Clusters;
 using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Cluster.Tests.Growth;
@@ -15,7 +16,7 @@ public sealed class LargeStoreTests
     public async Task A_killed_leader_starts_from_summaries_and_has_the_same_data_as_the_others()
     {
         // A kill does not lose unsynced writes, and syncing this much data would stall the tests that run alongside.
-        await using ProcessCluster cluster = await ProcessCluster.OnLoopbackAsync(3, "--unsafe-no-fsync");
+        await using ProcessCluster cluster = await ProcessCluster.StartAsync(new() { Flags = ["--unsafe-no-fsync"] });
         string value = new('v', ValueBytes);
         for (int i = 0; i < Keys; i++)
             _ = await cluster.AskAnyAsync(client => client.PutAsync($"key-{i}", value));

@@ -1,4 +1,6 @@
+using System.Net.Security;
 using System.Text.RegularExpressions;
+using EtcdNet.Testing.Clusters;
 using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Cluster.Tests.Histories;
@@ -34,19 +36,21 @@ internal static partial class HistorySteps
     /// <summary>Waits until all members report an ID, and returns it. It must be the same on all.</summary>
     public static async Task<string> CommonIdAsync(params IEnumerable<ServerProcess> servers)
     {
+        SslClientAuthenticationOptions? tls = (servers as ProcessCluster)?.RootEndpoints.Tls;
         var ids = new HashSet<string>();
         foreach (ServerProcess server in servers)
         {
             Match match = Match.Empty;
-            await Deadline.UntilAsync(async () => (match = Info().Match(await server.MetricsAsync())).Success, s_limit);
+            await Deadline.UntilAsync(
+                async () => (match = Info().Match(await server.MetricsAsync(tls))).Success, s_limit);
             ids.Add(match.Groups[1].Value);
         }
         return Assert.Single(ids);
     }
 
-    public static async Task<string> MetricsAsync(this ServerProcess server)
+    public static async Task<string> MetricsAsync(this ServerProcess server, SslClientAuthenticationOptions? tls = null)
     {
-        using var http = new HttpClient();
+        using var http = new HttpClient(new SocketsHttpHandler { SslOptions = tls ?? new() });
         return await http.GetStringAsync(new Uri(server.ClientUrl, "/metrics"));
     }
 

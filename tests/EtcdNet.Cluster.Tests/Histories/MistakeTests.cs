@@ -1,3 +1,4 @@
+using EtcdNet.Testing.Clusters;
 using EtcdNet.Testing.Processes;
 using static EtcdNet.Cluster.Tests.Histories.HistorySteps;
 
@@ -124,7 +125,7 @@ public sealed class MistakeTests
     }
 
     private static Task<ProcessCluster> StartAsync() =>
-        ProcessCluster.OnLoopbackAsync([.. Enumerable.Repeat(ServerTarget.EtcdNet, 3)], static _ => []);
+        ProcessCluster.StartAsync(new() { Target = ServerTarget.EtcdNet });
 
     private static (ServerProcess First, ServerProcess[] Others) Split(ProcessCluster cluster) =>
         (cluster.Members[0].Server, [.. cluster.Members.Skip(1).Select(static member => member.Server)]);

@@ -1,75 +1,119 @@
+using EtcdNet.Protocol;
+using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Testing.Clients;
+using EtcdNet.Testing.Clusters;
 using EtcdNet.Testing.Processes;
+using Google.Protobuf;
 using static EtcdNet.Cluster.Tests.Histories.HistorySteps;
 
 namespace EtcdNet.Cluster.Tests.Histories;
 
-/// <summary>Checks that a cluster without a history ID gets one in a rolling upgrade, and can go back.</summary>
+/// <summary>Rolling upgrades from etcd and from released builds, and rollbacks.</summary>
 public sealed class UpgradeTests
 {
+    /// <summary>More than the entries that members keep, so that a member that was down needs a snapshot.</summary>
+    private const int WritesPerDowntime = 40;
+
+    private const long LeaseId = 0x1ea5e;
+    private int _written;
+
     [Fact]
+    [Trait("tier", "default")]
     public async Task A_cluster_that_ran_etcd_gets_an_ID_and_a_member_that_lost_the_file_adopts_it()
     {
-        await using ProcessCluster cluster =
-            await ProcessCluster.OnLoopbackAsync([.. Enumerable.Repeat(ServerTarget.Oracle, 3)], static _ => []);
-        await using var upgraded = new Rollout(cluster);
-        string id = await CommonIdAsync(await upgraded.SwitchToAsync(ServerTarget.EtcdNet));
+        await using ProcessCluster cluster = await ProcessCluster.StartAsync(new() { Target = ServerTarget.Oracle });
+        await GrantLeaseAsync(cluster);
+        await SwitchToAsync(cluster, ServerTarget.EtcdNet);
+        string id = await CommonIdAsync(cluster);
 
-        ServerProcess server = upgraded.Servers[0];
+        ServerProcess server = cluster[0];
         await server.TerminateAsync();
         await File.WriteAllTextAsync(Path.Combine(server.DataDirectory, "member", "store", "history"), "damaged");
         await server.StartAsync();
         Assert.Contains("cannot read the history file", server.LogSinceStart);
-        Assert.Equal(id, await CommonIdAsync(upgraded.Servers));
+        Assert.Equal(id, await CommonIdAsync(cluster));
     }
 
     [Fact]
-    public async Task A_rolling_upgrade_from_release_0_1_0_and_back_loses_nothing()
-    {
-        string? binary = Environment.GetEnvironmentVariable("ETCDNET_RELEASE_010");
-        Skip.If(string.IsNullOrEmpty(binary), "needs EtcdNet 0.1.0; set ETCDNET_RELEASE_010 to its path");
-        ServerTarget released = ServerTarget.EtcdNet with { Name = "etcdnet 0.1.0", Binary = binary };
-        await using ProcessCluster cluster =
-            await ProcessCluster.OnLoopbackAsync([.. Enumerable.Repeat(released, 3)], static _ => []);
-        await using var rollout = new Rollout(cluster);
+    public Task A_rolling_upgrade_from_the_previous_release_and_back_loses_nothing() =>
+        UpgradeAndRollBackAsync("b3b63013", hasHistoryId: true);
 
-        string id = await CommonIdAsync(await rollout.SwitchToAsync(ServerTarget.EtcdNet));
-        ServerProcess[] rolledBack = await rollout.SwitchToAsync(released);
-        Assert.DoesNotContain("etcdnet_server_history_info", await rolledBack[0].MetricsAsync());
-        Assert.Equal(id, await CommonIdAsync(await rollout.SwitchToAsync(ServerTarget.EtcdNet)));
+    [Fact]
+    [Trait("tier", "release")]
+    public Task A_rolling_upgrade_from_release_0_1_0_and_back_loses_nothing() =>
+        UpgradeAndRollBackAsync("ad6bb318", hasHistoryId: false);
+
+    private static ByteString Bytes(string text) => ByteString.CopyFromUtf8(text);
+
+    private static Task GrantLeaseAsync(ProcessCluster cluster) => Deadline.UntilAsync(
+        async () =>
+        {
+            var reply = await cluster.Members[0].TryCallAsync<LeaseGrantResponse>(
+                "Lease/LeaseGrant", new LeaseGrantRequest { ID = LeaseId, TTL = 3600 });
+            return reply.Status == GrpcStatus.OK || reply.Message.EndsWith("already exists");
+        },
+        ProcessCluster.Limit,
+        "a lease");
+
+    private async Task UpgradeAndRollBackAsync(string commit, bool hasHistoryId)
+    {
+        ServerTarget released = ServerTarget.ReleasedAt(commit);
+        await using ProcessCluster cluster = await ProcessCluster.StartAsync(new()
+        {
+            Target = released, HasTls = true, HasAuthentication = true, MemoryMebibytes = 512,
+            Flags = ["--snapshot-count=20", "--snapshot-catchup-entries=5"],
+        });
+        await GrantLeaseAsync(cluster);
+
+        await SwitchToAsync(cluster, ServerTarget.EtcdNet);
+        string id = await CommonIdAsync(cluster);
+        await SwitchToAsync(cluster, released);
+        string metrics = await cluster[0].MetricsAsync(cluster.Security.Root);
+        Assert.Equal(hasHistoryId, metrics.Contains($"etcdnet_server_history_info{{id=\"{id}\"}}"));
+        await SwitchToAsync(cluster, ServerTarget.EtcdNet);
+        Assert.Equal(id, await CommonIdAsync(cluster));
+        Assert.Contains(cluster.Members, static member => member.Log.Contains("replaced by the leader's snapshot"));
     }
 
-    /// <summary>Replaces the program of each member in turn, and writes before and during its downtime.</summary>
-    private sealed class Rollout(ProcessCluster cluster) : IAsyncDisposable
+    /// <summary>
+    /// Replaces the program of each member in turn, and writes before and during its downtime. The second member is
+    /// killed, so that the other program also has to open a directory after a crash.
+    /// </summary>
+    private async Task SwitchToAsync(ProcessCluster cluster, ServerTarget target)
     {
-        private readonly List<ServerProcess> _started = [];
-        private int _written;
-
-        public ServerProcess[] Servers { get; } = [.. cluster.Members.Select(static member => member.Server)];
-
-        public async Task<ServerProcess[]> SwitchToAsync(ServerTarget target)
+        foreach (ClusterMember member in cluster.Members)
         {
-            for (int i = 0; i < Servers.Length; i++)
-            {
-                ServerProcess old = Servers[i];
-                await old.PutAsync($"key/{_written++}", "v");
-                await old.TerminateAsync();
-                await Servers[(i + 1) % Servers.Length].PutAsync($"key/{_written++}", "v");
-                var place = new ServerPlace(old.Name, old.Endpoint, old.PeerUrl) { InitialCluster = "" };
-                _started.Add(Servers[i] = ServerProcess.Create(target, place, old.DataDirectory));
-                await Servers[i].StartAsync();
-            }
-            foreach (ServerProcess server in Servers)
-            {
-                string keys = await EtcdCtl.UntilDoneAsync(server.Endpoint, "get", "key/", "--prefix", "--keys-only");
-                Assert.Equal(_written, keys.Split('\n', StringSplitOptions.RemoveEmptyEntries).Length);
-            }
-            return Servers;
+            await WriteAsync(member);
+            await (member.Number == 1 ? member.Server.KillAsync() : member.Server.TerminateAsync());
+            for (int i = 0; i < WritesPerDowntime; i++)
+                await WriteAsync(cluster.Members[(member.Number + 1) % cluster.Count]);
+            (member.Target, member.Place) = (target, member.Place with { InitialCluster = "" });
+            await member.StartAsync();
+            foreach (ClusterMember reader in cluster.Members)
+                await VerifyAsync(cluster, reader);
         }
+    }
 
-        public async ValueTask DisposeAsync()
+    private async Task WriteAsync(ClusterMember member)
+    {
+        var put = new PutRequest { Key = Bytes($"key/{_written:D4}"), Value = Bytes($"{_written}"), Lease = LeaseId };
+        await member.CallAsync<PutResponse>("KV/Put", put);
+        _written++;
+    }
+
+    /// <summary>Checks that a member has every acknowledged write, and still requires a user if it did.</summary>
+    private async Task VerifyAsync(ProcessCluster cluster, ClusterMember member)
+    {
+        var range = new RangeRequest { Key = Bytes("key/"), RangeEnd = Bytes("key0") };
+        var stored = await member.CallAsync<RangeResponse>("KV/Range", range);
+        Assert.Equal(
+            Enumerable.Range(0, _written).Select(static number => ($"key/{number:D4}", $"{number}", LeaseId)),
+            stored.Kvs.Select(static kv => (kv.Key.ToStringUtf8(), kv.Value.ToStringUtf8(), kv.Lease)));
+        if (cluster.Options.HasAuthentication)
         {
-            foreach (ServerProcess server in _started)
-                await server.DisposeAsync();
+            using var anonymous = new EtcdClient(member.Server.ClientUrl, cluster.Security.Nameless);
+            range.Serializable = true;
+            Assert.Equal("etcdserver: user name is empty", (await anonymous.RangeAsync(range)).Message);
         }
     }
 }

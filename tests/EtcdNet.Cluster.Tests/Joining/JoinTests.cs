@@ -1,6 +1,7 @@
 using System.Net;
 using EtcdNet.Cluster.Tests.Histories;
 using EtcdNet.Testing.Certificates;
+using EtcdNet.Testing.Clusters;
 using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Cluster.Tests.Joining;
@@ -11,14 +12,14 @@ public sealed class JoinTests
     [Fact]
     public async Task No_cluster_starts_while_a_listed_member_is_silent()
     {
-        await using var cluster = new JoinCluster(3, 3);
-        await cluster.LaunchAsync([0, 1], cluster.Join);
+        await using var cluster = await ProcessCluster.CreateAsync(new() { JoinListSize = 3 });
+        await cluster.LaunchAsync([0, 1], cluster.JoinFlags);
         await cluster.WaitsAsync(0, "peers", cluster.Places[2].PeerUrl);
         await cluster.WaitsAsync(1, "peers", cluster.Places[2].PeerUrl);
 
         // A cluster that starts later has time to bootstrap, so these members had it too.
-        await using var control = new JoinCluster(1, 1);
-        await control.LaunchAsync([0], control.Join);
+        await using var control = await ProcessCluster.CreateAsync(new() { Size = 1, JoinListSize = 1 });
+        await control.LaunchAsync([0], control.JoinFlags);
         await control.VotersAsync(1);
         using var http = new HttpClient { BaseAddress = cluster[0].ClientUrl };
         Assert.Equal(HttpStatusCode.OK, (await http.GetAsync("/livez")).StatusCode);
@@ -27,27 +28,28 @@ public sealed class JoinTests
         Assert.False(Directory.Exists(cluster.At("etcd-0/member")) || Directory.Exists(cluster.At("etcd-1/member")));
         await cluster[0].LogsAsync("waiting to join a cluster");
 
-        await cluster.LaunchAsync([2], cluster.Join);
+        await cluster.LaunchAsync([2], cluster.JoinFlags);
         await cluster.VotersAsync(3);
     }
 
     [Fact]
+    [Trait("tier", "default")]
     public async Task A_lost_volume_is_replaced_with_mutual_TLS_and_a_password()
     {
-        await using var cluster = new JoinCluster(3, 3, isSecure: true);
+        await using var cluster = await ProcessCluster.CreateAsync(new() { JoinListSize = 3, HasTls = true });
         var password = new Dictionary<string, string> { ["ETCD_ROOT_PASSWORD"] = ClusterSecurity.Password };
         for (int i = 0; i < 3; i++)
-            cluster.Places[i] = cluster.Places[i] with { Environment = password };
-        await cluster.LaunchAsync([0], cluster.Join);
+            cluster.Members[i].Place = cluster.Places[i] with { Environment = password };
+        await cluster.LaunchAsync([0], cluster.JoinFlags);
         await cluster.UntilAsync(
             () => cluster.RunAsync(0, "doctor"), static result => result.Output.Contains("waiting to join a cluster"));
-        await cluster.LaunchAsync([1, 2], cluster.Join);
+        await cluster.LaunchAsync([1, 2], cluster.JoinFlags);
         ulong[] before = await cluster.VotersAsync(3);
         await cluster.SucceedAsync(0, "put", "key", "value");
         await cluster.AllHaveAsync("value");
 
         await cluster.LoseVolumesAsync(0);
-        await cluster.LaunchAsync([0], cluster.Join);
+        await cluster.LaunchAsync([0], cluster.JoinFlags);
 
         Assert.Equal(before[1..], before.Intersect(await cluster.VotersAsync(3)));
         await cluster.AllHaveAsync("value");
@@ -58,9 +60,9 @@ public sealed class JoinTests
     [Fact]
     public async Task Two_members_join_at_once_idle_after_a_scale_down_and_join_again()
     {
-        await using var cluster = new JoinCluster(3, 1);
-        string[] withWal = [.. cluster.Join, "--wal-dir", cluster.At("wal")];
-        await cluster.LaunchAsync([0, 1], cluster.Join);
+        await using var cluster = await ProcessCluster.CreateAsync(new() { JoinListSize = 1 });
+        string[] withWal = [.. cluster.JoinFlags, "--wal-dir", cluster.At("wal")];
+        await cluster.LaunchAsync([0, 1], cluster.JoinFlags);
         await cluster.LaunchAsync([2], withWal);
         ulong[] before = await cluster.VotersAsync(3);
 
@@ -70,7 +72,7 @@ public sealed class JoinTests
         await cluster.SucceedAsync(0, "put", "key", "value");
         await cluster.VotersAsync(1);
 
-        await cluster.LaunchAsync([1], cluster.Join);
+        await cluster.LaunchAsync([1], cluster.JoinFlags);
         await cluster.LaunchAsync([2], withWal);
         Assert.Equal([before[0]], before.Intersect(await cluster.VotersAsync(3)));
         await cluster.AllHaveAsync("value");
@@ -82,8 +84,8 @@ public sealed class JoinTests
     [Fact]
     public async Task A_member_joins_on_a_volume_that_records_its_removal()
     {
-        await using var cluster = new JoinCluster(2, 2);
-        await cluster.LaunchAsync([0, 1], cluster.Static);
+        await using var cluster = await ProcessCluster.CreateAsync(new() { Size = 2, JoinListSize = 2 });
+        await cluster.LaunchAsync([0, 1], cluster.StaticFlags);
         ulong[] before = await cluster.VotersAsync(2);
         // Only a leader is sure to apply its own removal.
         await cluster.EtcdctlAsync([0, 1], "move-leader", $"{before[1]:x}");
@@ -92,7 +94,7 @@ public sealed class JoinTests
             static result => result.ExitCode == 0 || result.Error.Contains("member not found"));
         await cluster.UntilAsync(() => Task.FromResult(cluster[1].IsRunning), static isRunning => !isRunning);
 
-        await cluster.LaunchAsync([0, 1], cluster.Join);
+        await cluster.LaunchAsync([0, 1], cluster.JoinFlags);
 
         Assert.Equal([before[0]], before.Intersect(await cluster.VotersAsync(2)));
         Assert.True(File.Exists(cluster.At("etcd-1/fixtures/etcdnet/removed-member/format")));
@@ -101,11 +103,11 @@ public sealed class JoinTests
     [Fact]
     public async Task A_member_joins_only_with_the_token_and_can_be_scaled_away_while_it_joins()
     {
-        await using var cluster = new JoinCluster(2, 1);
-        await cluster.LaunchAsync([0], cluster.Join);
+        await using var cluster = await ProcessCluster.CreateAsync(new() { Size = 2, JoinListSize = 1 });
+        await cluster.LaunchAsync([0], cluster.JoinFlags);
         await cluster.VotersAsync(1);
         await File.WriteAllTextAsync(cluster.At("other"), "the token of another cluster");
-        await cluster.LaunchAsync([1], [.. cluster.Join, "--etcdnet-join-token-file", cluster.At("other")]);
+        await cluster.LaunchAsync([1], [.. cluster.JoinFlags, "--etcdnet-join-token-file", cluster.At("other")]);
         await cluster.WaitsAsync(1, "peers", "token");
         await cluster.VotersAsync(1);
 
@@ -121,8 +123,9 @@ public sealed class JoinTests
     [Fact]
     public async Task A_cluster_adopts_the_flag_and_replaces_a_member_only_when_it_is_gone()
     {
-        await using var cluster = new JoinCluster(4, 3);
-        string[] old = [.. cluster.Static, "--initial-cluster-state", "new"], flags = [.. old, .. cluster.Join];
+        await using var cluster = await ProcessCluster.CreateAsync(new() { Size = 4, JoinListSize = 3 });
+        string[] old = [.. cluster.StaticFlags, "--initial-cluster-state", "new"];
+        string[] flags = [.. old, .. cluster.JoinFlags];
         await cluster.LaunchAsync([0, 1, 2], old);
         ulong[] before = await cluster.VotersAsync(3);
         for (int i = 0; i < 3; i++)

@@ -1,3 +1,4 @@
+using EtcdNet.Testing.Clusters;
 using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Cluster.Tests.Joining;
@@ -8,8 +9,8 @@ public sealed class ScaleDownTests
     [Fact]
     public async Task A_secure_cluster_shrinks_through_a_leader_that_is_removed()
     {
-        await using var cluster = new JoinCluster(3, 3, isSecure: true);
-        await cluster.LaunchAsync([0, 1, 2], cluster.Static);
+        await using var cluster = await ProcessCluster.CreateAsync(new() { JoinListSize = 3, HasTls = true });
+        await cluster.LaunchAsync([0, 1, 2], cluster.StaticFlags);
         ulong[] ids = await cluster.VotersAsync(3);
         await cluster.EnableAuthenticationAsync();
         await cluster.EtcdctlAsync([0, 1, 2], "move-leader", $"{ids[2]:x}");
@@ -27,8 +28,8 @@ public sealed class ScaleDownTests
     [Fact]
     public async Task The_quorum_survives_a_dead_member_without_the_checks_of_the_server()
     {
-        await using var cluster = new JoinCluster(4, 3);
-        await cluster.LaunchAsync([0, 1, 2], [.. cluster.Static, "--strict-reconfig-check=false"]);
+        await using var cluster = await ProcessCluster.CreateAsync(new() { Size = 4, JoinListSize = 3 });
+        await cluster.LaunchAsync([0, 1, 2], [.. cluster.StaticFlags, "--strict-reconfig-check=false"]);
         await cluster.VotersAsync(3);
         await cluster.EtcdctlAsync([0], "member", "add", "x", "--learner", "--peer-urls", cluster.Places[3].PeerUrl);
         await cluster.KillAsync(1);

@@ -41,7 +41,7 @@ internal sealed class SecureCluster : IAsyncDisposable
             await member.StartEtcdAsync(flags);
         for (int i = 0; i < Members.Length; i++)
             await StatusAsync(i);
-        await _security.EnableAuthenticationAsync(Endpoints.Choose(0));
+        await ClusterSecurity.EnableAuthenticationAsync(Endpoints.Choose(0), _security.Root);
     }
 
     /// <summary>Waits until a member responds, and returns its status.</summary>

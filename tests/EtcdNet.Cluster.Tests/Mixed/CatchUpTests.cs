@@ -2,6 +2,7 @@ using EtcdNet.Protocol;
 using EtcdNet.Protocol.Authpb;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Testing.Clients;
+using EtcdNet.Testing.Clusters;
 using EtcdNet.Testing.Processes;
 using Google.Protobuf;
 
@@ -42,7 +43,7 @@ public sealed class CatchUpTests
         }
         catch (Exception error) when (error is not SkipException)
         {
-            throw new InvalidOperationException($"{error.Message}\nlogs: {cluster.KeepLogs("catch-up")}", error);
+            throw new InvalidOperationException($"{error.Message}\nlogs: {cluster.Logs}", error);
         }
     }
 
@@ -72,8 +73,11 @@ public sealed class CatchUpTests
         await CheckUsersAsync(cluster);
     }
 
-    private static Task<ProcessCluster> StartAsync(params ServerTarget[] targets) => ProcessCluster.OnLoopbackAsync(
-        targets, static _ => ["--snapshot-count", $"{EntriesKept}", "--experimental-snapshot-catchup-entries", $"{EntriesKept}"]);
+    private static Task<ProcessCluster> StartAsync(params ServerTarget[] targets) => ProcessCluster.StartAsync(new()
+    {
+        Targets = targets,
+        Flags = ["--snapshot-count", $"{EntriesKept}", "--experimental-snapshot-catchup-entries", $"{EntriesKept}"],
+    });
 
     /// <summary>
     /// Creates a lease, a key, users, roles and a permission, so that the snapshot covers each kind of state.

@@ -4,6 +4,7 @@ using EtcdNet.Protocol;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Testing;
 using EtcdNet.Testing.Clients;
+using EtcdNet.Testing.Clusters;
 using EtcdNet.Testing.Load;
 using EtcdNet.Testing.Processes;
 using Google.Protobuf;
@@ -14,7 +15,7 @@ namespace EtcdNet.Cluster.Tests.Mixed;
 /// <summary>
 /// Tests clusters with etcd 3.6 and 3.7, whose paths are in ETCDNET_ETCD_36 and ETCDNET_ETCD_37.
 /// </summary>
-public sealed class Etcd37Tests(ITestOutputHelper output) : IAsyncLifetime, IDisposable
+public sealed class Etcd37Tests(ITestOutputHelper output) : IDisposable
 {
     // Short logs make joining members need a snapshot.
     private static readonly string[] s_flags = ["--snapshot-count", "20", "--snapshot-catchup-entries", "20"];
@@ -25,7 +26,7 @@ public sealed class Etcd37Tests(ITestOutputHelper output) : IAsyncLifetime, IDis
     private readonly TempDirectory _exports = new();
 
     // A replaced process still owns the data directory that its successor uses.
-    private readonly List<ServerProcess> _replaced = [];
+    private int _exported;
 
     [Theory]
     [InlineData("3.6.14", "3.6.0")]
@@ -111,19 +112,11 @@ public sealed class Etcd37Tests(ITestOutputHelper output) : IAsyncLifetime, IDis
             ServerProcess.Create(target, places[number] with { InitialCluster = all });
     }
 
-    public Task InitializeAsync() => Task.CompletedTask;
-
-    public async Task DisposeAsync()
-    {
-        foreach (ServerProcess server in _replaced)
-            await server.DisposeAsync();
-    }
-
     public void Dispose() => _exports.Dispose();
 
     private static async Task<ProcessCluster> StartAsync(ServerTarget etcd, string clusterVersion)
     {
-        ProcessCluster cluster = await ProcessCluster.OnLoopbackAsync([etcd, etcd, etcd], static _ => s_flags);
+        ProcessCluster cluster = await ProcessCluster.StartAsync(new() { Target = etcd, Flags = s_flags });
         try
         {
             await WaitForVersionAsync(cluster, clusterVersion);
@@ -142,11 +135,10 @@ public sealed class Etcd37Tests(ITestOutputHelper output) : IAsyncLifetime, IDis
         ServerProcess old = member.Server;
         output.WriteLine($"{member}: {old.Target.Name} to {target.Name}");
         await old.TerminateAsync();
-        _replaced.Add(old);
         string data = old.DataDirectory;
         if (old.Target.IsEtcdNet && !target.IsEtcdNet)
         {
-            data = _exports.At($"{_replaced.Count}");
+            data = _exports.At($"{++_exported}");
             CommandResult result =
                 await Command.RunAsync(old.Target.Binary, ["export", "--data-dir", old.DataDirectory, data]);
             Assert.True(result.ExitCode == 0, result.Error);
@@ -156,9 +148,8 @@ public sealed class Etcd37Tests(ITestOutputHelper output) : IAsyncLifetime, IDis
             // A rollback to an older build requires this step; see docs/operations/upgrading.md.
             File.Delete(Path.Combine(data, "member", "snap"));
         }
-        var place = new ServerPlace(old.Name, old.Endpoint, old.PeerUrl);
-        member.Server = ServerProcess.Create(target, place, data, s_flags);
-        await member.Server.StartAsync();
+        (member.Target, member.DataDirectory) = (target, data);
+        await member.StartAsync();
         await WriteAndCompareAsync(cluster);
     }
 

@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using EtcdNet.Cluster.Tests.Faults;
 using EtcdNet.Testing;
+using EtcdNet.Testing.Clusters;
 using EtcdNet.Testing.Load;
 using EtcdNet.Testing.Processes;
 using Xunit.Abstractions;
@@ -23,8 +24,11 @@ public sealed class MixedClusterTests(ITestOutputHelper output)
         int minutes = TestSeed.Setting("ETCDNET_MIXED_MINUTES", 0);
         Tell($"seed {seed}, {minutes} minutes, with {Etcd.Binary}");
         // Keep the logs short, so that joining and restarted members usually need a snapshot.
-        await using ProcessCluster cluster = await ProcessCluster.OnLoopbackAsync(
-            [Etcd, ServerTarget.UnderTest, Etcd], static _ => ["--snapshot-count", "100", "--experimental-snapshot-catchup-entries", "100"]);
+        await using ProcessCluster cluster = await ProcessCluster.StartAsync(new()
+        {
+            Targets = [Etcd, ServerTarget.UnderTest, Etcd],
+            Flags = ["--snapshot-count", "100", "--experimental-snapshot-catchup-entries", "100"],
+        });
         await using var session = new FaultSession(cluster, seed);
         var mixed = new MixedSession(session, Etcd, new Random(seed));
         (string Name, Func<LoadProgress, Task> Run)[] first =
@@ -56,7 +60,8 @@ public sealed class MixedClusterTests(ITestOutputHelper output)
         }
         catch (Exception error) when (error is not SkipException)
         {
-            throw new InvalidOperationException($"seed {seed}, {current}: {error.Message}\nlogs: {cluster.KeepLogs($"mixed-{seed}")}", error);
+            throw new InvalidOperationException(
+                $"seed {seed}, {current}: {error.Message}\nlogs: {cluster.Logs}", error);
         }
 
         Assert.True(session.Operations > 100 * first.Length, $"only {session.Operations} operations");

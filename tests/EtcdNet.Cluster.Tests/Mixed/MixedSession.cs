@@ -1,5 +1,6 @@
 using System.Globalization;
 using EtcdNet.Cluster.Tests.Faults;
+using EtcdNet.Testing.Clusters;
 using EtcdNet.Testing.Load;
 using EtcdNet.Testing.Processes;
 

@@ -1,6 +1,7 @@
 using System.Net;
 using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
+using EtcdNet.Testing.Clusters;
 using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Cluster.Tests.Mixed;
@@ -26,8 +27,11 @@ public sealed partial class MixedV2Tests : IDisposable
     [Fact]
     public async Task All_members_have_the_same_v2_tree_and_index()
     {
-        await using ProcessCluster cluster =
-            await ProcessCluster.OnLoopbackAsync([Etcd, ServerTarget.EtcdNet, Etcd], Flags);
+        await using ProcessCluster cluster = await ProcessCluster.StartAsync(new()
+        {
+            Targets = [Etcd, ServerTarget.EtcdNet, Etcd],
+            Configure = static member => member.Flags.AddRange(Flags(member.Target)),
+        });
         ClusterMember etcd = cluster.Members[0], ours = cluster.Members[1], other = cluster.Members[2];
         try
         {
@@ -50,7 +54,7 @@ public sealed partial class MixedV2Tests : IDisposable
         }
         catch (Exception error) when (error is not SkipException)
         {
-            throw new InvalidOperationException($"{error.Message}\nlogs: {cluster.KeepLogs("mixed-v2")}", error);
+            throw new InvalidOperationException($"{error.Message}\nlogs: {cluster.Logs}", error);
         }
     }
 

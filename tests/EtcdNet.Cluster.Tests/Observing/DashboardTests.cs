@@ -1,6 +1,7 @@
 using System.Text.Json;
 using EtcdNet.Cluster.Tests.Deployment;
 using EtcdNet.Testing.Clients;
+using EtcdNet.Testing.Clusters;
 using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Cluster.Tests.Observing;
@@ -70,7 +71,7 @@ public sealed class DashboardTests
     public async Task Every_panel_has_data()
     {
         await using ProcessCluster cluster =
-            await ProcessCluster.OnLoopbackAsync(3, "--metrics", "extensive", "--peer-auto-tls");
+            await ProcessCluster.StartAsync(new() { Flags = ["--metrics", "extensive", "--peer-auto-tls"] });
         await using var prometheus = new PrometheusServer(cluster.Members.Select(static member => member.Server.Endpoint));
         using var stop = new CancellationTokenSource();
         Task load = Task.WhenAll(cluster.Members.Select(member => WriteAsync(member.Server.ClientUrl, stop.Token)));

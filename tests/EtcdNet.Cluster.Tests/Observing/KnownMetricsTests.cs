@@ -1,3 +1,4 @@
+using EtcdNet.Testing.Clusters;
 using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Cluster.Tests.Observing;
@@ -6,6 +7,7 @@ namespace EtcdNet.Cluster.Tests.Observing;
 /// Checks the types and labels of the metrics that common dashboards and alerts use. They must exist before any
 /// activity, because a rate misses the first event of a series that starts with that event.
 /// </summary>
+[Trait("tier", "default")]
 public sealed class KnownMetricsTests
 {
     private static readonly TimeSpan s_limit = TimeSpan.FromSeconds(60);
@@ -52,7 +54,8 @@ public sealed class KnownMetricsTests
     public async Task They_are_there_from_the_start()
     {
         // The health check has called Status on each member, so the per-client and per-method series exist.
-        await using ProcessCluster cluster = await ProcessCluster.OnLoopbackAsync(3, "--metrics", "extensive");
+        await using ProcessCluster cluster =
+            await ProcessCluster.StartAsync(new() { Flags = ["--metrics", "extensive"] });
         string text = "";
         using var http = new HttpClient { BaseAddress = cluster.Members[0].Server.ClientUrl };
         // A member measures peer round-trip times shortly after it connects.

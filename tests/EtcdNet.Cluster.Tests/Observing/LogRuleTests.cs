@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Text.Json;
 using System.Text.RegularExpressions;
+using EtcdNet.Testing.Clusters;
 using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Cluster.Tests.Observing;
@@ -26,7 +27,7 @@ public sealed partial class LogRuleTests
     [Fact]
     public async Task Lines_can_be_searched_and_a_normal_start_has_no_warnings()
     {
-        await using ProcessCluster cluster = await ProcessCluster.OnLoopbackAsync(3);
+        await using ProcessCluster cluster = await ProcessCluster.StartAsync(new());
         var ids = new Dictionary<ulong, string[]>();
         foreach (ClusterMember member in cluster.Members)
         {

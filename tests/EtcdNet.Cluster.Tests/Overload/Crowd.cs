@@ -1,12 +1,13 @@
 using System.Collections.Concurrent;
 using System.Diagnostics;
 using System.Net;
+using EtcdNet.Testing.Clusters;
 using EtcdNet.Testing.Load;
 
 namespace EtcdNet.Cluster.Tests.Overload;
 
 /// <summary>The clients that overload the cluster, and the outcomes of their calls.</summary>
-internal sealed class Crowd(LimitedCluster cluster, LoadRequest[] requests, string token)
+internal sealed class Crowd(ProcessCluster cluster, LoadRequest[] requests, string token)
 {
     private const int SharedPerMember = 6;
     private readonly ConcurrentDictionary<(string Kind, Outcome Outcome), int> _outcomes = new();
@@ -27,7 +28,7 @@ internal sealed class Crowd(LimitedCluster cluster, LoadRequest[] requests, stri
         ];
         LoadConnection[] shared =
         [
-            .. cluster.Endpoints.All.SelectMany(static url => Enumerable.Repeat(url, SharedPerMember))
+            .. cluster.RootEndpoints.All.SelectMany(static url => Enumerable.Repeat(url, SharedPerMember))
                 .Select(url => new LoadConnection(url, cluster.Security.Nameless) { IsShared = true }),
         ];
         // Connect first, so that the handshakes do not use up a short phase.
@@ -40,7 +41,7 @@ internal sealed class Crowd(LimitedCluster cluster, LoadRequest[] requests, stri
             _ => RunClientAsync(phase, choices, shared, new Random(random.Next()), end.Token)));
         await clients.WaitAsync(end.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         Array.ForEach(shared, static connection => connection.Dispose());
-        await clients.WaitAsync(LimitedCluster.Patience, stop);
+        await clients.WaitAsync(LimitedMember.Patience, stop);
     }
 
     /// <summary>Sends every request to a member, and repeats those that fail until all have succeeded.</summary>
@@ -54,11 +55,11 @@ internal sealed class Crowd(LimitedCluster cluster, LoadRequest[] requests, stri
             while (true)
             {
                 var call = new LoadCall(request, connection, Pace.Probe, token);
-                Outcome outcome = await call.RunAsync(LimitedCluster.Patience / 4, cancellation);
+                Outcome outcome = await call.RunAsync(LimitedMember.Patience / 4, cancellation);
                 if (outcome == Outcome.Succeeded)
                     break;
                 Assert.True(
-                    clock.Elapsed < LimitedCluster.Patience,
+                    clock.Elapsed < LimitedMember.Patience,
                     $"{request.Kind} {request.Path} keeps failing at {member}: {outcome} {call.Error}");
                 await SimulatedDelay.PassAsync(TimeSpan.FromMilliseconds(250), cancellation);
             }

@@ -1,20 +1,25 @@
 using System.Net.Security;
 using System.Text.RegularExpressions;
+using EtcdNet.Testing.Clusters;
 using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Cluster.Tests.Overload;
 
-/// <summary>A member in a memory cgroup.</summary>
+/// <summary>Monitors a member that has a memory limit.</summary>
 internal sealed partial class LimitedMember
 {
-    private readonly MemoryCgroup _cgroup;
+    private readonly MemoryCgroup? _cgroup;
+    private readonly long _limitBytes;
     private volatile string? _outOfMemory;
 
-    public LimitedMember(ServerProcess server, MemoryCgroup cgroup)
+    public LimitedMember(ClusterMember member, long limitBytes)
     {
-        (Server, _cgroup) = (server, cgroup);
-        server.LineWritten = line => _outOfMemory ??= OutOfMemory().IsMatch(line) ? line : null;
+        (Server, _cgroup, _limitBytes) = (member.Server, member.Cgroup, limitBytes);
+        Server.LineWritten = line => _outOfMemory ??= OutOfMemory().IsMatch(line) ? line : null;
     }
+
+    /// <summary>How long anything that has to succeed on an overloaded member may take.</summary>
+    public static TimeSpan Patience { get; } = TimeSpan.FromSeconds(120);
 
     public ServerProcess Server { get; }
 
@@ -24,14 +29,17 @@ internal sealed partial class LimitedMember
     /// <summary>Samples the memory usage, and fails if the member has exited or run out of memory.</summary>
     public async Task CheckAsync()
     {
-        PeakBytes = Math.Max(PeakBytes, _cgroup.AnonymousBytes);
+        PeakBytes = Math.Max(PeakBytes, ReadAnonymousBytes());
         if (!Server.IsRunning)
         {
-            Fail($"exited with code {await Server.WaitForExitAsync()}, OOM kills: {_cgroup.OomKills}\n"
+            Fail($"exited with code {await Server.WaitForExitAsync()}, OOM kills: {_cgroup?.OomKills}\n"
                 + Shorten(_outOfMemory ?? "", 1500));
         }
         if (_outOfMemory is { } line)
             Fail($"logged {Shorten(line, 1500)}");
+        // Without a cgroup, no kernel ends a member that exceeds its container.
+        if (PeakBytes > _limitBytes)
+            Fail($"uses {PeakBytes >> 20} MiB of anonymous memory, which is above its limit");
     }
 
     /// <summary>Returns the metrics of the memory budget, without their common prefix.</summary>
@@ -48,6 +56,20 @@ internal sealed partial class LimitedMember
 
     [GeneratedRegex("out ?of ?memory|insufficient ?memory", RegexOptions.IgnoreCase)]
     private static partial Regex OutOfMemory();
+
+    /// <summary>Returns 0 for a process that has exited.</summary>
+    private long ReadAnonymousBytes()
+    {
+        try
+        {
+            return File.ReadLines($"/proc/{Server.Id}/status").Where(static line => line.StartsWith("RssAnon:"))
+                .Sum(static line => long.Parse(line.AsSpan()["RssAnon:".Length..^"kB".Length]) << 10);
+        }
+        catch (IOException)
+        {
+            return 0;
+        }
+    }
 
     private void Fail(string problem) => Assert.Fail($"{Server.Name} {problem}\nits log ends with:\n"
         + string.Join('\n', Server.Log.Split('\n').TakeLast(12).Select(static line => Shorten(line, 250))));

@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using System.Net;
 using EtcdNet.Testing;
+using EtcdNet.Testing.Clusters;
 using EtcdNet.Testing.Load;
 using EtcdNet.Testing.Processes;
 using Xunit.Abstractions;
@@ -13,6 +14,11 @@ public sealed class OverloadTests(ITestOutputHelper output)
 {
     private const int UsualClients = 2000;
     private const int UsualSeconds = 20;
+
+    /// <summary>Both transports, beginning with the one under test.</summary>
+    private static readonly string[] s_transports =
+        ServerTarget.UnderTest.Transport == "kestrel" ? ["kestrel", "epoll"] : ["epoll", "kestrel"];
+
     private readonly int _clients = TestSeed.Setting("ETCDNET_OVERLOAD_CLIENTS", UsualClients);
     private readonly int _seconds = TestSeed.Setting("ETCDNET_OVERLOAD_SECONDS", UsualSeconds);
     private readonly string[] _kinds = (Environment.GetEnvironmentVariable("ETCDNET_OVERLOAD_KINDS") ?? "")
@@ -20,25 +26,41 @@ public sealed class OverloadTests(ITestOutputHelper output)
 
     private readonly CallLog _log = new();
     private string _phase = "setup";
+    private LimitedMember[] _members = [];
+
+    private string Peaks => string.Join(", ", _members.Select(static member => member.PeakBytes >> 20)) + " MiB";
 
     [Fact]
+    [Trait("tier", "default")]
     public void The_load_has_every_RPC() => Assert.Equal(
         RpcSamples.Methods.Keys.Select(RpcSamples.PathOf).Order(),
         LoadCatalog.All(new LoadData()).Where(static request => request.Wire == Wire.Grpc)
             .Select(static request => request.Path).Distinct().Order());
 
+    [Fact]
+    [Trait("tier", "default")]
+    public Task Members_survive_in_the_smallest_container() => OverloadAsync(128, s_transports[0]);
+
     [Theory]
-    [InlineData(128, "epoll")]
-    [InlineData(128, "kestrel")]
-    [InlineData(256, "epoll")]
-    [InlineData(256, "kestrel")]
-    public async Task Members_survive_and_serve_steady_clients(int mebibytes, string transport)
+    [InlineData(128, true)]
+    [InlineData(256, false)]
+    [InlineData(256, true)]
+    public Task Members_survive_and_serve_steady_clients(int mebibytes, bool usesOtherTransport) =>
+        OverloadAsync(mebibytes, s_transports[usesOtherTransport ? 1 : 0]);
+
+    private async Task OverloadAsync(int mebibytes, string transport)
     {
         ServerTarget.RequireNative();
         int seed = TestSeed.Next($"{mebibytes} {transport}");
         output.WriteLine($"seed {seed}");
-        await using var cluster = new LimitedCluster(mebibytes, transport);
-        await cluster.StartAsync();
+        await using var cluster = await ProcessCluster.StartAsync(new()
+        {
+            Target = ServerTarget.UnderTest with { Transport = transport },
+            HasTls = true, HasAuthentication = true, MemoryMebibytes = mebibytes,
+            Flags = ["--enable-v2", "--election-timeout=5000", $"--quota-backend-bytes={8L << 30}"],
+        });
+        _members = [.. cluster.Members.Select(member => new LimitedMember(member, (long)mebibytes << 20))];
+        output.WriteLine(cluster.Members[0].Cgroup is null ? "limited by the heap size" : "limited by a cgroup");
         // Canceling thousands of calls occupies threads for seconds, which must not delay the steady clients.
         ThreadPool.GetMinThreads(out int workers, out int ports);
         ThreadPool.SetMinThreads(Math.Max(workers, 8), ports);
@@ -54,17 +76,13 @@ public sealed class OverloadTests(ITestOutputHelper output)
         finally
         {
             ThreadPool.SetMinThreads(workers, ports);
-            output.WriteLine($"peak anonymous memory: {Peaks(cluster)}");
+            output.WriteLine($"peak anonymous memory: {Peaks}");
             await File.WriteAllLinesAsync(Path.Combine(cluster.Logs, "clients.log"), _log.Notes);
         }
     }
 
-    private static string Peaks(LimitedCluster cluster) =>
-        string.Join(", ", cluster.Members.Select(static member => member.PeakBytes >> 20)) + " MiB";
-
     /// <summary>Runs work while checking the members and clients, and cancels it as soon as a check fails.</summary>
-    private static async Task SuperviseAsync(
-        LimitedCluster cluster, SteadyClients? steady, Func<CancellationToken, Task> work)
+    private async Task SuperviseAsync(SteadyClients? steady, Func<CancellationToken, Task> work)
     {
         using var stop = new CancellationTokenSource();
         using var timer = new PeriodicTimer(TimeSpan.FromMilliseconds(50));
@@ -74,7 +92,7 @@ public sealed class OverloadTests(ITestOutputHelper output)
             for (bool isDone = false; !isDone; await timer.WaitForNextTickAsync())
             {
                 isDone = working.IsCompleted;
-                await Task.WhenAll(cluster.Members.Select(static member => member.CheckAsync()));
+                await Task.WhenAll(_members.Select(static member => member.CheckAsync()));
                 await (steady?.CheckAsync() ?? Task.CompletedTask);
             }
 
@@ -87,18 +105,18 @@ public sealed class OverloadTests(ITestOutputHelper output)
         }
     }
 
-    private async Task RunAsync(LimitedCluster cluster, int seed)
+    private async Task RunAsync(ProcessCluster cluster, int seed)
     {
         var data = new LoadData();
-        await data.CreateAsync(cluster.Endpoints);
+        await data.CreateAsync(cluster.RootEndpoints);
         var crowd = new Crowd(cluster, Wanted(LoadCatalog.All(data)), data.Token);
         var idle = await BudgetsAsync(cluster);
-        await using (var steady = new SteadyClients(cluster.Endpoints, _log))
+        await using (var steady = new SteadyClients(cluster.RootEndpoints, _log))
         {
             await steady.StartAsync(data);
             try
             {
-                await SuperviseAsync(cluster, steady, stop => LoadAsync(cluster, crowd, steady, seed, stop));
+                await SuperviseAsync(steady, stop => LoadAsync(cluster, crowd, steady, seed, stop));
             }
             finally
             {
@@ -106,41 +124,41 @@ public sealed class OverloadTests(ITestOutputHelper output)
             }
         }
 
-        Enter(cluster, "return to idle");
-        await SuperviseAsync(cluster, null, _ => ReturnToIdleAsync(cluster, idle));
+        Enter("return to idle");
+        await SuperviseAsync(null, _ => ReturnToIdleAsync(cluster, idle));
     }
 
     private async Task LoadAsync(
-        LimitedCluster cluster, Crowd crowd, SteadyClients steady, int seed, CancellationToken stop)
+        ProcessCluster cluster, Crowd crowd, SteadyClients steady, int seed, CancellationToken stop)
     {
         double shortages = await ShortagesAsync(cluster);
         long start = Stopwatch.GetTimestamp();
         foreach (LoadPhase phase in LoadPhase.Plan(seed, _seconds, _clients, crowd.Kinds))
         {
             stop.ThrowIfCancellationRequested();
-            Enter(cluster, phase.ToString());
+            Enter(phase.ToString());
             await crowd.RunAsync(phase, stop);
         }
 
         bool isFull = _kinds.Length == 0 && _clients >= UsualClients && _seconds >= UsualSeconds;
         Assert.True(crowd.Successes > (isFull ? 100 : 0), $"only {crowd.Successes} requests succeeded");
         Assert.True(!isFull || steady.WereServedAfter(start), "a steady client was not served during the load");
-        Enter(cluster, "requests after the load");
-        await Task.WhenAll(cluster.Endpoints.All
+        Enter("requests after the load");
+        await Task.WhenAll(cluster.RootEndpoints.All
             .Select((url, i) => crowd.ProbeAsync(url, i == 0 ? HttpVersion.Version11 : HttpVersion.Version20, stop))
             .Append(steady.VerifyAsync(stop)));
         Assert.True(!isFull || await ShortagesAsync(cluster) > shortages, "the load did not reach the budget");
     }
 
-    private static Task<Dictionary<string, double>[]> BudgetsAsync(LimitedCluster cluster) =>
-        Task.WhenAll(cluster.Members.Select(member => member.BudgetAsync(cluster.Security.Root)));
+    private Task<Dictionary<string, double>[]> BudgetsAsync(ProcessCluster cluster) =>
+        Task.WhenAll(_members.Select(member => member.BudgetAsync(cluster.Security.Root)));
 
-    private static async Task<double> ShortagesAsync(LimitedCluster cluster) =>
+    private async Task<double> ShortagesAsync(ProcessCluster cluster) =>
         (await BudgetsAsync(cluster)).SelectMany(static budget => budget)
             .Where(static metric => metric.Key is "waits_total" or "rejections_total" or "closed_connections_total")
             .Sum(static metric => metric.Value);
 
-    private async Task ReturnToIdleAsync(LimitedCluster cluster, Dictionary<string, double>[] idle)
+    private async Task ReturnToIdleAsync(ProcessCluster cluster, Dictionary<string, double>[] idle)
     {
         Assert.True(idle[0].ContainsKey("bytes"), "the server has no memory budget");
         var now = idle;
@@ -148,7 +166,7 @@ public sealed class OverloadTests(ITestOutputHelper output)
         {
             await Deadline.UntilAsync(
                 async () => (now = await BudgetsAsync(cluster)).Zip(idle).All(IsNearIdle),
-                LimitedCluster.Patience,
+                LimitedMember.Patience,
                 "the budget's usage to return to near idle");
         }
         finally
@@ -171,10 +189,10 @@ public sealed class OverloadTests(ITestOutputHelper output)
             all, request => onlyExcludes ? !_kinds.Contains("-" + request.Kind) : _kinds.Contains(request.Kind));
     }
 
-    private void Enter(LimitedCluster cluster, string phase)
+    private void Enter(string phase)
     {
         _phase = phase;
         _log.Note(phase);
-        Console.Error.WriteLine($"{DateTime.UtcNow:HH:mm:ss} {phase} (peaks so far: {Peaks(cluster)})");
+        Console.Error.WriteLine($"{DateTime.UtcNow:HH:mm:ss} {phase} (peaks so far: {Peaks})");
     }
 }

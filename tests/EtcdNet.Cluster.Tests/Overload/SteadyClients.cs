@@ -44,7 +44,7 @@ internal sealed class SteadyClients(Endpoints endpoints, CallLog log) : IAsyncDi
         _running.Add(WriteAsync(_clients[0], _stop.Token));
         _running.Add(data.CompactAsync(_clients[1], SeenRevision, _stop.Token));
         _running.Add(LoadData.WriteEventsAsync(Connect("events"), _stop.Token));
-        await Deadline.UntilAsync(() => Task.FromResult(WereServedAfter(0)), LimitedCluster.Patience);
+        await Deadline.UntilAsync(() => Task.FromResult(WereServedAfter(0)), LimitedMember.Patience);
     }
 
     /// <summary>Returns whether every lease was renewed and every watch got an event after a timestamp.</summary>
@@ -59,7 +59,7 @@ internal sealed class SteadyClients(Endpoints endpoints, CallLog log) : IAsyncDi
         if (_leases.Exists(static lease => lease.HasEnded) || _watches.Exists(static watch => watch.WasLost))
             Assert.Fail($"a lease or watch was lost: {Array.Find(log.Notes, static note => note.Contains("LOST"))}");
         Assert.True(_renewalGap.TotalSeconds < LeaseSeconds, "a lease was not renewed within its TTL");
-        Assert.True(_eventGap < LimitedCluster.Patience, "a watch or its writer hangs");
+        Assert.True(_eventGap < LimitedMember.Patience, "a watch or its writer hangs");
     }
 
     /// <summary>Requires that the leases still exist, and that each watch got every write once and in order.</summary>
@@ -70,7 +70,7 @@ internal sealed class SteadyClients(Endpoints endpoints, CallLog log) : IAsyncDi
         await Deadline.UntilAsync(
             () => Task.FromResult(
                 stop.IsCancellationRequested || (WereServedAfter(now) && SeenRevision() >= written[^1].Revision)),
-            LimitedCluster.Patience);
+            LimitedMember.Patience);
         _watches.ForEach(watch => watch.Events.TakeAndCompare(written[^1].Revision, written));
     }
 

@@ -3,12 +3,14 @@ using EtcdNet.Protocol;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.V3lockpb;
 using EtcdNet.Testing.Clients;
+using EtcdNet.Testing.Clusters;
 using EtcdNet.Testing.Processes;
 using Google.Protobuf;
 
 namespace EtcdNet.Cluster.Tests.Policies;
 
 /// <summary>Tests the policy file on three members, across a leader change, a restart and reloads.</summary>
+[Trait("tier", "default")]
 public sealed class PolicyClusterTests
 {
     private const string Quota = "quotas: [{prefix: q/, keys: 2}]\n";
@@ -22,8 +24,8 @@ public sealed class PolicyClusterTests
         string path = directory.At("policy.yml");
         await File.WriteAllTextAsync(path, Quota + "anonymous: {watches: 1, leases: 1}\n");
         // The writes cannot be retried, so the long timeout prevents unplanned elections on a busy machine.
-        await using ProcessCluster cluster = await ProcessCluster.OnLoopbackAsync(
-            3, "--etcdnet-policy-file", path, "--enable-v2", "--election-timeout=5000");
+        await using ProcessCluster cluster = await ProcessCluster.StartAsync(
+            new() { Flags = ["--etcdnet-policy-file", path, "--enable-v2", "--election-timeout=5000"] });
         ClusterMember first = await cluster.LeaderAsync();
         ClusterMember second = cluster.Members.First(member => member != first);
         using var client = new EtcdClient(first.Server.ClientUrl);

@@ -6,6 +6,7 @@ namespace EtcdNet.Conformance.Budgets;
 /// Limits the allocated bytes and thread wakeups per request. Unlike timings, these counts barely depend on machine
 /// load. Lower a budget whenever a change reduces the cost.
 /// </summary>
+[Trait("tier", "default")]
 public sealed class RequestBudgetTests(BudgetServer server) : IClassFixture<BudgetServer>
 {
     private const int Requests = 3000;

@@ -10,7 +10,6 @@ namespace EtcdNet.Conformance.Commands;
 /// <summary>
 /// Tests that a real etcd starts from a stopped member's exported data, with the same member and cluster IDs.
 /// </summary>
-[Trait("load", "idle")]
 public sealed class ExportTests : IDisposable
 {
     private static readonly TimeSpan s_limit = TimeSpan.FromSeconds(60);

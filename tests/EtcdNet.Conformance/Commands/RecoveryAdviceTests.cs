@@ -8,7 +8,6 @@ using EtcdNet.Testing.Processes;
 namespace EtcdNet.Conformance.Commands;
 
 /// <summary>Damages a member's WAL and follows the advice in the resulting error message.</summary>
-[Trait("load", "idle")]
 public sealed class RecoveryAdviceTests : IAsyncLifetime, IDisposable
 {
     private const string Value = "acknowledged";

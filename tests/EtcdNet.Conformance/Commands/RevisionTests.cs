@@ -12,7 +12,6 @@ namespace EtcdNet.Conformance.Commands;
 /// <summary>
 /// Tests point-in-time recovery from a backup and the archived log, for example to just before an accidental delete.
 /// </summary>
-[Trait("load", "idle")]
 public sealed partial class RevisionTests : IDisposable
 {
     private readonly TempDirectory _directory = new();

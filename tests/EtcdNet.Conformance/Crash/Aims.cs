@@ -1,3 +1,4 @@
+using EtcdNet.Testing.Load;
 using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Conformance.Crash;
@@ -158,8 +159,8 @@ internal sealed class DuringRecovery() : Aim("during recovery")
         for (int i = round.Random.Next(1, 3); i > 0; i--)
         {
             round.Server.Launch();
-            using var moment = new PeriodicTimer(TimeSpan.FromMilliseconds(round.Random.Next(1, 2 + (int)StartTime.TotalMilliseconds)));
-            await moment.WaitForNextTickAsync();
+            await SimulatedDelay.PassAsync(
+                TimeSpan.FromMilliseconds(round.Random.Next(1, 2 + (int)StartTime.TotalMilliseconds)));
             bool ready = round.Server.IsReady;
             await round.Server.KillAsync();
             Starts++;

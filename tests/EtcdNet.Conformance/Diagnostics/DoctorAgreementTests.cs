@@ -1,12 +1,12 @@
 using EtcdNet.Conformance.Commands;
 using EtcdNet.Protocol.Etcdnetpb;
+using EtcdNet.Testing.Clusters;
 using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Conformance.Diagnostics;
 
 /// <summary>The doctor with members that differ in their versions or their data.</summary>
 [Trait("needs", "tools")]
-[Trait("load", "idle")]
 public sealed class DoctorAgreementTests
 {
     private const string NoStateCheck = "--etcdnet-state-check-interval=0";
@@ -14,19 +14,19 @@ public sealed class DoctorAgreementTests
     [Fact]
     public async Task A_mixed_cluster_has_equal_hashes_and_version_skew_until_it_is_migrated()
     {
-        await using var cluster = new DoctorCluster("etcdnet", 3);
-        cluster.Targets[2] = DoctorClient.Target("etcd");
+        await using var cluster = await ProcessCluster.CreateAsync(new() { Target = ServerTarget.EtcdNet });
+        cluster.Members[2].Target = DoctorClient.Target("etcd");
         await cluster.StartAllAsync();
         await cluster.EtcdctlAsync("put key value");
 
         await cluster.Doctor.UntilAsync("hash", "ok", "3 members agree");
         await cluster.Doctor.CureAsync("mixed-products", async fix =>
         {
-            Assert.Contains($"etcd {cluster.Targets[2].Version} on m2", fix.Finding.Measured, StringComparison.Ordinal);
+            Assert.Contains($"etcd {cluster.Members[2].Target.Version} on m2", fix.Finding.Measured);
             await fix.RunAsync();
             await cluster[2].TerminateAsync();
-            cluster.Targets[2] = cluster.Targets[0];
-            await cluster.StartAsync(2);
+            cluster.Members[2].Target = cluster.Members[0].Target;
+            await cluster.Members[2].StartAsync();
         });
         await cluster.Doctor.UntilAsync("version-skew", "ok");
     }
@@ -34,16 +34,17 @@ public sealed class DoctorAgreementTests
     [SkippableFact]
     public async Task An_unfinished_upgrade_is_reported()
     {
-        await using var cluster = new DoctorCluster("etcd", 2);
-        cluster.Targets[1] = ServerTarget.Installed;
-        Skip.If(cluster.Targets[1].Version >= cluster.Targets[0].Version, "needs an older etcd in /usr/bin");
+        await using var cluster = await ProcessCluster.CreateAsync(new() { Target = ServerTarget.Oracle, Size = 2 });
+        cluster.Members[1].Target = ServerTarget.Installed;
+        Skip.If(
+            cluster.Members[1].Target.Version >= cluster.Members[0].Target.Version, "needs an older etcd in /usr/bin");
         await cluster.StartAllAsync();
 
         await cluster.Doctor.CureAsync("mixed-versions", async fix =>
         {
             await fix.RunAsync();
-            cluster.Targets[1] = cluster.Targets[0];
-            await cluster.StartAsync(1);
+            cluster.Members[1].Target = cluster.Members[0].Target;
+            await cluster.Members[1].StartAsync();
         });
         await cluster.Doctor.UntilAsync("version-skew", "ok");
     }
@@ -52,7 +53,7 @@ public sealed class DoctorAgreementTests
     [MemberData(nameof(DoctorClient.Products), MemberType = typeof(DoctorClient))]
     public async Task A_member_that_was_restored_from_another_snapshot_raises_an_alarm_and_is_removed(string product)
     {
-        await using var cluster = new DoctorCluster(product, 3);
+        await using var cluster = await ProcessCluster.CreateAsync(new() { Target = DoctorClient.Target(product) });
         await FormDivergedAsync(cluster);
         await cluster.StartAllAsync(
             ["--experimental-corrupt-check-time=2s", .. product == "etcd" ? (string[])[] : [NoStateCheck]]);
@@ -75,7 +76,7 @@ public sealed class DoctorAgreementTests
     [Fact]
     public async Task A_member_that_has_stopped_serving_is_replaced()
     {
-        await using var cluster = new DoctorCluster("etcdnet", 3);
+        await using var cluster = await ProcessCluster.CreateAsync(new() { Target = ServerTarget.EtcdNet });
         await FormDivergedAsync(cluster);
         await cluster.StartAllAsync("--etcdnet-state-check-interval=1s");
         var doctor = new DoctorClient("--endpoints", cluster[0].Endpoint, "--command-timeout=2s");
@@ -86,9 +87,9 @@ public sealed class DoctorAgreementTests
             await cluster.EtcdctlAsync(fix.Finding.Fix.Split('\'').Single(
                 static part => part.StartsWith("etcdnet member remove", StringComparison.Ordinal))["etcdnet ".Length..],
                 done: "not found");
-            await cluster.StopAsync(2, wipe: true);
+            await cluster.Members[2].WipeAsync();
             await cluster.EtcdctlAsync($"member add m2 --peer-urls {cluster.Places[2].PeerUrl}", done: "already exist");
-            await cluster.StartAsync(2, "--initial-cluster-state=existing");
+            await cluster.Members[2].StartAsync("--initial-cluster-state=existing");
         });
         await doctor.UntilAsync("hash", "ok", "3 members agree");
     }
@@ -96,17 +97,17 @@ public sealed class DoctorAgreementTests
     [Fact]
     public async Task Without_an_agreeing_majority_the_cluster_is_restored_from_one_member()
     {
-        await using var cluster = new DoctorCluster("etcdnet", 3);
+        await using var cluster = await ProcessCluster.CreateAsync(new() { Target = ServerTarget.EtcdNet });
         await FormDivergedAsync(cluster);
-        cluster.Targets[2] = DoctorClient.Target("etcd");
-        await Task.WhenAll(cluster.StartAsync(0, NoStateCheck), cluster.StartAsync(2));
+        cluster.Members[2].Target = DoctorClient.Target("etcd");
+        await Task.WhenAll(cluster.Members[0].StartAsync(NoStateCheck), cluster.Members[2].StartAsync());
 
         // The command of this finding runs the doctor, which now finds the difference within one version.
         await cluster.Doctor.CureAsync("hash-across-versions", async fix =>
         {
             await cluster[2].TerminateAsync();
-            cluster.Targets[2] = cluster.Targets[0];
-            await cluster.StartAsync(2, NoStateCheck);
+            cluster.Members[2].Target = cluster.Members[0].Target;
+            await cluster.Members[2].StartAsync(NoStateCheck);
             await cluster.Doctor.CureAsync("hash-without-majority", RestoreAsync);
             await fix.RunAsync();
         });
@@ -118,7 +119,7 @@ public sealed class DoctorAgreementTests
             await fix.RunAsync();
             await Task.WhenAll(cluster.Places.Select(async (place, index) =>
             {
-                await cluster.StopAsync(index, wipe: true);
+                await cluster.Members[index].WipeAsync();
                 await EtcdNetCommand.SucceedAsync(["snapshot", "restore", fix.At($"{overview.Members[0].Id:x}.db"),
                     "--data-dir", cluster.At(place.Name), .. EtcdNetCommand.FlagsOf(place)]);
             }));
@@ -127,9 +128,9 @@ public sealed class DoctorAgreementTests
     }
 
     /// <summary>Prepares members of which m2 has the same revision as the others, but a different value.</summary>
-    private static async Task FormDivergedAsync(DoctorCluster cluster)
+    private static async Task FormDivergedAsync(ProcessCluster cluster)
     {
-        ServerTarget etcd = DoctorClient.Target("etcd"), target = cluster.Targets[0];
+        ServerTarget etcd = DoctorClient.Target("etcd"), target = cluster.Members[0].Target;
         await Task.WhenAll(SaveAsync("right"), SaveAsync("wrong"));
         foreach (ServerPlace place in cluster.Places)
         {
@@ -143,10 +144,16 @@ public sealed class DoctorAgreementTests
         // EtcdNet members would not form a cluster from different snapshots, so they take over one that etcd formed.
         if (target.IsEtcdNet)
         {
-            Array.Fill(cluster.Targets, etcd);
+            Use(etcd);
             await cluster.StartAllAsync();
-            await Task.WhenAll(Enumerable.Range(0, 3).Select(index => cluster.StopAsync(index)));
-            Array.Fill(cluster.Targets, target);
+            await Task.WhenAll(Enumerable.Range(0, 3).Select(index => cluster.Members[index].StopAsync()));
+            Use(target);
+        }
+
+        void Use(ServerTarget program)
+        {
+            foreach (ClusterMember member in cluster.Members)
+                member.Target = program;
         }
 
         async Task SaveAsync(string value)

@@ -1,22 +1,22 @@
 using EtcdNet.Conformance.Commands;
 using EtcdNet.Protocol.Etcdnetpb;
 using EtcdNet.Testing.Certificates;
+using EtcdNet.Testing.Clusters;
 using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Conformance.Diagnostics;
 
 /// <summary>The doctor with members that run, but are stalled, cut off or out of its reach.</summary>
 [Trait("needs", "tools")]
-[Trait("load", "idle")]
 public sealed class DoctorAvailabilityTests
 {
     [Theory]
     [MemberData(nameof(DoctorClient.Products), MemberType = typeof(DoctorClient))]
     public async Task A_member_with_a_frozen_disk_is_named_although_it_does_not_know_the_token(string product)
     {
-        await using var cluster = new DoctorCluster(product, 3);
+        await using var cluster = await ProcessCluster.CreateAsync(new() { Target = DoctorClient.Target(product) });
         string latency = cluster.At("latency");
-        cluster.Places[2] = cluster.Places[2] with { Launcher = await DoctorTimingTests.SlowDiskAsync(latency) };
+        cluster.Members[2].Place = cluster.Places[2] with { Launcher = await DoctorTimingTests.SlowDiskAsync(latency) };
         await cluster.StartAllAsync("--bcrypt-cost=4");
         await cluster.EnableAuthenticationAsync();
         string[] flags = ["--user=root:secret", "--command-timeout=2s"];
@@ -45,7 +45,10 @@ public sealed class DoctorAvailabilityTests
     {
         using var authority = new TestCertificates(wishes: DoctorSecurityTests.ExpiringIn(400));
         using var foreign = new TestCertificates("foreign", wishes: DoctorSecurityTests.ExpiringIn(400));
-        await using var cluster = new DoctorCluster("etcdnet", 3, peerScheme: "https");
+        await using var cluster = await ProcessCluster.CreateAsync(new()
+        {
+            Target = ServerTarget.EtcdNet, Configure = static member => member.Place = member.Place.WithPeerTls(),
+        });
         for (int index = 0; index < 3; index++)
             await LaunchAsync(index, authority);
         DoctorClient doctor = cluster.Doctor, impatient = DoctorClient.Of(cluster[0], "--command-timeout=2s");
@@ -83,7 +86,7 @@ public sealed class DoctorAvailabilityTests
         Task LaunchAsync(int index, TestCertificates issuer)
         {
             Install(index, issuer);
-            return cluster.LaunchAsync(index, "--unsafe-no-fsync", "--peer-client-cert-auth",
+            return cluster.Members[index].LaunchAsync("--unsafe-no-fsync", "--peer-client-cert-auth",
                 "--peer-cert-file", cluster.At($"{index}.pem"), "--peer-key-file", cluster.At($"{index}.pem"),
                 "--peer-trusted-ca-file", authority.Authority);
         }
@@ -92,7 +95,7 @@ public sealed class DoctorAvailabilityTests
     [Fact]
     public async Task Endpoints_and_members_that_cannot_be_checked_are_errors()
     {
-        await using var cluster = new DoctorCluster("etcdnet", 3);
+        await using var cluster = await ProcessCluster.CreateAsync(new() { Target = ServerTarget.EtcdNet });
         await cluster.StartAllAsync();
         DoctorClient doctor = cluster.Doctor;
         string closed = $"127.0.0.1:{FreePorts.Take(1)[0]}";
@@ -104,17 +107,17 @@ public sealed class DoctorAvailabilityTests
             return fix.RunAsync();
         });
 
-        await cluster.StartAsync(2, "--advertise-client-urls", $"http://{closed}");
+        await cluster.Members[2].StartAsync("--advertise-client-urls", $"http://{closed}");
         await doctor.CureAsync("member-hidden", async fix =>
         {
             Assert.Equal("error", fix.Finding.Severity);
             await fix.RunAsync();
-            await cluster.StartAsync(2);
+            await cluster.Members[2].StartAsync();
         });
 
-        await cluster.StopAsync(2);
+        await cluster.Members[2].StopAsync();
         ServerPlace elsewhere = ServerPlace.OnLoopback("m2") with { Endpoint = cluster.Places[2].Endpoint };
-        await using ServerProcess stray = ServerProcess.Create(cluster.Targets[2], elsewhere);
+        await using ServerProcess stray = ServerProcess.Create(cluster.Members[2].Target, elsewhere);
         await stray.StartAsync();
         await File.WriteAllTextAsync(cluster.At("policy.yml"), "anonymous: {watches: 10}\n");
         string[] policy = ["--etcdnet-policy-file", cluster.At("policy.yml")];
@@ -122,7 +125,7 @@ public sealed class DoctorAvailabilityTests
         {
             await fix.RunAsync();
             await stray.KillAsync();
-            await cluster.StartAsync(2, policy);
+            await cluster.Members[2].StartAsync(policy);
         });
 
         await doctor.CureAsync("policy-missing", async fix =>
@@ -136,13 +139,13 @@ public sealed class DoctorAvailabilityTests
     [Fact]
     public async Task The_only_member_with_data_is_recovered_instead_of_removed()
     {
-        await using var cluster = new DoctorCluster("etcdnet", 3);
+        await using var cluster = await ProcessCluster.CreateAsync(new() { Target = ServerTarget.EtcdNet });
         await cluster.StartAllAsync();
         await cluster.EtcdctlAsync("put key value");
         for (int index = 0; index < 3; index++)
-            await cluster.StopAsync(index, wipe: index > 0);
-        await Task.WhenAll(cluster.StartAsync(1), cluster.StartAsync(2));
-        await cluster.LaunchAsync(0);
+            await (index > 0 ? cluster.Members[index].WipeAsync() : cluster.Members[index].StopAsync());
+        await Task.WhenAll(cluster.Members[1].StartAsync(), cluster.Members[2].StartAsync());
+        await cluster.Members[0].LaunchAsync();
         var doctor = new DoctorClient("--command-timeout=2s",
             "--endpoints", string.Join(',', cluster.Places.Select(static each => each.Endpoint)));
         await doctor.UntilAsync(static overview => overview.Members.All(static member => member.Error.Length == 0)
@@ -153,9 +156,9 @@ public sealed class DoctorAvailabilityTests
         {
             await fix.RunAsync();
             Assert.True(File.Exists(fix.At("copy-3.db")));
-            await Task.WhenAll(Enumerable.Range(0, 3).Select(index => cluster.StopAsync(index)));
+            await Task.WhenAll(Enumerable.Range(0, 3).Select(index => cluster.Members[index].StopAsync()));
             await EtcdNetCommand.SucceedAsync("recover", "--data-dir", cluster.At("m0"), "--yes");
-            await cluster.StartAsync(0);
+            await cluster.Members[0].StartAsync();
             fix.Doctor = cluster.Doctor;
         });
         Assert.Contains("value", await EtcdNetCommand.RetryAsync("get", "key", "--endpoints", cluster[0].Endpoint),

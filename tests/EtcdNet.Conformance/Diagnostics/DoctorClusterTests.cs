@@ -1,15 +1,14 @@
-using EtcdNet.Conformance.EtcdCtl;
 using EtcdNet.Protocol;
 using EtcdNet.Protocol.Etcdnetpb;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Testing.Clients;
+using EtcdNet.Testing.Clusters;
 using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Conformance.Diagnostics;
 
 /// <summary>Status and doctor in clusters that are healthy, grow, or lose members.</summary>
 [Trait("needs", "tools")]
-[Trait("load", "idle")]
 public sealed class DoctorClusterTests
 {
     private static readonly string[] s_checks =
@@ -22,11 +21,12 @@ public sealed class DoctorClusterTests
 
     [Theory]
     [MemberData(nameof(DoctorClient.Products), MemberType = typeof(DoctorClient))]
+    [Trait("tier", "default")]
     public async Task A_healthy_cluster_has_no_errors_and_repeated_leader_changes_are_reported(string product)
     {
         ServerTarget target = DoctorClient.Target(product);
         // On a busy disk, fsyncs would cause elections.
-        await using var group = new DoctorCluster(product, 3);
+        await using var group = await ProcessCluster.CreateAsync(new() { Target = DoctorClient.Target(product) });
         await group.StartAllAsync("--unsafe-no-fsync");
         var doctor = DoctorClient.Of(group[0]);
         OverviewResponse healthy = await doctor.UntilHealthyAsync();
@@ -66,7 +66,8 @@ public sealed class DoctorClusterTests
     [MemberData(nameof(DoctorClient.Products), MemberType = typeof(DoctorClient))]
     public async Task Failed_members_and_a_lost_quorum_are_reported_until_the_members_return(string product)
     {
-        await using ServerGroup group = await ServerGroup.StartAsync(DoctorClient.Target(product), 3);
+        await using ProcessCluster group =
+            await ProcessCluster.StartAsync(new() { Target = DoctorClient.Target(product) });
         var doctor = DoctorClient.Of(group[0]);
         var impatient = DoctorClient.Of(group[0], "--command-timeout=2s");
         await doctor.UntilHealthyAsync();
@@ -111,14 +112,14 @@ public sealed class DoctorClusterTests
     [Fact]
     public async Task The_suggested_commands_grow_one_member_to_three()
     {
-        await using var cluster = new DoctorCluster("etcdnet", 3);
+        await using var cluster = await ProcessCluster.CreateAsync(new() { Target = ServerTarget.EtcdNet });
         string[] peers = cluster.Places[0].InitialCluster.Split(',');
         for (int index = 0; index < 3; index++)
         {
             string initial = string.Join(',', peers[..(index + 1)]);
-            cluster.Places[index] = cluster.Places[index] with { InitialCluster = initial };
+            cluster.Members[index].Place = cluster.Places[index] with { InitialCluster = initial };
         }
-        await cluster.StartAsync(0);
+        await cluster.Members[0].StartAsync();
         DoctorClient doctor = cluster.Doctor;
         // The long wait leaves the promotion to the suggested command.
         string[] flags =
@@ -126,28 +127,21 @@ public sealed class DoctorClusterTests
 
         await doctor.CureAsync(
             "voter-to-add", fix => fix.RunAsync(("NAME", "m1"), ("PEER_URL", cluster.Places[1].PeerUrl)));
-        await cluster.StartAsync(1, flags);
+        await cluster.Members[1].StartAsync(flags);
         await doctor.CureAsync("learner-ready");
-        await cluster.StartAsync(0, flags);
+        await cluster.Members[0].StartAsync(flags);
         await doctor.CureAsync(
             "voter-to-add", fix => fix.RunAsync(("NAME", "m2"), ("PEER_URL", cluster.Places[2].PeerUrl)));
         await doctor.CureAsync("promotion-blocked member-down", async fix =>
         {
             await fix.RunAsync();
-            await cluster.StartAsync(2, flags);
+            await cluster.Members[2].StartAsync(flags);
         });
         await doctor.CureAsync("voter-to-promote");
         await doctor.UntilAsync("fault-tolerance", "ok", "tolerates 1 failure");
     }
 
-    internal static ServerPlace[] Places()
-    {
-        ServerPlace[] places = [.. Enumerable.Range(0, 3).Select(static index => ServerPlace.OnLoopback($"m{index}"))];
-        string cluster = string.Join(',', places.Select(static place => place.InitialCluster));
-        return [.. places.Select(place => place with { InitialCluster = cluster })];
-    }
-
-    private static async Task<bool> TryMoveLeaderAsync(DoctorCluster group, OverviewResponse overview)
+    private static async Task<bool> TryMoveLeaderAsync(ProcessCluster group, OverviewResponse overview)
     {
         string leader = overview.Members.First(static member => member.Role == "leader").Name;
         using var client = new EtcdClient(group[leader[1] - '0'].ClientUrl);

@@ -1,5 +1,5 @@
 using EtcdNet.Conformance.Commands;
-using EtcdNet.Conformance.EtcdCtl;
+using EtcdNet.Testing.Clusters;
 using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Conformance.Diagnostics;
@@ -48,19 +48,18 @@ public sealed class DoctorHistoryTests
             await EtcdNetCommand.RetryAsync("put", "key", "value", "--endpoints", source.Endpoint);
             await EtcdNetCommand.SucceedAsync("snapshot", "save", directory.At("db"), "--endpoints", source.Endpoint);
         }
-        ServerPlace[] places = DoctorClusterTests.Places();
-        foreach (ServerPlace place in places)
+        await using var group = await ProcessCluster.CreateAsync(new() { Target = target });
+        foreach (ServerPlace place in group.Places)
         {
             string[] bump = place.Name == "m2" ? ["--bump-revision=1000", "--mark-compacted"] : [];
             CommandResult restored = await Command.RunAsync(EtcdNetCommand.EtcdUtl,
             [
-                "snapshot", "restore", directory.At("db"), "--data-dir", directory.At(place.Name),
+                "snapshot", "restore", directory.At("db"), "--data-dir", group.At(place.Name),
                 .. EtcdNetCommand.FlagsOf(place), .. bump,
             ]);
             Assert.True(restored.ExitCode == 0, restored.Error);
         }
-        await using ServerGroup group = await ServerGroup.StartAsync(
-            places.Select(place => ServerProcess.Create(target, place, directory.At(place.Name))));
+        await group.StartAllAsync();
 
         await UntilErrorAsync("divergence", "The revisions have diverged", group[0]);
     }

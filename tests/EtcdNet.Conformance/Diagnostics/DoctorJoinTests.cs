@@ -1,3 +1,4 @@
+using EtcdNet.Testing.Clusters;
 using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Conformance.Diagnostics;
@@ -9,10 +10,10 @@ public sealed class DoctorJoinTests
     [Fact]
     public async Task Waiting_members_say_what_they_wait_for()
     {
-        await using var cluster = new DoctorCluster("etcdnet", 3);
+        await using var cluster = await ProcessCluster.CreateAsync(new() { Target = ServerTarget.EtcdNet });
         string[] flags = await FlagsAsync(cluster, string.Join(',', cluster.Places.Select(static p => p.PeerUrl)));
-        await cluster.LaunchAsync(0, flags);
-        await cluster.LaunchAsync(1, flags);
+        await cluster.Members[0].LaunchAsync(flags);
+        await cluster.Members[1].LaunchAsync(flags);
         var doctor = new DoctorClient(
             "--endpoints", $"{cluster[0].Endpoint},{cluster[1].Endpoint}", "--user", "root:secret");
         var overview = await doctor.UntilAsync(all => all.Members.All(
@@ -28,20 +29,20 @@ public sealed class DoctorJoinTests
         await doctor.CureAsync("join-waiting", async fix =>
         {
             await fix.RunAsync();
-            await cluster.StartAsync(2, flags);
+            await cluster.Members[2].StartAsync(flags);
         });
     }
 
     [Fact]
     public async Task A_cluster_that_has_outgrown_its_list_gets_a_new_one()
     {
-        await using var cluster = new DoctorCluster("etcdnet", 3);
+        await using var cluster = await ProcessCluster.CreateAsync(new() { Target = ServerTarget.EtcdNet });
         string[] flags = await FlagsAsync(cluster, cluster.Places[0].PeerUrl);
-        await cluster.StartAsync(0, flags);
+        await cluster.Members[0].StartAsync(flags);
         await cluster.Doctor.CureAsync("voter-to-join", async fix =>
         {
-            await cluster.StartAsync(1, flags);
-            await cluster.StartAsync(2, flags);
+            await cluster.Members[1].StartAsync(flags);
+            await cluster.Members[2].StartAsync(flags);
             await fix.RunAsync();
         });
         await cluster.Doctor.CureAsync("join-list-short", async fix =>
@@ -49,11 +50,11 @@ public sealed class DoctorJoinTests
             await fix.RunAsync();
             flags = await FlagsAsync(cluster, fix.Exported["ETCD_ETCDNET_JOIN"]);
             for (int member = 0; member < 3; member++)
-                await cluster.StartAsync(member, flags);
+                await cluster.Members[member].StartAsync(flags);
         });
     }
 
-    private static async Task<string[]> FlagsAsync(DoctorCluster cluster, string list)
+    private static async Task<string[]> FlagsAsync(ProcessCluster cluster, string list)
     {
         await File.WriteAllTextAsync(cluster.At("token"), "the token of this test cluster");
         return ["--etcdnet-join", list, "--etcdnet-join-token-file", cluster.At("token")];

@@ -1,12 +1,12 @@
 using EtcdNet.Conformance.EtcdCtl;
 using EtcdNet.Testing.Certificates;
+using EtcdNet.Testing.Clusters;
 using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Conformance.Diagnostics;
 
 /// <summary>Status and doctor with authentication and TLS.</summary>
 [Trait("needs", "tools")]
-[Trait("load", "idle")]
 public sealed class DoctorSecurityTests
 {
     [Theory]
@@ -15,7 +15,7 @@ public sealed class DoctorSecurityTests
     {
         using var authority = new TestCertificates(wishes: ExpiringIn(400));
         string tlsUrl = $"https://127.0.0.1:{FreePorts.Take(1)[0]}";
-        await using ServerGroup group = await StartClusterAsync(product, authority, tlsUrl);
+        await using ProcessCluster group = await StartClusterAsync(product, authority, tlsUrl);
         var anonymous = DoctorClient.Of(group[0]);
         await anonymous.UntilAsync("open-access", "warning", "is needed on m0, m1, m2");
         CommandResult added = await Command.RunAsync(
@@ -116,17 +116,18 @@ public sealed class DoctorSecurityTests
     [MemberData(nameof(DoctorClient.Products), MemberType = typeof(DoctorClient))]
     public async Task Open_v2_keys_are_reported_although_v3_authentication_is_enabled(string product)
     {
-        await using var cluster = new DoctorCluster(product, 1);
-        await cluster.StartAsync(0, "--enable-v2", "--bcrypt-cost=4");
+        await using var cluster =
+            await ProcessCluster.CreateAsync(new() { Target = DoctorClient.Target(product), Size = 1 });
+        await cluster.Members[0].StartAsync("--enable-v2", "--bcrypt-cost=4");
         await cluster.EnableAuthenticationAsync();
         var root = DoctorClient.Of(cluster[0], "--user=root:secret");
         await root.CureAsync("v2-open", async fix =>
         {
             await fix.RunAsync();
-            await cluster.StartAsync(0);
+            await cluster.Members[0].StartAsync();
         });
 
-        await cluster.StartAsync(0, "--enable-v2", "--bcrypt-cost=4");
+        await cluster.Members[0].StartAsync("--enable-v2", "--bcrypt-cost=4");
         await root.CureAsync("v2-open", async fix =>
         {
             await fix.RunAsync();
@@ -147,10 +148,10 @@ public sealed class DoctorSecurityTests
         using var authority = new TestCertificates(wishes: ExpiringIn(400)) { CrlLifetime = TimeSpan.FromHours(-1) };
         (string certificate, string key) = authority.Issue("server", ExpiringIn(90));
         (string Certificate, string Key) client = authority.Issue("root", ExpiringIn(90));
-        await using var cluster = new DoctorCluster("etcdnet", 1);
+        await using var cluster = await ProcessCluster.CreateAsync(new() { Target = ServerTarget.EtcdNet, Size = 1 });
         string endpoint = cluster.Places[0].Endpoint, url = $"https://{endpoint}";
-        await cluster.StartAsync(
-            0, "--bcrypt-cost=4", "--advertise-client-urls", $"http://0.0.0.0:{new Uri(url).Port}");
+        await cluster.Members[0].StartAsync(
+            "--bcrypt-cost=4", "--advertise-client-urls", $"http://0.0.0.0:{new Uri(url).Port}");
         await cluster.EnableAuthenticationAsync();
         var secure = new DoctorClient(
             "--endpoints", url, "--cacert", authority.Authority, "--cert", client.Certificate, "--key", client.Key);
@@ -158,8 +159,8 @@ public sealed class DoctorSecurityTests
         await new DoctorClient("--endpoints", endpoint, "--user=root:secret").CureAsync("plaintext", async fix =>
         {
             await fix.RunAsync(("server.crt", certificate), ("server.key", key));
-            cluster.Places[0] = cluster.Places[0] with { Environment = fix.Exported };
-            await cluster.StartAsync(0, "--listen-client-urls", url, "--advertise-client-urls", url,
+            cluster.Members[0].Place = cluster.Places[0] with { Environment = fix.Exported };
+            await cluster.Members[0].StartAsync("--listen-client-urls", url, "--advertise-client-urls", url,
                 "--client-cert-auth", "--trusted-ca-file", authority.Authority,
                 "--client-crl-file", authority.Revoke());
             fix.Doctor = secure;
@@ -176,19 +177,19 @@ public sealed class DoctorSecurityTests
         new() { From = DateTimeOffset.UtcNow.AddDays(-10), To = DateTimeOffset.UtcNow.AddDays(days) };
 
     /// <summary>Starts three members that advertise plaintext URLs. The first also listens on a TLS URL.</summary>
-    private static Task<ServerGroup> StartClusterAsync(string product, TestCertificates authority, string tlsUrl)
+    private static Task<ProcessCluster> StartClusterAsync(string product, TestCertificates authority, string tlsUrl)
     {
-        ServerPlace[] places = [.. Enumerable.Range(0, 3).Select(static n => ServerPlace.OnLoopback($"m{n}"))];
-        string peers = string.Join(',', places.Select(static place => place.InitialCluster));
         (string certificate, string key) = authority.Issue("server", ExpiringIn(90));
-        // The test's writes cannot be repeated, so a busy disk must not cause timeouts or elections.
-        string[] common = ["--bcrypt-cost=4", "--unsafe-no-fsync"];
-        string[] withTls =
-        [
-            .. common, "--listen-client-urls", $"http://{places[0].Endpoint},{tlsUrl}",
-            "--cert-file", certificate, "--key-file", key,
-        ];
-        return ServerGroup.StartAsync(places.Select((place, n) => ServerProcess.Create(
-            DoctorClient.Target(product), place with { InitialCluster = peers }, null, n == 0 ? withTls : common)));
+        return ProcessCluster.StartAsync(new()
+        {
+            Target = DoctorClient.Target(product),
+            // The test's writes cannot be repeated, so a busy disk must not cause timeouts or elections.
+            Flags = ["--bcrypt-cost=4", "--unsafe-no-fsync"],
+            Configure = member => member.Flags.AddRange(member.Number > 0 ? [] :
+            [
+                "--listen-client-urls", $"http://{member.Place.Endpoint},{tlsUrl}",
+                "--cert-file", certificate, "--key-file", key,
+            ]),
+        });
     }
 }

@@ -2,13 +2,13 @@ using EtcdNet.Conformance.Faults;
 using EtcdNet.Protocol;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Testing.Clients;
+using EtcdNet.Testing.Clusters;
 using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Conformance.Diagnostics;
 
 /// <summary>The doctor names the cause of each NOSPACE alarm, and its fix makes writes work again.</summary>
 [Trait("needs", "tools")]
-[Trait("load", "idle")]
 public sealed class DoctorSpaceTests
 {
     private const long Quota = 8 << 20;
@@ -19,10 +19,11 @@ public sealed class DoctorSpaceTests
     [MemberData(nameof(DoctorClient.Products), MemberType = typeof(DoctorClient))]
     public async Task History_fragmentation_and_live_data_have_different_fixes(string product)
     {
-        await using var cluster = new DoctorCluster(product, 1);
+        await using var cluster =
+            await ProcessCluster.CreateAsync(new() { Target = DoctorClient.Target(product), Size = 1 });
         // Without batching, the size that etcd reports includes the last write.
         string[] flags = ["--backend-batch-limit=1", "--unsafe-no-fsync"];
-        await cluster.StartAsync(0, [.. flags, $"--quota-backend-bytes={Quota}"]);
+        await cluster.Members[0].StartAsync([.. flags, $"--quota-backend-bytes={Quota}"]);
         using var client = new EtcdClient(cluster[0].ClientUrl);
         DoctorClient doctor = cluster.Doctor;
         await doctor.UntilAsync("quota", "ok", "of its 8 MiB storage quota");
@@ -58,7 +59,7 @@ public sealed class DoctorSpaceTests
         await FillAsync(cluster, static number => $"key{number}", s_largeValue);
         await doctor.CureAsync("space-live-data", async fix =>
         {
-            await cluster.StartAsync(0, [.. flags, $"--quota-backend-bytes={2 * Quota}"]);
+            await cluster.Members[0].StartAsync([.. flags, $"--quota-backend-bytes={2 * Quota}"]);
             await doctor.CureAsync("space-available");
             await fix.RunAsync();
         });
@@ -68,12 +69,12 @@ public sealed class DoctorSpaceTests
     [Fact]
     public async Task A_full_memory_quota_is_named()
     {
-        await using var cluster = new DoctorCluster("etcdnet", 1);
-        await cluster.StartAsync(0, "--unsafe-no-fsync", "--etcdnet-memory-quota-bytes=1000000");
+        await using var cluster = await ProcessCluster.CreateAsync(new() { Target = ServerTarget.EtcdNet, Size = 1 });
+        await cluster.Members[0].StartAsync("--unsafe-no-fsync", "--etcdnet-memory-quota-bytes=1000000");
         await FillAsync(cluster, static number => $"{number}{s_largeValue[..8000]}", "");
         await cluster.Doctor.CureAsync("space-memory", async fix =>
         {
-            await cluster.StartAsync(0, "--etcdnet-memory-quota-bytes=4000000");
+            await cluster.Members[0].StartAsync("--etcdnet-memory-quota-bytes=4000000");
             await fix.RunAsync();
         });
         await AssertWritableAsync(cluster);
@@ -83,8 +84,8 @@ public sealed class DoctorSpaceTests
     public async Task A_disk_that_another_program_filled_is_named()
     {
         await using SmallDisk disk = await SmallDisk.MountAsync("size=128m");
-        await using var cluster = new DoctorCluster("etcdnet", 1);
-        await cluster.StartAsync(0, "--data-dir", disk.DataDirectory);
+        await using var cluster = await ProcessCluster.CreateAsync(new() { Target = ServerTarget.EtcdNet, Size = 1 });
+        await cluster.Members[0].StartAsync("--data-dir", disk.DataDirectory);
         for (int write = 0; write < 5; write++)
             await cluster.EtcdctlAsync("put key value");
         disk.FillWithBytes(left: 10 << 20);
@@ -98,7 +99,7 @@ public sealed class DoctorSpaceTests
         await AssertWritableAsync(cluster);
     }
 
-    private static async Task FillAsync(DoctorCluster cluster, Func<int, string> key, string value)
+    private static async Task FillAsync(ProcessCluster cluster, Func<int, string> key, string value)
     {
         using var client = new EtcdClient(cluster[0].ClientUrl);
         int number = 0;
@@ -117,7 +118,7 @@ public sealed class DoctorSpaceTests
         await cluster.Doctor.UntilAsync("alarms", "error", "The NOSPACE alarm is active for m0");
     }
 
-    private static async Task AssertWritableAsync(DoctorCluster cluster)
+    private static async Task AssertWritableAsync(ProcessCluster cluster)
     {
         await cluster.EtcdctlAsync("put key value");
         await cluster.Doctor.UntilHealthyAsync();

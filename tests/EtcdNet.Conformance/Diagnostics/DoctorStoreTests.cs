@@ -1,6 +1,7 @@
 using EtcdNet.Cluster.Tests.Faults;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Testing.Clients;
+using EtcdNet.Testing.Clusters;
 using EtcdNet.Testing.Processes;
 using Google.Protobuf;
 
@@ -8,7 +9,6 @@ namespace EtcdNet.Conformance.Diagnostics;
 
 /// <summary>The doctor with a full prefix, a long history, slow watchers and failing backups.</summary>
 [Trait("needs", "tools")]
-[Trait("load", "idle")]
 public sealed class DoctorStoreTests
 {
     private static readonly string s_largeValue = new('x', 32 << 10);
@@ -57,11 +57,11 @@ public sealed class DoctorStoreTests
     public async Task A_full_prefix_a_rejection_and_an_invalid_policy_file_are_reported_until_fixed()
     {
         using WallClocks clocks = await WallClocks.CreateAsync(1);
-        await using var cluster = new DoctorCluster("etcdnet", 1);
-        cluster.Places[0] = cluster.Places[0] with { Environment = clocks.EnvironmentOf(0) };
+        await using var cluster = await ProcessCluster.CreateAsync(new() { Target = ServerTarget.EtcdNet, Size = 1 });
+        cluster.Members[0].Place = cluster.Places[0] with { Environment = clocks.EnvironmentOf(0) };
         string path = cluster.At("policy.yml");
         await File.WriteAllTextAsync(path, "quotas: [{prefix: q/, keys: 2}]\n");
-        await cluster.StartAsync(0, "--etcdnet-policy-file", path);
+        await cluster.Members[0].StartAsync("--etcdnet-policy-file", path);
         using var client = new EtcdClient(cluster[0].ClientUrl);
         DoctorClient doctor = cluster.Doctor;
 
@@ -90,28 +90,28 @@ public sealed class DoctorStoreTests
     public async Task Missing_backups_a_gap_and_an_unusable_destination_are_reported_until_fixed()
     {
         using WallClocks clocks = await WallClocks.CreateAsync(1);
-        await using var cluster = new DoctorCluster("etcdnet", 1);
-        cluster.Places[0] = cluster.Places[0] with { Environment = clocks.EnvironmentOf(0) };
+        await using var cluster = await ProcessCluster.CreateAsync(new() { Target = ServerTarget.EtcdNet, Size = 1 });
+        cluster.Members[0].Place = cluster.Places[0] with { Environment = clocks.EnvironmentOf(0) };
         // Backups go through a link, so that the test can replace their directory atomically.
         (string link, string storage) = (cluster.At("backups"), cluster.At("storage"));
         Directory.CreateDirectory(storage);
         await LinkAsync(storage);
         string[] flags = ["--backup-interval=1h", "--backup-log", "--backup-dir", link];
-        await cluster.StartAsync(0);
+        await cluster.Members[0].StartAsync();
         DoctorClient doctor = cluster.Doctor;
         await doctor.CureAsync("no-backups", async fix =>
         {
             await fix.RunAsync();
-            await cluster.StartAsync(0, flags);
+            await cluster.Members[0].StartAsync(flags);
         });
         await doctor.UntilAsync("backup-age", "ok", "The newest backup");
         await doctor.UntilLineAsync("status", @"^m0 .* \d+ s ago$");
         await doctor.UntilAsync("backup-log", "ok", "The archived log is current");
 
-        await cluster.StopAsync(0);
+        await cluster.Members[0].StopAsync();
         foreach (string file in Directory.GetFiles(storage, "*.log"))
             File.Delete(file);
-        await cluster.StartAsync(0, flags);
+        await cluster.Members[0].StartAsync(flags);
         await doctor.CureAsync("archive-gap", async fix =>
         {
             await fix.RunAsync(("LOCATION", link));
@@ -119,7 +119,7 @@ public sealed class DoctorStoreTests
             clocks.Set(0, TimeSpan.FromMinutes(61));
         });
 
-        await cluster.StartAsync(0, [.. flags, "--backup-interval=1s"]);
+        await cluster.Members[0].StartAsync([.. flags, "--backup-interval=1s"]);
         await File.WriteAllTextAsync(cluster.At("file"), "");
         await LinkAsync(cluster.At("file"));
         await cluster.EtcdctlAsync("put key value");

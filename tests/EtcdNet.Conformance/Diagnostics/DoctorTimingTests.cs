@@ -1,20 +1,20 @@
 using EtcdNet.Cluster.Tests.Faults;
 using EtcdNet.Testing.Clients;
+using EtcdNet.Testing.Clusters;
 using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Conformance.Diagnostics;
 
 /// <summary>The doctor with slow links, slow disks and wrong clocks.</summary>
 [Trait("needs", "tools")]
-[Trait("load", "idle")]
 public sealed class DoctorTimingTests
 {
     [Fact]
     public async Task A_shifted_clock_and_a_slow_link_are_attributed_to_their_members()
     {
         using WallClocks clocks = await WallClocks.CreateAsync(1);
-        await using var group = new DoctorCluster("etcdnet", 3);
-        ServerPlace[] places = group.Places;
+        await using var group = await ProcessCluster.CreateAsync(new() { Target = ServerTarget.EtcdNet });
+        IReadOnlyList<ServerPlace> places = group.Places;
         await using var proxy = new DelayingProxy(new Uri(places[2].PeerUrl).Port, TimeSpan.FromMilliseconds(80));
         string cluster = places[0].InitialCluster.Replace(places[2].PeerUrl, proxy.Url, StringComparison.Ordinal);
         await StartAsync(index => index == 1 ? clocks.EnvironmentOf(0) : places[index].Environment);
@@ -46,8 +46,9 @@ public sealed class DoctorTimingTests
         Task StartAsync(Func<int, IReadOnlyDictionary<string, string>> environment) =>
             Task.WhenAll(Enumerable.Range(0, 3).Select(index =>
             {
-                places[index] = places[index] with { InitialCluster = cluster, Environment = environment(index) };
-                return group.StartAsync(index, index == 2 ? ["--initial-advertise-peer-urls", proxy.Url] : []);
+                group.Members[index].Place =
+                    places[index] with { InitialCluster = cluster, Environment = environment(index) };
+                return group.Members[index].StartAsync(index == 2 ? ["--initial-advertise-peer-urls", proxy.Url] : []);
             }));
     }
 

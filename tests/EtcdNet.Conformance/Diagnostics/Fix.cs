@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using EtcdNet.Protocol.Etcdnetpb;
+using EtcdNet.Testing.Load;
 using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Conformance.Diagnostics;
@@ -58,8 +59,7 @@ internal sealed class Fix(DoctorClient doctor, DoctorFinding[] findings) : IDisp
                 if (result.ExitCode == 0 || isValid || (changesMembers && IsGone(await Doctor.ExamineAsync())))
                     break;
                 Assert.True(watch.Elapsed < DoctorClient.Limit, $"{command}: {result.Error}{result.Output}");
-                using var pause = new PeriodicTimer(TimeSpan.FromMilliseconds(500));
-                await pause.WaitForNextTickAsync();
+                await SimulatedDelay.PassAsync(TimeSpan.FromMilliseconds(500));
             }
         }
         Exported = (File.Exists(At("env")) ? await File.ReadAllLinesAsync(At("env")) : [])

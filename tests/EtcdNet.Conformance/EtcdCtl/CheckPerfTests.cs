@@ -5,7 +5,7 @@ using EtcdNet.Testing.Processes;
 namespace EtcdNet.Conformance.EtcdCtl;
 
 /// <summary>Runs <c>etcdctl check perf</c>, which sends puts from 50 clients for a minute.</summary>
-[Trait("load", "idle")]
+[Trait("tier", "release")]
 public sealed partial class CheckPerfTests(ServerFixture fixture) : IClassFixture<ServerFixture>
 {
     [Fact]

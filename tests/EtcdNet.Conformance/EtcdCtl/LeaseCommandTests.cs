@@ -3,7 +3,6 @@ using EtcdNet.Testing.Processes;
 namespace EtcdNet.Conformance.EtcdCtl;
 
 /// <summary>Tests etcdctl's lease, lock and elect commands.</summary>
-[Trait("load", "idle")]
 public abstract class LeaseCommandTests(ServerFixture fixture, string program) : IClassFixture<ServerFixture>
 {
     private readonly EtcdCtlTool _etcdctl = new(fixture.Server, program);

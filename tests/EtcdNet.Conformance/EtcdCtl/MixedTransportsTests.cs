@@ -1,8 +1,10 @@
+using EtcdNet.Testing.Clusters;
 using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Conformance.EtcdCtl;
 
 /// <summary>A cluster whose members use different transports, as during a rolling change of the flag.</summary>
+[Trait("tier", "default")]
 public sealed class MixedTransportsTests
 {
     private static readonly string[] s_transports = ["kestrel", "epoll", "kestrel"];
@@ -10,14 +12,10 @@ public sealed class MixedTransportsTests
     [Fact]
     public async Task Members_with_different_transports_replicate_and_serve_old_clients()
     {
-        ServerPlace[] places = [.. s_transports.Select(static (transport, i) => ServerPlace.OnLoopback($"m{i}") with
+        await using ProcessCluster members = await ProcessCluster.StartAsync(new()
         {
-            Environment = new Dictionary<string, string> { ["ETCD_ETCDNET_TRANSPORT"] = transport },
-        })];
-        string cluster = string.Join(',', places.Select(static place => place.InitialCluster));
-        await using ServerGroup members = await ServerGroup.StartAsync(
-            places.Select(
-                place => ServerProcess.Create(ServerTarget.EtcdNet, place with { InitialCluster = cluster })));
+            Targets = [.. s_transports.Select(static transport => ServerTarget.EtcdNet with { Transport = transport })],
+        });
         foreach ((ServerProcess member, string transport) in members.Zip(s_transports))
         {
             Assert.Contains($"\"etcdnet-transport\":\"{transport}\"", member.Log, StringComparison.Ordinal);

@@ -1,4 +1,5 @@
 using System.Text.Json;
+using EtcdNet.Testing.Clusters;
 using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Conformance.EtcdCtl;
@@ -6,7 +7,6 @@ namespace EtcdNet.Conformance.EtcdCtl;
 /// <summary>
 /// Tests commands that need several members: cluster-wide queries, leadership transfer and adding a member.
 /// </summary>
-[Trait("load", "idle")]
 public sealed class ThreeMembersTests
 {
     private static readonly TimeSpan _patience = TimeSpan.FromSeconds(20);
@@ -14,7 +14,7 @@ public sealed class ThreeMembersTests
     [Fact]
     public async Task All_members_are_asked_and_the_leader_moves_and_a_learner_is_promoted()
     {
-        await using var members = await ServerGroup.StartAsync(3);
+        await using var members = await ProcessCluster.StartAsync(new());
         var first = new EtcdCtlTool(members[0], EtcdCtlPrograms.Newer);
         await first.RunAsync("put", "a", "1");
         var health = (await first.RunAsync("endpoint", "health", "--cluster", "-w", "json")).Trim();
@@ -29,7 +29,7 @@ public sealed class ThreeMembersTests
     private static async Task<List<uint>> HashesAsync(EtcdCtlTool etcdctl) =>
         [.. (await etcdctl.RunJsonAsync("endpoint", "hashkv", "--cluster")).EnumerateArray().Select(static e => e.GetProperty("HashKV").GetProperty("hash").GetUInt32())];
 
-    private static async Task MoveLeaderAsync(ServerGroup members, EtcdCtlTool first)
+    private static async Task MoveLeaderAsync(ProcessCluster members, EtcdCtlTool first)
     {
         var (leader, ids) = await LeaderAsync(first);
         var target = ids.First(i => i != leader);

@@ -108,5 +108,6 @@ public abstract class WatchCommandTests(ServerFixture fixture, string program) :
     public sealed class Debian(ServerFixture fixture) : WatchCommandTests(fixture, EtcdCtlPrograms.Debian);
 
     /// <summary>Runs the tests with the newer etcdctl.</summary>
+    [Trait("tier", "default")]
     public sealed class Newer(ServerFixture fixture) : WatchCommandTests(fixture, EtcdCtlPrograms.Newer);
 }

@@ -1,7 +1,7 @@
-using EtcdNet.Conformance.EtcdCtl;
 using EtcdNet.Protocol;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Testing.Clients;
+using EtcdNet.Testing.Clusters;
 using EtcdNet.Testing.Processes;
 using Google.Protobuf;
 
@@ -144,10 +144,11 @@ public sealed class SmallVolumeTests
     public async Task A_member_with_a_small_disk_raises_the_alarm_when_others_are_written_to()
     {
         await using var disk = await SmallDisk.MountAsync("size=100m");
-        var places = Enumerable.Range(0, 3).Select(static n => ServerPlace.OnLoopback($"m{n}")).ToList();
-        var all = string.Join(',', places.Select(static place => $"{place.Name}={place.PeerUrl}"));
-        await using var members = await ServerGroup.StartAsync(
-            places.Select((place, n) => ServerProcess.Create(ServerTarget.EtcdNet, place with { InitialCluster = all }, n == 2 ? disk.DataDirectory : null)));
+        await using var members = await ProcessCluster.StartAsync(new()
+        {
+            Target = ServerTarget.EtcdNet,
+            Configure = member => member.DataDirectory = member.Number == 2 ? disk.DataDirectory : member.DataDirectory,
+        });
         using var other = new EtcdClient(members[0].ClientUrl);
         using var small = new EtcdClient(members[2].ClientUrl);
         Assert.InRange(await FillAsync(other, "a"), 30, 100);

@@ -1,8 +1,8 @@
-using EtcdNet.Conformance.EtcdCtl;
 using EtcdNet.Protocol;
 using EtcdNet.Protocol.Etcdnetpb;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Testing.Clients;
+using EtcdNet.Testing.Clusters;
 using EtcdNet.Testing.Processes;
 using Google.Protobuf;
 
@@ -18,7 +18,7 @@ public sealed class InspectionClusterTests
     [Fact]
     public async Task The_overview_shows_failed_members_and_needs_no_leader()
     {
-        await using ServerGroup group = await ServerGroup.StartAsync(ServerTarget.EtcdNet, 3);
+        await using ProcessCluster group = await ProcessCluster.StartAsync(new() { Target = ServerTarget.EtcdNet });
         await UntilRolesAsync(group[0], "follower follower leader");
         await Deadline.UntilAsync(
             async () => Severity(await OverviewAsync(group[0], compareHashes: true), "hash") == "ok", s_limit);

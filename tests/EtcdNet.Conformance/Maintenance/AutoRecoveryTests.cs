@@ -1,15 +1,14 @@
-using EtcdNet.Conformance.EtcdCtl;
 using EtcdNet.Conformance.Observing;
 using EtcdNet.Protocol;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Testing.Clients;
+using EtcdNet.Testing.Clusters;
 using EtcdNet.Testing.Processes;
 using Google.Protobuf;
 
 namespace EtcdNet.Conformance.Maintenance;
 
 /// <summary>Automatic disarming and promotion on real members, with authentication and leader changes.</summary>
-[Trait("load", "idle")]
 public sealed class AutoRecoveryTests
 {
     private const string Blocked = "not clearing alarm NOSPACE";
@@ -33,7 +32,8 @@ public sealed class AutoRecoveryTests
     [Fact]
     public async Task New_leaders_clear_NOSPACE_and_promote_a_learner()
     {
-        await using ServerGroup group = await ServerGroup.StartAsync(ServerTarget.EtcdNet, 3, s_automatic);
+        await using ProcessCluster group =
+            await ProcessCluster.StartAsync(new() { Target = ServerTarget.EtcdNet, Flags = s_automatic });
         await EnableAuthAsync(group[0]);
         await FillAsync(group[0]);
         await UntilLoggedAsync(group, Blocked, "--quota-backend-bytes");
@@ -81,11 +81,11 @@ public sealed class AutoRecoveryTests
     [Trait("needs", "tools")]
     public async Task An_etcd_learner_is_promoted_and_etcd_members_block_the_disarm()
     {
-        ServerPlace[] places = [.. Enumerable.Range(0, 3).Select(static n => ServerPlace.OnLoopback($"m{n}"))];
-        string cluster = string.Join(',', places.Select(static place => $"{place.Name}={place.PeerUrl}"));
-        await using ServerGroup group = await ServerGroup.StartAsync(places.Select((place, n) => ServerProcess.Create(
-            n == 0 ? ServerTarget.Oracle : ServerTarget.EtcdNet, place with { InitialCluster = cluster }, null,
-            n == 0 ? s_common : s_automatic)));
+        await using ProcessCluster group = await ProcessCluster.StartAsync(new()
+        {
+            Targets = [ServerTarget.Oracle, ServerTarget.EtcdNet, ServerTarget.EtcdNet],
+            Configure = static member => member.Flags.AddRange(member.Target.IsEtcdNet ? s_automatic : s_common),
+        });
         await MoveLeaderAsync(group, group[1]);
         ServerPlace added = await AddLearnerAsync(group);
         await using ServerProcess learner = await JoinAsync(group, ServerTarget.Oracle, added, s_common);
@@ -110,19 +110,19 @@ public sealed class AutoRecoveryTests
 
     private static ByteString Key(string text) => ByteString.CopyFromUtf8(text);
 
-    private static bool HasLogged(ServerGroup group, string message, string reason) => group
+    private static bool HasLogged(ProcessCluster group, string message, string reason) => group
         .SelectMany(static member => member.Log.Split('\n'))
         .Any(line => line.Contains(message, StringComparison.Ordinal)
             && line.Contains(reason, StringComparison.Ordinal));
 
-    private static Task UntilLoggedAsync(ServerGroup group, string message, string reason) =>
+    private static Task UntilLoggedAsync(ProcessCluster group, string message, string reason) =>
         Deadline.UntilAsync(() => Task.FromResult(HasLogged(group, message, reason)), s_limit, $"{message}: {reason}");
 
     private static Task UntilScrapedAsync(ServerProcess member, Func<Scrape, bool> condition, string description) =>
         Deadline.UntilAsync(async () => condition(await Scrape.OfAsync(member.ClientUrl)), s_limit, description);
 
     private static async Task<ServerProcess> JoinAsync(
-        ServerGroup group, ServerTarget target, ServerPlace place, string[] flags)
+        ProcessCluster group, ServerTarget target, ServerPlace place, string[] flags)
     {
         string cluster = string.Join(',', group.Select(static member => $"{member.Name}={member.PeerUrl}"));
         var learner = ServerProcess.Create(
@@ -141,7 +141,7 @@ public sealed class AutoRecoveryTests
     }
 
     /// <summary>Waits until the leader's metric reports a member as a blocker.</summary>
-    private Task UntilBlockedAsync(ServerGroup group, string metric, ulong member, string reason)
+    private Task UntilBlockedAsync(ProcessCluster group, string metric, ulong member, string reason)
     {
         string series = $$"""{{metric}}{member="{{member:x}}",reason="{{reason}}"}""";
         return Deadline.UntilAsync(
@@ -149,7 +149,7 @@ public sealed class AutoRecoveryTests
             s_limit, series);
     }
 
-    private async Task<ServerPlace> AddLearnerAsync(ServerGroup group)
+    private async Task<ServerPlace> AddLearnerAsync(ProcessCluster group)
     {
         ServerPlace place = ServerPlace.OnLoopback("learner");
         var request = new MemberAddRequest { PeerURLs = { place.PeerUrl }, IsLearner = true };

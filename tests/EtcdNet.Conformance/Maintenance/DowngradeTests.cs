@@ -6,7 +6,6 @@ using DowngradeAction = EtcdNet.Protocol.Etcdserverpb.DowngradeRequest.Types.Dow
 namespace EtcdNet.Conformance.Maintenance;
 
 /// <summary>The storage version follows the cluster version through a downgrade and its cancellation.</summary>
-[Trait("load", "idle")]
 public sealed class DowngradeTests
 {
     private static readonly TimeSpan s_limit = TimeSpan.FromSeconds(60);

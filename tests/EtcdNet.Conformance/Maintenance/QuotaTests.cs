@@ -9,6 +9,7 @@ namespace EtcdNet.Conformance.Maintenance;
 /// <summary>
 /// Tests exceeding the quota and the standard recovery procedure. See "Quota" in docs/internals/etcd-semantics.md.
 /// </summary>
+[Trait("tier", "default")]
 public sealed class QuotaTests
 {
     private const int ValueBytes = 1 << 20;

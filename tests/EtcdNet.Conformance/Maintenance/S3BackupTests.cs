@@ -14,7 +14,6 @@ namespace EtcdNet.Conformance.Maintenance;
 /// Backups to S3 with settings from the environment. These tests need server processes: the AWS SDK reads the
 /// environment once per process, and it uses reflection that can fail in the native executable only.
 /// </summary>
-[Trait("load", "idle")]
 public sealed class S3BackupTests : IAsyncLifetime, IDisposable
 {
     private const string Saved = "saved and verified a backup";
@@ -217,6 +216,7 @@ public sealed class S3BackupTests : IAsyncLifetime, IDisposable
     }
 
     [Fact]
+    [Trait("tier", "default")]
     public async Task A_revert_reads_the_bucket()
     {
         ServerTarget.RequireEtcdNet();

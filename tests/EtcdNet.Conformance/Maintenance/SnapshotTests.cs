@@ -11,7 +11,6 @@ namespace EtcdNet.Conformance.Maintenance;
 /// <summary>
 /// Tests that etcd's tools can save and verify snapshots, and that a real etcd restores the same data from them.
 /// </summary>
-[Trait("load", "idle")]
 public sealed class SnapshotTests(ITestOutputHelper output) : IDisposable
 {
     private static readonly ByteString s_all = ByteString.CopyFrom(0);

@@ -1,14 +1,14 @@
-using EtcdNet.Conformance.EtcdCtl;
 using EtcdNet.Protocol;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Testing.Clients;
+using EtcdNet.Testing.Clusters;
 using EtcdNet.Testing.Processes;
 using Google.Protobuf;
 
 namespace EtcdNet.Conformance.Observing;
 
 /// <summary>Exercises most features on three members and a joining fourth, and reports which metrics changed.</summary>
-internal sealed class BusyCluster(ServerGroup members, ServerProcess joining)
+internal sealed class BusyCluster(ProcessCluster members, ServerProcess joining)
 {
     private static readonly TimeSpan _limit = TimeSpan.FromSeconds(60);
 
@@ -19,7 +19,7 @@ internal sealed class BusyCluster(ServerGroup members, ServerProcess joining)
     public static async Task<(HashSet<string> Declared, HashSet<string> Moved)> RunAsync(ServerTarget target)
     {
         string[] arguments = ["--snapshot-count", "100", "--experimental-snapshot-catchup-entries", "10", "--metrics", "extensive"];
-        await using var members = await ServerGroup.StartAsync(target, 3, arguments);
+        await using var members = await ProcessCluster.StartAsync(new() { Target = target, Flags = arguments });
         var place = ServerPlace.OnLoopback("m3");
         var cluster = string.Join(',', members.Select(static member => $"{member.Name}={member.PeerUrl}").Append($"{place.Name}={place.PeerUrl}"));
         await using var joining = ServerProcess.Create(target, place with { InitialCluster = cluster }, null, [.. arguments, "--initial-cluster-state", "existing"]);

@@ -6,7 +6,6 @@ namespace EtcdNet.Conformance.Observing;
 /// <summary>
 /// Checks that declared metrics are updated: every metric that changes on a real etcd must also change on EtcdNet.
 /// </summary>
-[Trait("load", "idle")]
 public sealed class MovedMetricsTests(ITestOutputHelper output)
 {
     private const string Tree = "the store has no pages of a tree to rebalance and spill";

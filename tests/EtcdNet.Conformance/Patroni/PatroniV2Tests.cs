@@ -1,5 +1,6 @@
 using System.Runtime.Versioning;
 using EtcdNet.Conformance.V2;
+using EtcdNet.Testing.Clusters;
 
 namespace EtcdNet.Conformance.Patroni;
 
@@ -12,8 +13,9 @@ public sealed class PatroniV2Tests
     [Fact]
     public async Task Patroni_fails_over_after_the_etcd_leader_is_killed()
     {
-        await using var etcd = new V2ClientCluster();
-        await using var cluster = new PatroniCluster(string.Join(',', await etcd.StartAsync()), null, null, v2: true);
+        await using var etcd = await ProcessCluster.StartAsync(new() { Flags = ["--enable-v2"] });
+        string endpoints = string.Join(',', await etcd.EndpointsFromLeaderAsync());
+        await using var cluster = new PatroniCluster(endpoints, null, null, v2: true);
         var (leader, standby) = await cluster.StartAsync();
         await cluster.WriteAsync(leader);
 

@@ -6,7 +6,6 @@ using EtcdNet.Testing.Processes;
 namespace EtcdNet.Conformance.Startup;
 
 /// <summary>Tests bootstrapping a cluster with v3 discovery, which etcd added in 3.6.</summary>
-[Trait("load", "idle")]
 public sealed class DiscoveryTests
 {
     public DiscoveryTests() => Skip.IfNot(ServerTarget.UnderTest.AtLeast(3, 6), "does not apply to etcd before 3.6");

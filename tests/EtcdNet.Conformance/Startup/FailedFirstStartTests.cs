@@ -10,7 +10,6 @@ namespace EtcdNet.Conformance.Startup;
 /// Tests that a failed first startup does not bootstrap a member. Otherwise the member would ignore the corrected
 /// configuration, and three members could form two healthy clusters.
 /// </summary>
-[Trait("load", "idle")]
 public sealed class FailedFirstStartTests
 {
     private static readonly TimeSpan s_limit = TimeSpan.FromSeconds(60);

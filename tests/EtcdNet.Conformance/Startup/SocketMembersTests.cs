@@ -1,11 +1,12 @@
-using EtcdNet.Conformance.EtcdCtl;
 using EtcdNet.Protocol;
 using EtcdNet.Testing.Clients;
+using EtcdNet.Testing.Clusters;
 using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Conformance.Startup;
 
 /// <summary>Tests a cluster whose members communicate over Unix sockets.</summary>
+[Trait("tier", "default")]
 public sealed class SocketMembersTests
 {
     [Fact]
@@ -15,8 +16,11 @@ public sealed class SocketMembersTests
         // The path contains spaces and is longer than a DNS label.
         string[] urls = [.. Enumerable.Range(0, 3).Select(number => $"unix://{directory.At($"a member that listens at its socket {number}")}")];
         string cluster = string.Join(',', urls.Select(static (url, number) => $"m{number}={url}"));
-        await using ServerGroup members = await ServerGroup.StartAsync(urls.Select((url, number) => ServerProcess.Create(
-            ServerTarget.EtcdNet, ServerPlace.OnLoopback($"m{number}") with { InitialCluster = cluster }, null, "--listen-peer-urls", url, "--initial-advertise-peer-urls", url)));
+        await using ProcessCluster members = await ProcessCluster.StartAsync(new()
+        {
+            Target = ServerTarget.EtcdNet,
+            Configure = one => one.Place = one.Place with { PeerUrl = urls[one.Number], InitialCluster = cluster },
+        });
 
         using var first = new EtcdClient(members[0].ClientUrl);
         using var last = new EtcdClient(members[2].ClientUrl);

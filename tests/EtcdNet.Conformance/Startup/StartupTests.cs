@@ -1,9 +1,9 @@
 using System.Net;
 using System.Net.Sockets;
 using System.Runtime.Versioning;
-using EtcdNet.Conformance.EtcdCtl;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Testing.Clients;
+using EtcdNet.Testing.Clusters;
 using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Conformance.Startup;
@@ -286,7 +286,10 @@ public sealed class StartupTests
     public async Task The_first_election_of_a_cluster_is_shortened_unless_told_not_to(bool advance, string says)
     {
         // The timeout must be long enough that some of it remains after the members connect.
-        await using var group = await ServerGroup.StartAsync(3, $"--initial-election-tick-advance={advance}", $"--election-timeout={(advance ? 6000 : 1000)}");
+        await using var group = await ProcessCluster.StartAsync(new()
+        {
+            Flags = [$"--initial-election-tick-advance={advance}", $"--election-timeout={(advance ? 6000 : 1000)}"],
+        });
         Assert.Contains(group, member => member.Log.Contains(says, StringComparison.Ordinal));
         Assert.DoesNotContain(group, member => member.Log.Contains(advance ? "skipping initial" : "fast-forwarding", StringComparison.Ordinal));
         await AssertServesAsync(group[0]);

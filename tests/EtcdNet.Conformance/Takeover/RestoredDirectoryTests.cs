@@ -9,7 +9,6 @@ using EtcdNet.Testing.Processes;
 namespace EtcdNet.Conformance.Takeover;
 
 /// <summary>Tests that EtcdNet starts on a directory that etcd's tools restored from a snapshot.</summary>
-[Trait("load", "idle")]
 public sealed class RestoredDirectoryTests : IDisposable
 {
     private readonly EtcdDirectory _etcd = new();

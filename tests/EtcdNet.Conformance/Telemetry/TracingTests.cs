@@ -9,7 +9,6 @@ using static EtcdNet.Conformance.Telemetry.OtlpReceiver;
 namespace EtcdNet.Conformance.Telemetry;
 
 /// <summary>Tests that RPC tracing uses etcd's flags and span attributes.</summary>
-[Trait("load", "idle")]
 public sealed class TracingTests
 {
     private const string TraceId = "0af7651916cd43dd8448eb211c80319c";
@@ -30,6 +29,7 @@ public sealed class TracingTests
 
     /// <summary>The attributes must match etcd 3.6. Everything else is compared with the local etcd.</summary>
     [Fact]
+    [Trait("tier", "default")]
     public async Task A_span_is_that_of_etcd()
     {
         var (expectedSpan, expectedResource) = await OneSpanAsync(ServerTarget.Oracle);

@@ -1,10 +1,12 @@
 using EtcdNet.Conformance.EtcdCtl;
 using EtcdNet.Testing.Certificates;
+using EtcdNet.Testing.Clusters;
 using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Conformance.Tls;
 
 /// <summary>Tests a cluster whose members use mutual TLS.</summary>
+[Trait("tier", "default")]
 public sealed class SecureClusterTests
 {
     [Fact]
@@ -12,22 +14,23 @@ public sealed class SecureClusterTests
     {
         using var root = new TestCertificates("root");
         using var middle = new TestCertificates("middle", root);
-        ServerPlace[] places = [.. new[] { "m0", "m1", "m2" }.Select(static name => ServerPlace.OnLoopback(name)).Select(static place => place with { PeerUrl = place.PeerUrl.Replace("http:", "https:", StringComparison.Ordinal) })];
-        string cluster = string.Join(',', places.Select(static place => $"{place.Name}={place.PeerUrl}"));
         string list = root.Revoke(root.Issue("lost").Certificate);
-        ServerTarget[] targets = [ServerTarget.EtcdNet, ServerTarget.EtcdNet, ServerTarget.Oracle];
-        await using ServerGroup members = await ServerGroup.StartAsync(places.Select((place, i) =>
+        await using ProcessCluster members = await ProcessCluster.StartAsync(new()
         {
-            (string certificate, string key) = middle.Issue(place.Name);
-            return ServerProcess.Create(
-                targets[i], place with { InitialCluster = cluster }, null,
-                "--peer-cert-file", certificate, "--peer-key-file", key, "--peer-trusted-ca-file", root.Authority, "--peer-client-cert-auth", "--peer-crl-file", list);
-        }).ToArray());
+            Targets = [ServerTarget.EtcdNet, ServerTarget.EtcdNet, ServerTarget.Oracle],
+            Flags = ["--peer-trusted-ca-file", root.Authority, "--peer-client-cert-auth", "--peer-crl-file", list],
+            Configure = member =>
+            {
+                (string certificate, string key) = middle.Issue(member.Place.Name);
+                member.Place = member.Place.WithPeerTls();
+                member.Flags.AddRange(["--peer-cert-file", certificate, "--peer-key-file", key]);
+            },
+        });
         await EveryMemberHasAsync("before");
 
         // Rotate all certificates while the members run. The restarted member's connections then use the new ones in
         // both directions.
-        foreach (ServerPlace place in places)
+        foreach (ServerPlace place in members.Places)
             middle.Issue(place.Name);
         await members[0].TerminateAsync();
         await members[0].StartAsync();

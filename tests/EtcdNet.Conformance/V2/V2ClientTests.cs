@@ -1,4 +1,5 @@
 using EtcdNet.Conformance.EtcdCtl;
+using EtcdNet.Testing.Clusters;
 using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Conformance.V2;
@@ -15,8 +16,9 @@ public sealed class V2ClientTests
     public async Task V2_clients_keep_working_after_the_leader_is_killed()
     {
         Require.Program(EtcdCtlPrograms.Debian);
-        await using var cluster = new V2ClientCluster();
-        string[] endpoints = await cluster.StartAsync();
+        await using var cluster =
+            await ProcessCluster.StartAsync(new() { Flags = ["--enable-v2", "--strict-reconfig-check=false"] });
+        string[] endpoints = await cluster.EndpointsFromLeaderAsync();
         await using Command python =
             Command.Start(ClientLibraries.Python("etcd"), [Script("python/v2.py"), .. endpoints]);
         string modules = ClientLibraries.NodeModules();

@@ -10,7 +10,7 @@ namespace EtcdNet.Conformance.WebConsole;
 [Trait("needs", "tools")]
 public sealed class AccessTests(ConsoleFixture console)
 {
-    private const string Role = ConsoleCluster.Markup;
+    private const string Role = ConsoleScenario.Markup;
 
     [Fact]
     public Task Root_gives_a_user_access_and_takes_it_away() => VisitAsync("access", async (page, http) =>

@@ -12,10 +12,10 @@ public sealed class ConsoleFixture : IAsyncLifetime
     private IBrowser? _browser;
 
     /// <summary>A cluster without authentication.</summary>
-    internal ConsoleCluster Open { get; } = new();
+    internal ConsoleScenario Open { get; } = new();
 
     /// <summary>A cluster with authentication.</summary>
-    internal ConsoleCluster Secured { get; } = new();
+    internal ConsoleScenario Secured { get; } = new();
 
     public Task InitializeAsync() => Task.WhenAll(
         LaunchAsync(Require.Program("chromium")), Open.StartAsync(hasAuth: false), Secured.StartAsync(hasAuth: true));
@@ -55,14 +55,14 @@ public sealed class ConsoleFixture : IAsyncLifetime
 
     /// <summary>Runs a test at a route, such as <c>keys?key=a</c>, of the cluster without authentication.</summary>
     internal Task VisitAsync(string route, Func<ConsolePage, Task> test) =>
-        VisitAsync(Open.Members[0].ClientUrl, $"/console/#/{route}", test);
+        VisitAsync(Open.Servers[0].ClientUrl, $"/console/#/{route}", test);
 
     private async Task LaunchAsync(string chromium)
     {
         // The project file provides the package's location instead of copying the driver to the output.
         Environment.SetEnvironmentVariable(
             "PLAYWRIGHT_DRIVER_SEARCH_PATH", (string?)AppContext.GetData("PlaywrightPackage"));
-        Assertions.SetDefaultExpectTimeout((float)ConsoleCluster.Limit.TotalMilliseconds);
+        Assertions.SetDefaultExpectTimeout((float)ConsoleScenario.Limit.TotalMilliseconds);
         _playwright = await Playwright.CreateAsync();
         _browser = await _playwright.Chromium.LaunchAsync(new()
         {

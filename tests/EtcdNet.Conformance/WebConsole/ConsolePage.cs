@@ -29,7 +29,7 @@ internal sealed class ConsolePage
 
     public static async Task<ConsolePage> CreateAsync(IBrowserContext context, Uri origin)
     {
-        context.SetDefaultTimeout((float)ConsoleCluster.Limit.TotalMilliseconds);
+        context.SetDefaultTimeout((float)ConsoleScenario.Limit.TotalMilliseconds);
         await context.AddInitScriptAsync("""
             addEventListener('securitypolicyviolation',
               event => console.error(`CSP violation: ${event.violatedDirective} ${event.blockedURI}`));
@@ -78,7 +78,7 @@ internal sealed class ConsolePage
 
     /// <summary>Waits until a toast has been shown. Toasts are recorded, because they disappear on a timer.</summary>
     public Task SeeToastAsync(string text) => Deadline.UntilAsync(
-        () => Page.EvaluateAsync<bool>("text => shownToasts.includes(text)", text), ConsoleCluster.Limit, text);
+        () => Page.EvaluateAsync<bool>("text => shownToasts.includes(text)", text), ConsoleScenario.Limit, text);
 
     /// <summary>Opens a view from the main navigation.</summary>
     public async Task NavigateAsync(string view)
@@ -90,7 +90,7 @@ internal sealed class ConsolePage
     /// <summary>Goes to a route, such as <c>keys?key=a</c>, without loading the page again.</summary>
     public Task GoAsync(string route) => Page.EvaluateAsync("route => { location.hash = `#/${route}`; }", route);
 
-    public async Task SignInAsync(string user, string password = ConsoleCluster.Password)
+    public async Task SignInAsync(string user, string password = ConsoleScenario.Password)
     {
         await Find(AriaRole.Textbox, "User name").FillAsync(user);
         await Page.GetByLabel("Password").FillAsync(password);

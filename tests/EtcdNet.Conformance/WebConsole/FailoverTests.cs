@@ -1,3 +1,4 @@
+using EtcdNet.Testing.Clusters;
 using EtcdNet.Testing.Processes;
 using Microsoft.Playwright;
 using static Microsoft.Playwright.Assertions;
@@ -9,7 +10,7 @@ namespace EtcdNet.Conformance.WebConsole;
 [Trait("needs", "tools")]
 public sealed class FailoverTests(ConsoleFixture console) : IAsyncLifetime
 {
-    private ConsoleCluster Cluster => console.Open;
+    private ConsoleScenario Cluster => console.Open;
 
     public Task InitializeAsync() => Task.CompletedTask;
 
@@ -18,8 +19,8 @@ public sealed class FailoverTests(ConsoleFixture console) : IAsyncLifetime
     [Fact]
     public async Task The_console_follows_the_loss_of_the_leader_and_of_the_quorum()
     {
-        ServerProcess leader = await Cluster.LeaderAsync();
-        ServerProcess[] followers = [.. Cluster.Members.Where(member => member != leader)];
+        ServerProcess leader = (await Cluster.Servers.LeaderAsync()).Server;
+        ServerProcess[] followers = [.. Cluster.Servers.Where(member => member != leader)];
         await console.VisitAsync(leader.ClientUrl, "/console/#/keys", onLeader =>
             console.VisitAsync(followers[0].ClientUrl, "/console/#/keys", async onFollower =>
             {
@@ -33,7 +34,7 @@ public sealed class FailoverTests(ConsoleFixture console) : IAsyncLifetime
 
                 await leader.KillAsync();
                 await onLeader.SeeAsync("Reconnecting");
-                await Cluster.LeaderAsync();
+                await Cluster.Servers.LeaderAsync();
                 await Cluster.PutAsync("/failover/during", "2");
                 await AssertEventsAsync(onFollower, "/failover/during", "/failover/before");
                 await VisitOtherViewsAsync(onFollower);
@@ -45,7 +46,7 @@ public sealed class FailoverTests(ConsoleFixture console) : IAsyncLifetime
                 await onLeader.SeeAsync("Disconnected");
 
                 // A follower notices at once that its leader has exited, but a leader waits for the election timeout.
-                await Cluster.MoveLeaderAsync(followers[1]);
+                await Cluster.Servers.LeadAsync(Cluster.Servers.Members.Single(one => one.Server == followers[1]));
                 await followers[1].KillAsync();
                 await Expect(onFollower.Find(AriaRole.Listitem, "quorum: error")).ToBeVisibleAsync();
                 await onFollower.SeeAsync("this member cannot reach a majority");
@@ -64,10 +65,10 @@ public sealed class FailoverTests(ConsoleFixture console) : IAsyncLifetime
     [Fact]
     public async Task A_session_survives_the_loss_of_the_leader()
     {
-        ConsoleCluster cluster = console.Secured;
-        ServerProcess leader = await cluster.LeaderAsync();
+        ConsoleScenario cluster = console.Secured;
+        ServerProcess leader = (await cluster.Servers.LeaderAsync()).Server;
         // This is never the last member, whose tokens expire after one second.
-        ServerProcess follower = cluster.Members.First(member => member != leader);
+        ServerProcess follower = cluster.Servers.First(member => member != leader);
         await console.VisitAsync(follower.ClientUrl, "/console/#/keys", async page =>
         {
             await page.SignInAsync("root");
@@ -75,7 +76,7 @@ public sealed class FailoverTests(ConsoleFixture console) : IAsyncLifetime
             await page.SeeAsync("Watching");
 
             await leader.KillAsync();
-            await cluster.LeaderAsync();
+            await cluster.Servers.LeaderAsync();
             await cluster.PutAsync("/session/key", "written after the election");
             await page.Rows("Events").GetByRole(AriaRole.Link).First.ClickAsync();
             await Expect(page.Find(AriaRole.Region, "Value")).ToHaveTextAsync("written after the election");
@@ -85,9 +86,9 @@ public sealed class FailoverTests(ConsoleFixture console) : IAsyncLifetime
     [Fact]
     public async Task The_login_page_reports_a_lost_quorum_until_it_returns()
     {
-        ConsoleCluster cluster = console.Secured;
-        Uri member = cluster.Members[0].ClientUrl;
-        await Task.WhenAll(cluster.Members.Skip(1).Select(static other => other.KillAsync()));
+        ConsoleScenario cluster = console.Secured;
+        Uri member = cluster.Servers[0].ClientUrl;
+        await Task.WhenAll(cluster.Servers.Skip(1).Select(static other => other.KillAsync()));
         await console.VisitAsync(member, "/console/", async page =>
         {
             await page.SeeAsync("No quorum.");
@@ -95,7 +96,7 @@ public sealed class FailoverTests(ConsoleFixture console) : IAsyncLifetime
             await Deadline.UntilAsync(
                 async () => (await ConsolePage.RunAsync(command)).Output
                     .Contains("Start the stopped members", StringComparison.Ordinal),
-                ConsoleCluster.Limit, "the doctor's advice");
+                ConsoleScenario.Limit, "the doctor's advice");
             await page.AssertAccessibleAsync();
             await cluster.RestoreAsync();
             await Expect(page.Page.GetByRole(AriaRole.Alert)).ToHaveCountAsync(0);

@@ -11,7 +11,7 @@ namespace EtcdNet.Conformance.WebConsole;
 [Trait("needs", "tools")]
 public sealed class KeyTests(ConsoleFixture console)
 {
-    private ConsoleCluster Cluster => console.Open;
+    private ConsoleScenario Cluster => console.Open;
 
     [Fact]
     public async Task The_history_shows_each_change_also_after_a_compaction()
@@ -40,6 +40,7 @@ public sealed class KeyTests(ConsoleFixture console)
     }
 
     [Fact]
+    [Trait("tier", "default")]
     public async Task Edit_delete_and_create_do_not_overwrite_a_concurrent_change()
     {
         await Cluster.PutAsync("/guarded", "original");
@@ -73,14 +74,14 @@ public sealed class KeyTests(ConsoleFixture console)
     {
         const string Key = "/exact/\u00ff\0\u00e2\u0080\u00ae&#%";
         const string ShownKey = @"\xff\x00\u{202e}&#%";
-        await Cluster.PutAsync("/exact/lines", "a\r\nb\r\n", ConsoleCluster.LeaseId);
+        await Cluster.PutAsync("/exact/lines", "a\r\nb\r\n", ConsoleScenario.LeaseId);
         await console.VisitAsync("keys?key=/exact/lines", async page =>
         {
             await page.ClickAsync("Edit");
             await SaveAsync(page, "a\n\u00e9\n");
             await page.SeeToastAsync("The key was saved.");
             await Cluster.AssertValueAsync("/exact/lines", "a\r\n\u00c3\u00a9\r\n");
-            Assert.Equal(ConsoleCluster.LeaseId, (await Cluster.GetAsync("/exact/lines"))!.Lease);
+            Assert.Equal(ConsoleScenario.LeaseId, (await Cluster.GetAsync("/exact/lines"))!.Lease);
 
             await page.ClickAsync("New key");
             await page.Find(AriaRole.Textbox, "Key").FillAsync($"/exact/{ShownKey}");
@@ -135,7 +136,7 @@ public sealed class KeyTests(ConsoleFixture console)
         foreach (string[] chunk in names.Chunk(125))
         {
             IEnumerable<RequestOp> puts = chunk.Select(static name =>
-                new RequestOp { RequestPut = new PutRequest { Key = ConsoleCluster.Bytes($"/paged/{name}") } });
+                new RequestOp { RequestPut = new PutRequest { Key = ConsoleScenario.Bytes($"/paged/{name}") } });
             await Cluster.CallAsync<TxnResponse>("KV/Txn", new TxnRequest { Success = { puts } });
         }
         await console.VisitAsync("keys?prefix=/paged/", async page =>

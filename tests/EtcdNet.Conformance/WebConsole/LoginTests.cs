@@ -8,7 +8,7 @@ namespace EtcdNet.Conformance.WebConsole;
 [Trait("needs", "tools")]
 public sealed class LoginTests(ConsoleFixture console)
 {
-    private ConsoleCluster Cluster => console.Secured;
+    private ConsoleScenario Cluster => console.Secured;
 
     [Fact]
     public Task A_session_needs_the_password_and_lasts_until_sign_out() => VisitAsync("", async page =>
@@ -16,10 +16,10 @@ public sealed class LoginTests(ConsoleFixture console)
         await page.SignInAsync("root", "wrong");
         await page.SeeAsync("The user name or password is incorrect.");
         await page.AssertAccessibleAsync();
-        await page.SignInAsync(ConsoleCluster.Markup);
+        await page.SignInAsync(ConsoleScenario.Markup);
         await page.SeeAsync("your roles do not allow you to read its keys");
         await page.Page.ReloadAsync();
-        await page.SeeAsync(ConsoleCluster.Markup);
+        await page.SeeAsync(ConsoleScenario.Markup);
         await page.ClickAsync("Sign out");
         await page.Page.ReloadAsync();
         await page.SeeAsync("Sign in to EtcdNet");
@@ -70,7 +70,7 @@ public sealed class LoginTests(ConsoleFixture console)
             await page.Find(AriaRole.Textbox, "Value").FillAsync("unsaved");
 
             // The session continues with a token that is about to expire.
-            string token = await Cluster.AuthenticateAsync("root", Cluster.Members[ConsoleCluster.ShortTokenMember]);
+            string token = await Cluster.AuthenticateAsync("root", Cluster.Servers[ConsoleScenario.ShortTokenMember]);
             await page.Page.EvaluateAsync("token => sessionStorage.setItem('etcdnet.token', token)", token);
             await page.SeeAsync("Sign in again to continue.");
             await page.SeeAsync("Your edit is kept.");
@@ -93,5 +93,5 @@ public sealed class LoginTests(ConsoleFixture console)
     }
 
     private Task VisitAsync(string route, Func<ConsolePage, Task> test) =>
-        console.VisitAsync(Cluster.Members[0].ClientUrl, $"/console/#/{route}", test);
+        console.VisitAsync(Cluster.Servers[0].ClientUrl, $"/console/#/{route}", test);
 }

@@ -23,7 +23,7 @@ public sealed class PageGuardTests(ConsoleFixture console)
             await UntilReportedAsync(page, "CSP violation: style-src");
             await UntilReportedAsync(page, "dialog: deliberate");
             await UntilReportedAsync(page, "page error:");
-            await page.Page.GotoAsync(new Uri(console.Secured.Members[0].ClientUrl, "/console/").AbsoluteUri);
+            await page.Page.GotoAsync(new Uri(console.Secured.Servers[0].ClientUrl, "/console/").AbsoluteUri);
             await UntilReportedAsync(page, "request to another origin:");
         }));
 
@@ -32,5 +32,5 @@ public sealed class PageGuardTests(ConsoleFixture console)
 
     private static Task UntilReportedAsync(ConsolePage page, string text) => Deadline.UntilAsync(
         () => Task.FromResult(page.Problems.Any(problem => problem.Contains(text, StringComparison.Ordinal))),
-        ConsoleCluster.Limit, text);
+        ConsoleScenario.Limit, text);
 }

@@ -8,7 +8,7 @@ namespace EtcdNet.Conformance.WebConsole;
 [Trait("needs", "tools")]
 public sealed class SearchAndRestoreTests(ConsoleFixture console) : IAsyncLifetime
 {
-    private ConsoleCluster Cluster => console.Secured;
+    private ConsoleScenario Cluster => console.Secured;
 
     public Task InitializeAsync() => Task.CompletedTask;
 
@@ -19,7 +19,7 @@ public sealed class SearchAndRestoreTests(ConsoleFixture console) : IAsyncLifeti
     public Task A_search_finds_only_readable_keys() => VisitAsync("keys", async page =>
     {
         await SearchAsync(page, "O");
-        await Expect(Matches(page)).ToHaveTextAsync([$"/app/{ConsoleCluster.Markup}", "/app/config", "/shared/motd"]);
+        await Expect(Matches(page)).ToHaveTextAsync([$"/app/{ConsoleScenario.Markup}", "/app/config", "/shared/motd"]);
         await Matches(page).Last.ClickAsync();
         await Expect(page.Find(AriaRole.Region, "Value")).ToHaveTextAsync("hello");
         await page.SeeAsync("3 keys");
@@ -40,7 +40,7 @@ public sealed class SearchAndRestoreTests(ConsoleFixture console) : IAsyncLifeti
     {
         foreach (string key in (string[])["/app/gone", "/shared/gone", "/vault/gone"])
         {
-            await Cluster.PutAsync(key, "\0\u00ff", ConsoleCluster.LeaseId);
+            await Cluster.PutAsync(key, "\0\u00ff", ConsoleScenario.LeaseId);
             await Cluster.DeleteAsync(key);
         }
         await page.ClickAsync("Deleted");
@@ -67,13 +67,14 @@ public sealed class SearchAndRestoreTests(ConsoleFixture console) : IAsyncLifeti
     public async Task A_kubernetes_value_is_readable_and_a_restore_does_not_overwrite_a_concurrent_change()
     {
         long first = await Cluster.PutAsync("/app/object", ConfigMap("blue"));
-        await Cluster.PutAsync("/app/object", ConfigMap(ConsoleCluster.Markup));
+        await Cluster.PutAsync("/app/object", ConfigMap(ConsoleScenario.Markup));
         await VisitAsync("keys?key=/app/object", async page =>
         {
             await Expect(page.Find(AriaRole.Region, "Value")).ToHaveTextAsync(
-                $"apiVersion: v1 kind: ConfigMap metadata: name: web 2: 1: color 2: {ConsoleCluster.Markup}");
+                $"apiVersion: v1 kind: ConfigMap metadata: name: web 2: 1: color 2: {ConsoleScenario.Markup}");
             await page.Find(AriaRole.Link, "History").ClickAsync();
-            await Expect(page.Page.Locator("del, ins")).ToHaveTextAsync(["− 2: blue", $"+ 2: {ConsoleCluster.Markup}"]);
+            await Expect(page.Page.Locator("del, ins"))
+                .ToHaveTextAsync(["− 2: blue", $"+ 2: {ConsoleScenario.Markup}"]);
             await OpenRestoreAsync(page);
             long latest = await Cluster.PutAsync("/app/object", "k8s:enc:aescbc:v1:key1:\0\u00ff");
             await page.ClickAsync("Restore");
@@ -110,7 +111,7 @@ public sealed class SearchAndRestoreTests(ConsoleFixture console) : IAsyncLifeti
     }
 
     private Task VisitAsync(string route, Func<ConsolePage, Task> test) =>
-        console.VisitAsync(Cluster.Members[0].ClientUrl, $"/console/#/{route}", async page =>
+        console.VisitAsync(Cluster.Servers[0].ClientUrl, $"/console/#/{route}", async page =>
         {
             await page.SignInAsync("app");
             await test(page);

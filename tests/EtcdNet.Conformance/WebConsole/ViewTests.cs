@@ -20,13 +20,13 @@ public sealed class ViewTests(ConsoleFixture console)
     [InlineData(true)]
     public Task Every_view_shows_the_cluster(bool hasAuth)
     {
-        ConsoleCluster cluster = hasAuth ? console.Secured : console.Open;
-        return console.VisitAsync(cluster.Members[0].ClientUrl, "/", async page =>
+        ConsoleScenario cluster = hasAuth ? console.Secured : console.Open;
+        return console.VisitAsync(cluster.Servers[0].ClientUrl, "/", async page =>
         {
             if (hasAuth)
                 await page.SignInAsync("root");
-            await Expect(page.Page).ToHaveURLAsync($"{cluster.Members[0].ClientUrl}console/#/overview");
-            (string Name, Func<ConsolePage, ConsoleCluster, Task> Check)[] views =
+            await Expect(page.Page).ToHaveURLAsync($"{cluster.Servers[0].ClientUrl}console/#/overview");
+            (string Name, Func<ConsolePage, ConsoleScenario, Task> Check)[] views =
             [
                 ("Overview", OverviewAsync), ("Keys", KeysAsync), ("Usage", UsageAsync), ("Leases", LeasesAsync),
                 ("Clients", ClientsAsync), ("Users and roles", AccessAsync), ("Backups", BackupsAsync),
@@ -47,7 +47,7 @@ public sealed class ViewTests(ConsoleFixture console)
     [Fact]
     public async Task An_alarm_is_shown_and_can_be_disarmed()
     {
-        ConsoleCluster cluster = console.Open;
+        ConsoleScenario cluster = console.Open;
         var status = await cluster.CallAsync<StatusResponse>("Maintenance/Status", new StatusRequest());
         Task<AlarmResponse> AlarmAsync(AlarmRequest.Types.AlarmAction action) => cluster.CallAsync<AlarmResponse>(
             "Maintenance/Alarm",
@@ -173,7 +173,7 @@ public sealed class ViewTests(ConsoleFixture console)
     public Task Each_client_has_its_own_request_rate() => console.VisitAsync("leases", async page =>
     {
         const string Busy = "busy-client", Idle = "idle-client";
-        Uri member = console.Open.Members[0].ClientUrl;
+        Uri member = console.Open.Servers[0].ClientUrl;
         using GrpcTestClient busy = new(member), idle = new(member);
         await Task.WhenAll(RequestAsync(busy, Busy), RequestAsync(idle, Idle));
         var polls = new ConcurrentQueue<IRequest>();
@@ -194,7 +194,7 @@ public sealed class ViewTests(ConsoleFixture console)
             double expected = (to.Requests - from.Requests) / (to.Seconds - from.Seconds);
             return double.TryParse(await Rate(Busy).InnerTextAsync(), CultureInfo.InvariantCulture, out double shown)
                 && Math.Abs(shown - expected) < expected / 100;
-        }, ConsoleCluster.Limit, "the rate of the busy client");
+        }, ConsoleScenario.Limit, "the rate of the busy client");
         await Expect(Rate(Idle)).ToHaveTextAsync("0");
 
         ILocator Rate(string agent) => page.Rows("Clients", agent).GetByRole(AriaRole.Cell).Nth(3);
@@ -213,7 +213,7 @@ public sealed class ViewTests(ConsoleFixture console)
     [Fact]
     public async Task Backups_show_the_restorable_range_and_its_gap()
     {
-        ServerProcess member = console.Open.Members[0];
+        ServerProcess member = console.Open.Servers[0];
         // Only the names are read, so empty files can represent an earlier backup and its archived log.
         var status = await console.Open.CallAsync<StatusResponse>("Maintenance/Status", new StatusRequest());
         string backup = Path.Combine(
@@ -223,7 +223,7 @@ public sealed class ViewTests(ConsoleFixture console)
         // The member's first backup must not find these files.
         await Deadline.UntilAsync(
             () => Task.FromResult(member.Log.Contains("saved and verified a backup", StringComparison.Ordinal)),
-            ConsoleCluster.Limit, "the first backup");
+            ConsoleScenario.Limit, "the first backup");
         await File.WriteAllTextAsync($"{backup}.db", "");
         await ArchiveAsync(5, 10, second: 10);
         await ArchiveAsync(11, 20, second: 20);
@@ -243,7 +243,7 @@ public sealed class ViewTests(ConsoleFixture console)
         });
     }
 
-    private static async Task OverviewAsync(ConsolePage page, ConsoleCluster cluster)
+    private static async Task OverviewAsync(ConsolePage page, ConsoleScenario cluster)
     {
         await Expect(page.Rows("Members", "follower")).ToHaveCountAsync(2);
         await Expect(page.Rows("Members", "leader")).ToContainTextAsync("of 2 GiB");
@@ -256,59 +256,59 @@ public sealed class ViewTests(ConsoleFixture console)
         {
             await cluster.PutAsync("/activity", "");
             return await charts.CountAsync() == 3;
-        }, ConsoleCluster.Limit, "data in all three charts");
+        }, ConsoleScenario.Limit, "data in all three charts");
     }
 
-    private static async Task KeysAsync(ConsolePage page, ConsoleCluster cluster)
+    private static async Task KeysAsync(ConsolePage page, ConsoleScenario cluster)
     {
         await page.StartWatchAsync("/watched/");
         await page.SeeAsync("Watching");
-        await cluster.PutAsync($"/watched/{ConsoleCluster.Markup}", ConsoleCluster.Markup);
+        await cluster.PutAsync($"/watched/{ConsoleScenario.Markup}", ConsoleScenario.Markup);
         await Expect(page.Rows("Events").Locator(".key"))
-            .ToHaveTextAsync([$"/watched/{ConsoleCluster.Markup}", ConsoleCluster.Markup]);
+            .ToHaveTextAsync([$"/watched/{ConsoleScenario.Markup}", ConsoleScenario.Markup]);
         await page.Find(AriaRole.Treeitem, "app/").ClickAsync();
-        await page.Find(AriaRole.Treeitem, ConsoleCluster.Markup).ClickAsync();
+        await page.Find(AriaRole.Treeitem, ConsoleScenario.Markup).ClickAsync();
         await Expect(page.Find(AriaRole.Region, "Value")).ToHaveTextAsync("<script>alert(2)</script>");
         await page.Find(AriaRole.Treeitem, "config").ClickAsync();
         await Expect(page.Find(AriaRole.Region, "Value")).ToContainTextAsync("\"id\": 12345678901234567890,");
     }
 
-    private static async Task UsageAsync(ConsolePage page, ConsoleCluster cluster)
+    private static async Task UsageAsync(ConsolePage page, ConsoleScenario cluster)
     {
         await page.Rows("Prefixes", "/vault/").GetByRole(AriaRole.Link).WaitForAsync();
         await page.GoAsync("usage?prefix=/app/");
         await Expect(page.Rows("Largest keys")).ToHaveCountAsync(3);
-        await Expect(page.Rows("Largest keys", ConsoleCluster.Markup)).ToBeVisibleAsync();
+        await Expect(page.Rows("Largest keys", ConsoleScenario.Markup)).ToBeVisibleAsync();
         await Expect(page.Rows("Most written keys", "/app/config")).ToBeVisibleAsync();
         await page.Find(AriaRole.Link, "All keys").ClickAsync();
         await Expect(page.Rows("Prefixes", "/app/").GetByRole(AriaRole.Cell).Nth(1)).ToHaveTextAsync("3");
     }
 
-    private static async Task LeasesAsync(ConsolePage page, ConsoleCluster cluster)
+    private static async Task LeasesAsync(ConsolePage page, ConsoleScenario cluster)
     {
         ILocator lease = page.Rows("Leases", "000000000001ea5e");
         await Expect(lease.GetByRole(AriaRole.Timer)).ToHaveTextAsync(new Regex(@"^(1h|[45]\dm)"));
         await lease.GetByText("Show keys").ClickAsync();
-        await Expect(lease.GetByRole(AriaRole.Link)).ToContainTextAsync([ConsoleCluster.Markup, "/app/leader"]);
+        await Expect(lease.GetByRole(AriaRole.Link)).ToContainTextAsync([ConsoleScenario.Markup, "/app/leader"]);
     }
 
-    private static async Task ClientsAsync(ConsolePage page, ConsoleCluster cluster)
+    private static async Task ClientsAsync(ConsolePage page, ConsoleScenario cluster)
     {
-        using var client = new GrpcTestClient(cluster.Members[0].ClientUrl);
+        using var client = new GrpcTestClient(cluster.Servers[0].ClientUrl);
         using var watch = client.Open<WatchRequest, WatchResponse>(
             "/etcdserverpb.Watch/Watch",
-            new Dictionary<string, string>(cluster.Headers) { ["user-agent"] = ConsoleCluster.Markup });
+            new Dictionary<string, string>(cluster.Headers) { ["user-agent"] = ConsoleScenario.Markup });
         foreach (var (key, end) in (ValueTuple<string, string>[])[("/app/", "/app0"), (new string('k', 200), "")])
         {
             watch.Send(new WatchRequest
             {
-                CreateRequest = new() { Key = ConsoleCluster.Bytes(key), RangeEnd = ConsoleCluster.Bytes(end) },
+                CreateRequest = new() { Key = ConsoleScenario.Bytes(key), RangeEnd = ConsoleScenario.Bytes(end) },
             });
             Assert.True((await watch.NextAsync()).Created);
         }
         await cluster.PutAsync($"/slow/request/{new string('k', 100)}", "");
 
-        ILocator row = page.Rows("Clients", ConsoleCluster.Markup);
+        ILocator row = page.Rows("Clients", ConsoleScenario.Markup);
         await row.GetByText("2 watches").ClickAsync();
         await Expect(row).ToContainTextAsync(cluster.Headers.Count == 0 ? "Anonymous" : "root");
         await Expect(row).ToContainTextAsync("Prefix /app/");
@@ -316,15 +316,15 @@ public sealed class ViewTests(ConsoleFixture console)
         await Expect(page.Rows("Slow requests", "/slow/request").First).ToContainTextAsync("KV/Put");
     }
 
-    private static async Task AccessAsync(ConsolePage page, ConsoleCluster cluster)
+    private static async Task AccessAsync(ConsolePage page, ConsoleScenario cluster)
     {
-        await Expect(page.Rows("Users")).ToContainTextAsync([ConsoleCluster.Markup, "app", "root"]);
+        await Expect(page.Rows("Users")).ToContainTextAsync([ConsoleScenario.Markup, "app", "root"]);
         await Expect(page.Rows("Roles", "/app/").GetByRole(AriaRole.Listitem))
             .ToHaveTextAsync(["Read and write Prefix /app/", "Read Prefix /shared/"]);
         await Expect(page.Page.GetByRole(AriaRole.Alert)).ToHaveCountAsync(cluster.Headers.Count == 0 ? 1 : 0);
     }
 
-    private static async Task BackupsAsync(ConsolePage page, ConsoleCluster cluster)
+    private static async Task BackupsAsync(ConsolePage page, ConsoleScenario cluster)
     {
         await page.SeeAsync("Every 1h");
         await page.SeeAsync("Last success");

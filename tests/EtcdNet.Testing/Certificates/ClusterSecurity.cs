@@ -12,7 +12,7 @@ namespace EtcdNet.Testing.Certificates;
 public sealed class ClusterSecurity : IDisposable
 {
     /// <summary>The password of the user root.</summary>
-    public const string Password = "the-password";
+    public const string Password = "secret";
 
     // The doctor reports certificates that expire soon.
     private readonly CertificateWishes _wishes = new() { To = DateTimeOffset.UtcNow.AddDays(90) };
@@ -74,9 +74,9 @@ public sealed class ClusterSecurity : IDisposable
     }
 
     /// <summary>Creates the user root and enables authentication.</summary>
-    public async Task EnableAuthenticationAsync(Uri member)
+    public static async Task EnableAuthenticationAsync(Uri member, SslClientAuthenticationOptions? tls)
     {
-        using var client = new GrpcTestClient(member, Root);
+        using var client = new GrpcTestClient(member, tls);
         await CallAsync("UserAdd", new AuthUserAddRequest { Name = "root", Password = Password });
         await CallAsync("UserGrantRole", new AuthUserGrantRoleRequest { User = "root", Role = "root" });
         await CallAsync("AuthEnable", new AuthEnableRequest());
@@ -85,7 +85,9 @@ public sealed class ClusterSecurity : IDisposable
             async () =>
             {
                 var reply = await client.CallBytesAsync($"/etcdserverpb.Auth/{method}", GrpcFrames.Encode(request));
-                return reply.Status == GrpcStatus.OK || reply.Message.EndsWith("already exists");
+                // The two errors show that an earlier attempt has succeeded.
+                return reply.Status == GrpcStatus.OK || reply.Message.EndsWith("already exists")
+                    || reply.Message.EndsWith("user name is empty");
             },
             TimeSpan.FromSeconds(60),
             $"{method} on {member}");

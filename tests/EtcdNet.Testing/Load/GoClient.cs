@@ -49,18 +49,18 @@ public sealed class GoClient(string name, Endpoints endpoints, int firstTurn, Ca
 
     /// <summary>Sends one attempt of a unary call to one member.</summary>
     public static async Task<GrpcReply<T>> AttemptAsync<T>(
-        GrpcTestClient client, string method, IMessage request, TimeSpan limit)
+        GrpcTestClient client, string method, IMessage request, TimeSpan limit, string? token = null)
         where T : class, IMessage<T>, new()
     {
         int milliseconds = Math.Max(1, (int)limit.TotalMilliseconds);
         using var deadline = new CancellationTokenSource(milliseconds);
+        Dictionary<string, string> headers = Headers("grpc-timeout", $"{milliseconds}m");
+        if (token is not null)
+            headers["token"] = token;
         try
         {
             return await client.CallRawAsync<T>(
-                $"/etcdserverpb.{method}",
-                GrpcFrames.Encode(request),
-                Headers("grpc-timeout", $"{milliseconds}m"),
-                deadline.Token);
+                $"/etcdserverpb.{method}", GrpcFrames.Encode(request), headers, deadline.Token);
         }
         catch (Exception error) when (CallFailure.IsBroken(error))
         {

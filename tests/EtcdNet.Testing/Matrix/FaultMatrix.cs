@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Testing.Clusters;
 using EtcdNet.Testing.Histories;
 using EtcdNet.Testing.Load;
 using EtcdNet.Testing.Processes;
@@ -13,7 +14,10 @@ namespace EtcdNet.Testing.Matrix;
 /// </summary>
 public sealed class FaultMatrix(ServerTarget target, int seed) : IAsyncDisposable
 {
-    private MatrixCluster? _cluster;
+    /// <summary>The number of members.</summary>
+    public const int Size = 3;
+
+    private ProcessCluster? _cluster;
     private HistoryJudge _judge = new();
     private long _judged;
     private int _phase;
@@ -35,8 +39,12 @@ public sealed class FaultMatrix(ServerTarget target, int seed) : IAsyncDisposabl
     /// <exception cref="InvalidOperationException">The row failed. The message names the logs.</exception>
     public async Task<MatrixResult> RunAsync(MatrixRow row, TimeSpan duration)
     {
-        MatrixCluster cluster = _cluster ??= await MatrixCluster.StartAsync(target);
-        int[] logged = [.. cluster.Members.Select(static member => member.Log.Length)];
+        ProcessCluster cluster = _cluster ??= await ProcessCluster.StartAsync(new()
+        {
+            Target = target, Size = Size, HasTls = true, HasAuthentication = true, HasNamespaces = true,
+            Disks = ClusterDisks.DataAndWal, HasSlowSyncs = true, HeapMebibytes = 512,
+        });
+        int[] logged = [.. cluster.Select(static member => member.Log.Length)];
         var log = new CallLog();
         try
         {
@@ -51,7 +59,7 @@ public sealed class FaultMatrix(ServerTarget target, int seed) : IAsyncDisposabl
         {
             string folder = Directory.CreateDirectory(LogsOf(row)).FullName;
             await File.WriteAllLinesAsync(Path.Combine(folder, "clients.log"), log.Notes);
-            foreach ((ServerProcess member, int start) in cluster.Members.Zip(logged))
+            foreach ((ServerProcess member, int start) in cluster.Zip(logged))
                 await File.WriteAllTextAsync(Path.Combine(folder, $"{member.Name}.log"), member.Log[start..]);
         }
     }
@@ -59,19 +67,19 @@ public sealed class FaultMatrix(ServerTarget target, int seed) : IAsyncDisposabl
     /// <inheritdoc/>
     public async ValueTask DisposeAsync()
     {
-        MatrixCluster? cluster = _cluster;
+        ProcessCluster? cluster = _cluster;
         (_cluster, _judge, _judged) = (null, new HistoryJudge(), 0);
         if (cluster is not null)
             await cluster.DisposeAsync();
     }
 
-    private async Task<MatrixResult> RunAsync(MatrixCluster cluster, MatrixRow row, TimeSpan duration, CallLog log)
+    private async Task<MatrixResult> RunAsync(ProcessCluster cluster, MatrixRow row, TimeSpan duration, CallLog log)
     {
         (int leader, ulong term) = await cluster.HealthyAsync();
-        int victim = row.Scope == FaultScope.Follower ? (leader + 1) % MatrixCluster.Size : leader;
+        int victim = row.Scope == FaultScope.Follower ? (leader + 1) % Size : leader;
         // A server cannot help the clients of a member that does not answer, so they use the others.
         int absent = row is { Verdict: Verdict.Silent, IsPause: false } ? victim : -1;
-        Uri[] urls = [.. cluster.Members.Select(static member => member.ClientUrl)];
+        Uri[] urls = [.. cluster.Select(static member => member.ClientUrl)];
         var endpoints = new Endpoints(urls.Where((_, member) => member != absent)) { Tls = cluster.Security.Root };
         await using var load = new MatrixLoad(cluster, row, endpoints, log);
         await load.StartAsync(++_phase, seed, _judged + 1);
@@ -83,7 +91,7 @@ public sealed class FaultMatrix(ServerTarget target, int seed) : IAsyncDisposabl
             return await RunAsync(cluster, row, duration, log);
         }
 
-        var run = new MatrixRun(row, cluster, load, victim, (leader + 2) % MatrixCluster.Size);
+        var run = new MatrixRun(row, cluster, load, victim, (leader + 2) % Size);
         int lostEarlier = load.TakeLosses();
         log.Note($"fault {row.Name} begins; leader m{leader}, victim m{victim} at {urls[victim].Host}");
         (long start, int rejections) = (Stopwatch.GetTimestamp(), log.Rejections);
@@ -108,10 +116,11 @@ public sealed class FaultMatrix(ServerTarget target, int seed) : IAsyncDisposabl
             (int)(termAfter - term));
     }
 
-    private async Task JudgeAsync(MatrixCluster cluster, MatrixLoad load, Uri[] members)
+    private async Task JudgeAsync(ProcessCluster cluster, MatrixLoad load, Uri[] members)
     {
         List<ClientOperation> operations = await load.StopCallsAsync();
-        long last = Registers.RevisionOf(await cluster.CallAsync<TxnResponse>(0, "KV/Txn", Registers.EndMarker()));
+        long last = Registers.RevisionOf(
+            await cluster.Members[0].CallAsync<TxnResponse>("KV/Txn", Registers.EndMarker()));
         List<StoreEvent> truth = await EventWatcher.ReadAgreedAsync(members, _judged + 1, last, cluster.Security.Root);
         _judge.Judge(operations, truth[..^1]);
         await load.VerifyWatchesAsync(operations, truth);

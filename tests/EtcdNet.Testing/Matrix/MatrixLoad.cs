@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Testing.Certificates;
+using EtcdNet.Testing.Clusters;
 using EtcdNet.Testing.Histories;
 using EtcdNet.Testing.Load;
 using EtcdNet.Testing.Processes;
@@ -17,10 +18,10 @@ public sealed class MatrixLoad : IAsyncDisposable
 {
     private const int LargeBytes = 4096;
     private const int CallsToWarmUp = 20;
-    private const int CallsToProve = 2 * MatrixCluster.Size;
+    private const int CallsToProve = 2 * FaultMatrix.Size;
     private static readonly TimeSpan s_pace = TimeSpan.FromMilliseconds(100);
     private static readonly TimeSpan s_limit = TimeSpan.FromSeconds(90);
-    private readonly MatrixCluster _cluster;
+    private readonly ProcessCluster _cluster;
     private readonly MatrixRow _row;
     private readonly Endpoints _endpoints;
     private readonly CallLog _log;
@@ -36,7 +37,7 @@ public sealed class MatrixLoad : IAsyncDisposable
     private readonly List<Task> _flood = [];
     private readonly List<Task> _streams = [];
 
-    internal MatrixLoad(MatrixCluster cluster, MatrixRow row, Endpoints endpoints, CallLog log) =>
+    internal MatrixLoad(ProcessCluster cluster, MatrixRow row, Endpoints endpoints, CallLog log) =>
         (_cluster, _row, _endpoints, _log) = (cluster, row, endpoints, log);
 
     /// <summary>
@@ -74,7 +75,7 @@ public sealed class MatrixLoad : IAsyncDisposable
     {
         long start = Stopwatch.GetTimestamp();
         var (registers, progress, random) = (new Registers(phase), new LoadProgress(), new Random(seed + phase));
-        for (int i = 0; i < MatrixCluster.Size; i++)
+        for (int i = 0; i < FaultMatrix.Size; i++)
         {
             // Two callers share each connection, so that a retry can reach the same member again.
             GoClient shared = Connect($"caller{i}", i);
@@ -174,7 +175,7 @@ public sealed class MatrixLoad : IAsyncDisposable
         async Task<MatrixLease> LeaseAsync(string kind)
         {
             var grant = new LeaseGrantRequest { TTL = MatrixLease.Seconds };
-            long id = (await _cluster.CallAsync<LeaseGrantResponse>(turn, "Lease/LeaseGrant", grant)).ID;
+            long id = (await _cluster.Members[turn].CallAsync<LeaseGrantResponse>("Lease/LeaseGrant", grant)).ID;
             _leases.Add(new MatrixLease($"{kind}{turn}", id, _log));
             return _leases[^1];
         }

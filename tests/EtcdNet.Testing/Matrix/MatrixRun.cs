@@ -1,3 +1,4 @@
+using EtcdNet.Testing.Clusters;
 using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Testing.Matrix;
@@ -8,17 +9,20 @@ namespace EtcdNet.Testing.Matrix;
 /// <param name="Load">The clients.</param>
 /// <param name="Victim">The member that the fault affects.</param>
 /// <param name="Neighbor">A follower other than the victim.</param>
-public sealed record MatrixRun(MatrixRow Row, MatrixCluster Cluster, MatrixLoad Load, int Victim, int Neighbor)
+public sealed record MatrixRun(MatrixRow Row, ProcessCluster Cluster, MatrixLoad Load, int Victim, int Neighbor)
 {
     /// <summary>The victim's WAL disk.</summary>
-    internal LoopDisk WalDisk => Cluster.WalDisk(Victim);
+    internal LoopDisk WalDisk => Cluster.Members[Victim].WalDisk!;
 
     /// <summary>Both directions of the victim's links to its peers.</summary>
     internal (int From, int To)[] Links =>
     [
-        .. Enumerable.Range(0, MatrixCluster.Size).Where(peer => peer != Victim)
+        .. Enumerable.Range(0, FaultMatrix.Size).Where(peer => peer != Victim)
             .SelectMany(peer => new[] { (Victim, peer), (peer, Victim) }),
     ];
+
+    /// <summary>Delays each sync that the victim makes on its WAL disk.</summary>
+    internal Task SlowWalAsync(int milliseconds) => Cluster.Syncs.SetAsync(Victim, milliseconds, WalDisk.DataDirectory);
 
     /// <summary>Returns the expectation for a member while the fault lasts.</summary>
     public Verdict VerdictOf(int member) =>

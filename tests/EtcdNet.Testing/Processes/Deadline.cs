@@ -11,17 +11,22 @@ public static class Deadline
 {
     /// <summary>Polls <paramref name="condition"/> every 20 ms until it is true.</summary>
     /// <exception cref="TimeoutException">The condition did not hold within <paramref name="limit"/>.</exception>
-    public static async Task UntilAsync(
+    public static Task UntilAsync(
         Func<Task<bool>> condition,
         TimeSpan limit,
-        [CallerArgumentExpression(nameof(condition))] string awaited = "")
+        [CallerArgumentExpression(nameof(condition))] string awaited = "") =>
+        UntilAsync(condition, limit, () => awaited);
+
+    /// <summary>Polls a condition, whose description can include the last observation.</summary>
+    /// <exception cref="TimeoutException">The condition did not hold within <paramref name="limit"/>.</exception>
+    public static async Task UntilAsync(Func<Task<bool>> condition, TimeSpan limit, Func<string> describe)
     {
         var watch = Stopwatch.StartNew();
         using var timer = new PeriodicTimer(TimeSpan.FromMilliseconds(20));
         while (!await condition())
         {
             if (watch.Elapsed > limit)
-                throw new TimeoutException($"waited {limit.TotalSeconds:0.#} s in vain for: {awaited}");
+                throw new TimeoutException($"waited {limit.TotalSeconds:0.#} s in vain for: {describe()}");
             await timer.WaitForNextTickAsync();
         }
     }

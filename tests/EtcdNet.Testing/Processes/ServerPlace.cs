@@ -21,6 +21,13 @@ public sealed record ServerPlace(string Name, string Endpoint, string PeerUrl)
     /// <summary>Additional environment variables.</summary>
     public IReadOnlyDictionary<string, string> Environment { get; init; } = new Dictionary<string, string>();
 
+    /// <summary>Returns this place with https in its peer URL and in all URLs of its initial cluster.</summary>
+    public ServerPlace WithPeerTls() => this with
+    {
+        PeerUrl = PeerUrl.Replace("http:", "https:"),
+        InitialCluster = InitialCluster.Replace("http:", "https:"),
+    };
+
     /// <summary>Creates a place with free ports on 127.0.0.1.</summary>
     public static ServerPlace OnLoopback(string name)
     {

@@ -170,8 +170,7 @@ public sealed partial class ServerProcess : IAsyncDisposable
         string[] commandLine = [.. _place.Launcher, Target.Binary, .. Arguments];
         var start = new ProcessStartInfo(commandLine[0], commandLine[1..]) { RedirectStandardOutput = true, RedirectStandardError = true };
         InheritedSettings.RemoveFrom(start);
-        if (Target.IsEtcdNet
-            && System.Environment.GetEnvironmentVariable("ETCDNET_TRANSPORT") is { Length: > 0 } transport)
+        if (Target is { IsEtcdNet: true, Transport: { Length: > 0 } transport })
             start.Environment["ETCD_ETCDNET_TRANSPORT"] = transport;
         foreach (var (name, value) in _place.Environment)
             start.Environment[name] = value;

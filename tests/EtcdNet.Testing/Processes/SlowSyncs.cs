@@ -1,10 +1,9 @@
-using EtcdNet.Testing.Processes;
 using Xunit;
 
-namespace EtcdNet.Testing.Matrix;
+namespace EtcdNet.Testing.Processes;
 
 /// <summary>Delays the syncs of running members, of both etcd and EtcdNet.</summary>
-internal sealed class SlowSyncs : IDisposable
+public sealed class SlowSyncs : IDisposable
 {
     private readonly TempDirectory _directory = new();
 
@@ -27,8 +26,8 @@ internal sealed class SlowSyncs : IDisposable
     public string[] LauncherOf(int member) => [Program, FileOf(member)];
 
     /// <summary>Delays each sync that a member makes under a directory.</summary>
-    public void Set(int member, int milliseconds, string directory) =>
-        File.WriteAllText(FileOf(member), $"{milliseconds} {directory}\n");
+    public Task SetAsync(int member, int milliseconds, string directory) =>
+        File.WriteAllTextAsync(FileOf(member), $"{milliseconds} {directory}\n");
 
     /// <summary>Ends the delays of a member.</summary>
     public void Clear(int member) => File.Delete(FileOf(member));

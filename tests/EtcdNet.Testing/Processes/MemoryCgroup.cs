@@ -1,40 +1,42 @@
-namespace EtcdNet.Cluster.Tests.Overload;
+namespace EtcdNet.Testing.Processes;
 
 /// <summary>A child of this process's memory cgroup, with a limit and without swap. No other cgroup changes.</summary>
-internal sealed class MemoryCgroup : IDisposable
+public sealed class MemoryCgroup : IDisposable
 {
-    private const string Requirement = "needs permission to create a memory cgroup";
     private readonly string _path;
     private readonly bool _isV1;
 
-    /// <summary>Creates the cgroup, or skips the test.</summary>
-    public MemoryCgroup(long bytes)
-    {
-        Skip.IfNot(File.Exists("/proc/self/cgroup"), Requirement);
-        string? v1 = OwnDirectory("cgroup", "memory");
-        string parent = v1 ?? OwnDirectory("cgroup2", "") ?? throw new SkipException(Requirement);
-        (_path, _isV1) = (Path.Combine(parent, $"etcdnet-test-{Guid.NewGuid():N}"), v1 is not null);
-        try
-        {
-            Directory.CreateDirectory(_path);
-            File.WriteAllText(At(_isV1 ? "memory.limit_in_bytes" : "memory.max"), $"{bytes}");
-            string swap = At(_isV1 ? "memory.swappiness" : "memory.swap.max");
-            if (File.Exists(swap))
-                File.WriteAllText(swap, "0");
-        }
-        catch (Exception error) when (error is IOException or UnauthorizedAccessException)
-        {
-            Dispose();
-            throw new SkipException(Requirement);
-        }
-    }
+    private MemoryCgroup(string path, bool isV1) => (_path, _isV1) = (path, isV1);
 
     /// <summary>A command prefix that starts a program inside the cgroup.</summary>
     public string[] Launcher => ["sh", "-c", "echo $$ > \"$0\" && exec \"$@\"", At("cgroup.procs")];
 
-    public long AnonymousBytes => Read("memory.stat", _isV1 ? "rss" : "anon");
-
     public long OomKills => Read(_isV1 ? "memory.oom_control" : "memory.events", "oom_kill");
+
+    /// <summary>Creates a cgroup, or returns null if this process is not permitted to.</summary>
+    public static MemoryCgroup? TryCreate(long bytes)
+    {
+        if (!File.Exists("/proc/self/cgroup"))
+            return null;
+        string? v1 = OwnDirectory("cgroup", "memory");
+        if ((v1 ?? OwnDirectory("cgroup2", "")) is not { } parent)
+            return null;
+        var group = new MemoryCgroup(Path.Combine(parent, $"etcdnet-test-{Guid.NewGuid():N}"), v1 is not null);
+        try
+        {
+            Directory.CreateDirectory(group._path);
+            File.WriteAllText(group.At(group._isV1 ? "memory.limit_in_bytes" : "memory.max"), $"{bytes}");
+            string swap = group.At(group._isV1 ? "memory.swappiness" : "memory.swap.max");
+            if (File.Exists(swap))
+                File.WriteAllText(swap, "0");
+            return group;
+        }
+        catch (Exception error) when (error is IOException or UnauthorizedAccessException)
+        {
+            group.Dispose();
+            return null;
+        }
+    }
 
     /// <summary>Removes the cgroup. Its processes must have exited.</summary>
     public void Dispose()

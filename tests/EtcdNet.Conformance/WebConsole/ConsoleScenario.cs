@@ -1,10 +1,10 @@
 using System.Text;
-using EtcdNet.Conformance.EtcdCtl;
 using EtcdNet.Protocol;
 using EtcdNet.Protocol.Authpb;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.Mvccpb;
 using EtcdNet.Testing.Clients;
+using EtcdNet.Testing.Clusters;
 using EtcdNet.Testing.Processes;
 using Google.Protobuf;
 
@@ -14,7 +14,7 @@ namespace EtcdNet.Conformance.WebConsole;
 /// Three members with backups, users and sample keys. The user "app" may write /app/ and read /shared/. Keys and values
 /// are given as strings with one character per byte.
 /// </summary>
-internal sealed class ConsoleCluster : IAsyncDisposable
+internal sealed class ConsoleScenario : IAsyncDisposable
 {
     public const string Password = "correct horse";
     public const string Markup = "<img src=x onerror=alert(1)>";
@@ -27,9 +27,9 @@ internal sealed class ConsoleCluster : IAsyncDisposable
 
     private readonly TempDirectory _directory = new();
     private readonly Dictionary<string, string> _headers = [];
-    private ServerGroup? _members;
+    private ProcessCluster? _servers;
 
-    public ServerGroup Members => _members ?? throw new InvalidOperationException("the cluster has not started");
+    public ProcessCluster Servers => _servers ?? throw new InvalidOperationException("the cluster has not started");
 
     /// <summary>The headers that authenticate a call as root, if authentication is enabled.</summary>
     public IReadOnlyDictionary<string, string> Headers => _headers;
@@ -41,23 +41,31 @@ internal sealed class ConsoleCluster : IAsyncDisposable
     public async Task StartAsync(bool hasAuth)
     {
         await File.WriteAllTextAsync(_directory.At("secret"), new string('s', 64));
-        ServerPlace[] places = [.. Enumerable.Range(0, 3).Select(static n => ServerPlace.OnLoopback($"m{n}"))];
-        string peers = string.Join(',', places.Select(static place => place.InitialCluster));
-        _members = await ServerGroup.StartAsync(places.Select((place, n) => ServerProcess.Create(
-            ServerTarget.EtcdNet, place with { InitialCluster = peers }, null,
-            $"--auth-token=jwt,sign-method=HS256,priv-key={_directory.At("secret")},"
-                + $"ttl={(n == ShortTokenMember ? "1s" : "1h")}",
-            "--bcrypt-cost=4", "--backup-interval=1h", $"--backup-dir={BackupDirectory(place.Name)}",
-            // An unplanned election would fail a sign-in or a save, or make a retried call apply twice.
-            "--election-timeout=5000",
-            // Every read and write of a key counts as slow.
-            "--warning-apply-duration=1us")));
+        _servers = await ProcessCluster.StartAsync(new()
+        {
+            Target = ServerTarget.EtcdNet,
+            Flags =
+            [
+                "--bcrypt-cost=4", "--backup-interval=1h",
+                // An unplanned election would fail a sign-in or a save, or make a retried call apply twice.
+                "--election-timeout=5000",
+                // Every read and write of a key counts as slow.
+                "--warning-apply-duration=1us",
+            ],
+            Configure = member => member.Flags.AddRange(
+            [
+                $"--auth-token=jwt,sign-method=HS256,priv-key={_directory.At("secret")},"
+                    + $"ttl={(member.Number == ShortTokenMember ? "1s" : "1h")}",
+                $"--backup-dir={BackupDirectory(member.Place.Name)}",
+            ]),
+        });
         await AddKeysAsync();
         await AddUsersAsync();
         if (!hasAuth)
             return;
         await CallAsync<AuthEnableResponse>("Auth/AuthEnable", new AuthEnableRequest());
-        _headers["token"] = await AuthenticateAsync("root", Members[0]);
+        Servers.RootPassword = Password;
+        _headers["token"] = await AuthenticateAsync("root", Servers[0]);
     }
 
     public async Task<string> AuthenticateAsync(string user, ServerProcess member) =>
@@ -77,48 +85,15 @@ internal sealed class ConsoleCluster : IAsyncDisposable
     public async Task AssertValueAsync(string key, string? expected) =>
         Assert.Equal(expected, (await GetAsync(key))?.Value.ToString(Encoding.Latin1));
 
-    /// <summary>Waits until a running member reports that it is the leader.</summary>
-    public async Task<ServerProcess> LeaderAsync()
-    {
-        ServerProcess? leader = null;
-        await Deadline.UntilAsync(async () =>
-        {
-            foreach (ServerProcess member in Members.Where(static member => member.IsRunning))
-            {
-                var status = await CallAsync<StatusResponse>("Maintenance/Status", new StatusRequest(), member);
-                if (status.Leader == status.Header.MemberId)
-                    leader = member;
-            }
-            return leader is not null;
-        }, Limit, "a leader");
-        return leader!;
-    }
-
-    /// <summary>Transfers the leadership until a member has it.</summary>
-    public async Task MoveLeaderAsync(ServerProcess target)
-    {
-        var status = await CallAsync<StatusResponse>("Maintenance/Status", new StatusRequest(), target);
-        byte[] request = GrpcFrames.Encode(new MoveLeaderRequest { TargetID = status.Header.MemberId });
-        await Deadline.UntilAsync(async () =>
-        {
-            ServerProcess leader = await LeaderAsync();
-            if (leader == target)
-                return true;
-            using var client = new GrpcTestClient(leader.ClientUrl);
-            await client.CallBytesAsync("/etcdserverpb.Maintenance/MoveLeader", request, _headers);
-            return false;
-        }, Limit, $"{target.Name} to become the leader");
-    }
-
     /// <summary>Restarts the members that are not running.</summary>
     public Task RestoreAsync() =>
-        Task.WhenAll(Members.Where(static member => !member.IsRunning).Select(static member => member.StartAsync()));
+        Task.WhenAll(Servers.Where(static member => !member.IsRunning).Select(static member => member.StartAsync()));
 
     /// <summary>Calls a method as root, and retries during an election.</summary>
     public async Task<T> CallAsync<T>(string method, IMessage request, ServerProcess? member = null)
         where T : class, IMessage<T>, new()
     {
-        using var client = new GrpcTestClient((member ?? Members.First(static each => each.IsRunning)).ClientUrl);
+        using var client = new GrpcTestClient((member ?? Servers.First(static each => each.IsRunning)).ClientUrl);
         GrpcReply<T>? reply = null;
         await Deadline.UntilAsync(async () =>
         {
@@ -130,8 +105,8 @@ internal sealed class ConsoleCluster : IAsyncDisposable
 
     public async ValueTask DisposeAsync()
     {
-        if (_members is not null)
-            await _members.DisposeAsync();
+        if (_servers is not null)
+            await _servers.DisposeAsync();
         _directory.Dispose();
     }
 
