@@ -20,10 +20,84 @@ list_skips() {
   ' "$1" | unescape
 }
 
+# Prints a line for a job that has ended, and the end of its log if its test host failed.
+describe_job() {
+  local results=$1 name=$2 status seconds passed=0 failed=0
+  read -r _ status _ seconds _ < "$results/$name.status"
+  if [ -f "$results/$name.trx" ]; then
+    passed=$(count passed "$results/$name.trx") failed=$(count failed "$results/$name.trx")
+  fi
+  [ "$status$passed" != 00 ] || return 0
+  printf '%3d:%02d  %-20s %4d s  passed: %d, failed: %d\n' $((SECONDS / 60)) $((SECONDS % 60)) \
+    "$name" "$seconds" "$passed" "$failed"
+  [ "$status" = 0 ] || [ "$failed" != 0 ] || tail -n 20 "$results/$name.log"
+}
+
+# Adds the results in a directory to $passed and $failed. Writes the failures to failed.tsv there, as
+# "JOB<tab>PROJECT<tab>TEST". The test is empty if the job itself failed.
+count_results() {
+  local file name project status trx job_failed
+  while read -r file; do
+    name=$(basename "$file" .status) trx=${file%.status}.trx job_failed=0
+    read -r project status _ < "$file"
+    # A filter that matches nothing may leave no results.
+    if [ -f "$trx" ]; then
+      job_failed=$(count failed "$trx") passed=$((passed + $(count passed "$trx")))
+      sed -n 's/.*<UnitTestResult .* testName="\([^"]*\)".* outcome="Failed".*/\1/p' "$trx" | unescape |
+        awk -v OFS='\t' -v job="$name" -v project="$project" -v list="$1/failed.tsv" \
+          '{ print "failed in " job ": " $0; sub(/\(.*/, ""); print job, project, $0 >> list }'
+    fi
+    # A test host that crashed or hung leaves its remaining tests without an outcome.
+    if [ "$status" != 0 ] && { [ "$job_failed" = 0 ] || grep -q 'Test Run Aborted' "${file%.status}.log"; }; then
+      job_failed=$((job_failed + 1))
+      echo "the job $name ended with exit code $status"
+      printf '%s\t%s\t\n' "$name" "$project" >> "$1/failed.tsv"
+    fi
+    failed=$((failed + job_failed))
+  done < <(find "$1" -name '*.status' | sort)
+}
+
+# Prints the skips in a directory by reason, and adds them to $skipped. Given the text of a list of expected skips, it
+# adds all others to $failed.
+count_skips() {
+  local skips=$1/skips.tsv trx reason class test
+  find "$1" -name '*.trx' | while read -r trx; do list_skips "$trx"; done > "$skips"
+  cut -f1,2 "$skips" | LC_ALL=C sort | uniq -c | sed -E 's/^ *([0-9]+) /\1\t/' |
+    awk -F'\t' '$2 != reason { reason = $2; print "skipped: " reason } { printf "%6d %s\n", $1, $3 }'
+  while IFS=$'\t' read -r reason class test; do
+    if [ -z "$2" ] || grep -qxF "$class: $reason" <<< "$2"; then
+      skipped=$((skipped + 1))
+    else
+      failed=$((failed + 1))
+      echo "unexpected skip, counted as a failure: $test: $reason"
+    fi
+  done < "$skips"
+}
+
+# Prints the time of the run, of each project and of the 20 slowest classes.
+# Usage: describe_times DIRECTORY BUILD_SECONDS
+describe_times() {
+  printf '\nthe run took %d min %d s, of which %d s were for the tools and the build\n' \
+    $((SECONDS / 60)) $((SECONDS % 60)) "$2"
+  echo "seconds and CPU seconds of each project, summed over its jobs:"
+  find "$1" -name '*.status' -exec cat {} + |
+    awk '{ time[$1] += $4; cpu[$1] += $5 + $6 } END { for (p in time) printf "%6d %6d %s\n", time[p], cpu[p], p }' |
+    sort -rn
+  echo "seconds of the slowest classes:"
+  find "$1" -name '*.trx' -exec cat {} + | LC_ALL=C awk -v RS='<' '
+    /^UnitTestResult .* duration="/ {
+      class = $0; sub(/.* testName="/, "", class); sub(/[("].*/, "", class); sub(/\.[^.]*$/, "", class)
+      duration = $0; sub(/.* duration="/, "", duration); sub(/".*/, "", duration); split(duration, part, ":")
+      seconds[class] += part[1] * 3600 + part[2] * 60 + part[3]
+    }
+    END { for (class in seconds) printf "%6d %s\n", seconds[class] + 0.5, class }
+  ' | sort -rn | sed -n 1,20p
+}
+
 # Prints the name, message, first source line and seed of each failed test in a directory of results, in at most about
 # 9 kB. CI may keep only the end of a long log.
 describe_failures() {
-  find "$1" -maxdepth 2 \( -name '*.trx' -o -name 'Sequence*.xml' \) -exec cat {} + | LC_ALL=C awk -v RS='<' '
+  find "$1" -maxdepth 3 \( -name '*.trx' -o -name 'Sequence*.xml' \) -exec cat {} + | LC_ALL=C awk -v RS='<' '
     function attribute(name,  value) {
       value = $0; sub(".* " name "=\"", "", value); sub(/".*/, "", value)
       return substr(value, 1, 200)

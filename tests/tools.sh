@@ -5,6 +5,10 @@ source tests/sid.sh
 # The reference etcd. Later minor versions lack the v2 API, and patch releases change responses that tests compare.
 etcd_version=3.5.30
 
+# The releases that the upgrade tests start. UpgradeTests names the same commits.
+previous_release=b3b63013
+first_release=ad6bb318
+
 as_root() { if [ "$(id -u)" = 0 ]; then "$@"; else sudo "$@"; fi; }
 
 # Installs the clients and the reference etcd with apt.
@@ -123,3 +127,22 @@ install_npm_client() {
     cp $from/package-lock.json $to/installed.json
   fi
 }
+
+# Builds the server of a released commit into artifacts/releases, unless it is already there. This is the managed build,
+# which takes a fraction of the time of the native one.
+build_release() (
+  target=artifacts/releases/$1
+  [ ! -d "$target" ] || exit 0
+  if ! git cat-file -e "$1^{commit}" 2> /dev/null; then
+    echo "cannot build the release $1, because the Git history lacks it; in a shallow clone, run: git fetch --unshallow"
+    exit 0
+  fi
+  work=$(mktemp -d)
+  trap 'rm -rf "$work"' EXIT
+  git archive "$1" | tar -x -C "$work"
+  StrictBuild=false dotnet build "$work/src/EtcdNet.Host" -c Release -v q > "$work/log" 2>&1 ||
+    { cat "$work/log"; echo "cannot build the release $1"; exit 1; }
+  rm -rf "$target.partial" && mkdir -p artifacts/releases
+  cp -r "$work/artifacts/bin/EtcdNet.Host/release" "$target.partial"
+  mv "$target.partial" "$target"
+)

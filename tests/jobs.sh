@@ -1,0 +1,65 @@
+# shellcheck shell=bash
+# The jobs of tests/run, in the order in which they start. A job is one test process. tests/schedule.sh defines `job`.
+#
+# Usage: job NAME PROJECT LOAD [OPTION...] [CLASS...]
+#   LOAD         the CPU time that the job is expected to use, in tenths of a core. Jobs start while their sum fits into
+#                the machine. A job with the load "idle" has no deadlines, and gets only the CPU time that others leave.
+#                A job with the load "alone" shares the machine only with those.
+#   threads=N    the number of classes that run at a time
+#   online       needs the machine's network for NuGet, and therefore gets no network namespace
+#   hang=TIME    how long the job may go without finishing a test
+#   VARIABLE=X   an environment variable
+#   CLASS        the beginning of test names, after the project's namespace. The longest match decides which job runs a
+#                test, and the job without a class runs all other tests of its project.
+
+# Unit tests, which run while the native executable is compiled.
+job server Server.Tests 10
+job host Host.Tests 7
+job grpc Grpc.Tests 7
+job http2 Http2.Tests 7
+job peer Peer.Tests 7
+job storage Storage.Tests 7
+job repo-rules RepoRules.Tests idle
+job simulation Simulation.Tests idle
+job raft Raft.Tests idle
+job state-machine StateMachine.Tests idle
+job model Model.Tests idle
+job protocol Protocol.Tests idle
+
+# Tests that start processes.
+job containers Containers.Tests 6 threads=1 hang=25m
+job doctor Conformance 4 threads=3 Diagnostics.
+job faults Cluster.Tests 6 threads=1 Faults.
+job commands Conformance 4 threads=2 Commands. Takeover. StoredData.
+job clients Conformance 4 threads=2 EtcdCtl. Patroni. LanguageClients. Kubernetes.
+job cluster Cluster.Tests 7 threads=2
+job operations Conformance 4 threads=2 Maintenance. Startup. Telemetry. Observing. Inspection. V2.
+job packages Conformance 8 threads=1 online Packages. Documentation.
+job conformance Conformance 10 threads=2
+job console Conformance 8 threads=1 WebConsole.
+job embedded Embedded.Tests 8 online
+job windows Windows.Tests 6
+job overload Cluster.Tests alone Overload.
+
+if [ -z "${ETCDNET_TRANSPORT:-}" ]; then
+  extra_job grpc-kestrel Grpc.Tests 7 ETCDNET_TRANSPORT=kestrel
+  # The process tests of the default tier cover every feature once.
+  [ "$tier" = default ] || is_selection ||
+    extra_job kestrel Conformance 8 threads=2 ETCDNET_TRANSPORT=kestrel only=tier=default \
+      Authentication. Coordination. Differential. EtcdCtl. Gateway. LanguageClients. Protocol. Semantics. Tls. V2.
+fi
+
+# The release tier runs these after all jobs above have ended.
+[ "$tier" = release ] && ! is_selection || return 0
+barrier
+extra_job long-seeds Simulation.Tests idle \
+  ETCDNET_SIMULATION_SEEDS=10000 ETCDNET_JOIN_SEEDS=2000 ETCDNET_OPERATOR_SEEDS=1000
+extra_job long-model Model.Tests idle ETCDNET_MODEL_OPERATIONS=1000000
+extra_job long-matrix Cluster.Tests 6 hang=40m ETCDNET_MATRIX=all Faults.FaultMatrixTests.
+extra_job long-kubernetes Containers.Tests 6 hang=40m ETCDNET_KUBERNETES=full,moves KubernetesTests.
+extra_job release-containers Containers.Tests 6 hang=25m only=tier=release
+extra_job release-cluster Cluster.Tests 4 only=tier=release
+extra_job release-conformance Conformance 8 only=tier=release
+extra_job long-crashes Conformance 8 hang=20m ETCDNET_KILL_ROUNDS=200 Crash.KillRoundsTests.
+extra_job long-overload Cluster.Tests alone hang=40m ETCDNET_OVERLOAD_SECONDS=1200 \
+  Overload.OverloadTests.Members_survive_in_the_smallest_container

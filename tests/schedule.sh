@@ -1,0 +1,150 @@
+# shellcheck shell=bash
+# The part of tests/run that runs the jobs of tests/jobs.sh side by side.
+
+jobs=()
+declare -A job_project job_load job_options job_classes job_is_extra job_stage job_failures job_is_omitted
+stage=0
+capacity=$(($(nproc) * 10))
+
+# Defines a job, unless its project is not selected. tests/jobs.sh describes the arguments.
+job() {
+  local name=$1 word
+  runs "$2" || return 0
+  jobs+=("$name")
+  job_project[$name]=EtcdNet.$2 job_load[$name]=$3 job_stage[$name]=$stage job_options[$name]='' job_classes[$name]=''
+  for word in "${@:4}"; do
+    if [[ $word == *=* || $word == online ]]; then job_options[$name]+=" $word"; else job_classes[$name]+=" $word"; fi
+  done
+}
+
+# Defines a job that takes no tests from the others: it repeats some with other settings, or runs those of the release
+# tier. The option only=FILTER narrows it.
+extra_job() { job "$@"; job_is_extra[$1]=1; }
+
+# Makes the following jobs wait for all earlier ones.
+barrier() { stage=$((stage + 1)); }
+
+# Keeps only the jobs that failed, given as the lines of failed.tsv, and narrows each to its failed tests.
+keep_failed_jobs() {
+  local name test
+  local -A is_whole=()
+  while IFS=$'\t' read -r name _ test; do
+    if [ -z "$test" ]; then is_whole[$name]=1; else job_failures[$name]+="|FullyQualifiedName=$test"; fi
+  done <<< "$1"
+  for name in "${!is_whole[@]}"; do job_failures[$name]=''; done
+  for name in "${jobs[@]}"; do [ -n "${job_failures[$name]+set}" ] || job_is_omitted[$name]=1; done
+}
+
+# Prints the test filter of a job.
+filter_of() {
+  local name=$1 project=${job_project[$1]} own other class conditions=() alternatives=()
+  if [ -n "${job_failures[$name]:-}" ]; then echo "${job_failures[$name]#|}"; return; fi
+  for own in ${job_classes[$name]}; do alternatives+=("FullyQualifiedName~$project.$own"); done
+  [ ${#alternatives[@]} = 0 ] || conditions+=("($(IFS='|'; echo "${alternatives[*]}"))")
+  for other in "${jobs[@]}"; do
+    [[ $other != "$name" && ${job_project[$other]} == "$project" ]] || continue
+    [ -z "${job_is_extra[$name]:-}${job_is_extra[$other]:-}" ] || continue
+    for class in ${job_classes[$other]}; do
+      for own in ${job_classes[$name]:-.}; do
+        [[ $own != . && $class != "$own"* ]] || conditions+=("FullyQualifiedName!~$project.$class")
+      done
+    done
+  done
+  if [[ ${job_options[$name]} =~ only=([^ ]+) ]]; then
+    conditions+=("${BASH_REMATCH[1]}")
+  elif [ -z "$filter" ]; then
+    if [ "$tier" = default ] && ! is_unit_project "$project"; then
+      conditions+=(tier=default)
+    elif [ "$tier" != release ] || ! is_selection; then
+      conditions+=('tier!=release')
+    fi
+  fi
+  [ $fast = 0 ] || conditions+=('needs!=tools')
+  [ -z "$filter" ] || conditions+=("($filter)")
+  (IFS='&'; echo "${conditions[*]}")
+}
+
+# A namespace gives a job its own ports and mounts, so that jobs cannot take each other's.
+isolate=(unshare --net --mount sh -c 'ip link set lo up && exec "$@"' job)
+can_isolate() { "${isolate[@]}" true 2> /dev/null; }
+
+# Runs a job, and saves its log, results, exit code and times in the given directory.
+run_job() {
+  local name=$1 results=$2 project=${job_project[$1]} option hang=6m status=0
+  local launcher=("${isolate[@]}") variables=() arguments=() settings=() selection
+  for option in ${job_options[$name]}; do
+    case $option in
+      online) launcher=() ;;
+      hang=*) hang=${option#*=} ;;
+      threads=*) settings=(-- "xUnit.MaxParallelThreads=${option#*=}") ;;
+      [A-Z]*) variables+=("$option") ;;
+    esac
+  done
+  if [ "${job_load[$name]}" = idle ]; then
+    # At the lowest priority, a test host can take minutes to start.
+    launcher+=(nice -n 19) variables+=(VSTEST_CONNECTION_TIMEOUT=1200) hang=40m
+  fi
+  selection=$(filter_of "$name")
+  [ -z "$selection" ] || arguments=(--filter "$selection")
+  local TIMEFORMAT='%0R %0U %0S' start=$SECONDS
+  # Passing the assembly avoids evaluating the project again, which takes seconds.
+  { time "${launcher[@]}" env "${variables[@]}" \
+    dotnet test "artifacts/bin/$project/release/$project.dll" "${arguments[@]}" \
+    --logger "trx;LogFileName=$name.trx" --logger "console;verbosity=minimal" --results-directory "$results" \
+    --blame-hang-timeout "$hang" --blame-hang-dump-type none "${settings[@]}" \
+    < /dev/null > "$results/$name.log" 2>&1 || status=$?; } 2> "$results/$name.time"
+  echo "$project $status $start $(< "$results/$name.time")" > "$results/$name.status"
+  rm "$results/$name.time"
+}
+
+# Prints the share of the machine that a job occupies.
+load_of() {
+  local load=${job_load[$1]}
+  if [ "$load" = idle ]; then
+    echo 0
+  elif [ "$load" = alone ] || ((load > capacity)); then
+    echo $capacity
+  else
+    echo "$load"
+  fi
+}
+
+# Succeeds if a job can start beside the running ones. Reads the variables of run_jobs.
+can_start() {
+  local name=$1 other used=0
+  if ! is_unit_project "${job_project[$name]}"; then has_servers || return 1; fi
+  for other in "${pending[@]}" "${running[@]}"; do ((job_stage[$other] >= job_stage[$name])) || return 1; done
+  for other in "${running[@]}"; do
+    used=$((used + $(load_of "$other")))
+    [[ ${job_load[$name]} != idle || ${job_load[$other]} != idle ]] || return 1
+    # Without namespaces, two jobs that start servers could choose the same port.
+    [ ${#isolate[@]} != 0 ] || is_unit_project "${job_project[$name]}" || is_unit_project "${job_project[$other]}" ||
+      return 1
+  done
+  ((used + $(load_of "$name") <= capacity))
+}
+
+# Runs all jobs, and saves their results in the given directory.
+run_jobs() {
+  local results=$1 name index pid pending=()
+  local -A running=()
+  for name in "${jobs[@]}"; do [ -n "${job_is_omitted[$name]:-}" ] || pending+=("$name"); done
+  mkdir -p "$results"
+  can_isolate || isolate=()
+  while ((${#pending[@]} + ${#running[@]} > 0)); do
+    for index in "${!pending[@]}"; do
+      name=${pending[$index]}
+      can_start "$name" || continue
+      { trap - INT; run_job "$name" "$results"; } & # a job in the background would ignore Ctrl-C
+      running[$!]=$name
+      unset "pending[$index]"
+    done
+    sleep 0.5
+    for pid in "${!running[@]}"; do
+      ! kill -0 "$pid" 2> /dev/null || continue
+      wait "$pid"
+      describe_job "$results" "${running[$pid]}"
+      unset "running[$pid]"
+    done
+  done
+}
