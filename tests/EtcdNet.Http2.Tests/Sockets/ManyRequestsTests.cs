@@ -27,15 +27,27 @@ public sealed class ManyRequestsTests
         byte[] range = [0x83, 0x86, 0xc1, 0xc0, 0xbf, 0xbe];
         byte[] block = [0x83, 0x86, 0x04, .. RawHttp2.PlainString(EchoHost.Block), 0xc0, 0xbf, 0xbe];
         await client.SendAsync([.. Call(3, block), .. Enumerable.Range(2, Count).SelectMany(i => Call((2 * i) + 1, range))]);
-        for (int answered = 0; answered < ReadMin;)
-        {
-            Frame? frame = await client.ReadAsync(Frame.Headers);
-            Assert.NotNull(frame);
-            Assert.NotEqual(3, frame.Stream);
-            answered += (frame.Flags & Frame.EndStream) != 0 ? 1 : 0;
-        }
+        HashSet<int> answered = [];
+        await ReadResponsesAsync(client, answered, ReadMin);
+        Assert.DoesNotContain(3, answered);
         await Eventually.TrueAsync(() => host.OpenWaits == 1, "the request that keeps a thread");
+
         host.Gate.SetResult();
+        await ReadResponsesAsync(client, answered, Count + 1);
+        Assert.Equal(Enumerable.Range(1, Count + 1).Select(static i => (2 * i) + 1), answered.Order());
+    }
+
+    /// <summary>Adds each stream whose response ends to <paramref name="answered"/>, until it has that many.</summary>
+    private static async Task ReadResponsesAsync(RawHttp2 client, HashSet<int> answered, int count)
+    {
+        while (answered.Count < count)
+        {
+            Frame? frame = await client.ReadAsync(Frame.Headers, Frame.Reset, Frame.GoAway);
+            Assert.NotNull(frame);
+            Assert.Equal(Frame.Headers, frame.Type);
+            if ((frame.Flags & Frame.EndStream) != 0)
+                Assert.True(answered.Add(frame.Stream), $"stream {frame.Stream} ended twice");
+        }
     }
 
     private static byte[] Known(byte name, string value) => [name, .. RawHttp2.PlainString(value)];
