@@ -1,4 +1,5 @@
 using EtcdNet.Testing.Processes;
+using Xunit.Abstractions;
 
 namespace EtcdNet.Conformance.Budgets;
 
@@ -6,7 +7,7 @@ namespace EtcdNet.Conformance.Budgets;
 /// Limits the allocated bytes and thread wakeups per request. Unlike timings, these counts barely depend on machine
 /// load. Lower a budget whenever a change reduces the cost.
 /// </summary>
-public sealed class RequestBudgetTests(BudgetServer server) : IClassFixture<BudgetServer>
+public sealed class RequestBudgetTests(BudgetServer server, ITestOutputHelper output) : IClassFixture<BudgetServer>
 {
     private const int Requests = 3000;
     // Enough requests to amortize occasional allocations, such as those for a new WAL segment.
@@ -44,17 +45,20 @@ public sealed class RequestBudgetTests(BudgetServer server) : IClassFixture<Budg
         Assert.InRange((after - before - (before - first)) / RequestsThatAllocate, 1, budget);
     }
 
+    // A Put costs four wakeups, and a fifth about half of the time for the Raft loop. One more exceeds the total.
     [Theory]
-    [InlineData("Put")]
-    [InlineData("Range")]
-    public async Task A_request_wakes_threads_no_more_often_than_its_budget(string method)
+    [InlineData("Put", 5.3)]
+    [InlineData("Range", 1.3)]
+    public async Task A_request_wakes_threads_no_more_often_than_its_budget(string method, double total)
     {
         Dictionary<string, double> budget = _wakes[method];
         ThreadSwitches[] threads = await server.SwitchesAsync(method, Requests);
         Dictionary<string, double> wakes = threads
             .GroupBy(thread => budget.ContainsKey(thread.Name) ? thread.Name : OtherThreads)
             .ToDictionary(static group => group.Key, static group => group.Sum(static thread => thread.Waits) / (double)Requests);
+        output.WriteLine(string.Join(", ", wakes.Select(static thread => $"{thread.Key}: {thread.Value:0.00}")));
 
+        Assert.InRange(wakes.Values.Sum(), 0, total);
         Assert.Empty(wakes.Where(thread => thread.Value > budget[thread.Key]).Select(static thread => $"{thread.Key}: {thread.Value:0.00} times a request"));
         // A client on the same CPU preempts the server at each response, and sends again before the server blocks.
         long turns = threads.Where(static thread => thread.Name == BudgetServer.SocketThread).Sum(static thread => thread.Waits + thread.Preemptions);
