@@ -40,9 +40,6 @@ switch (args is [var word, ..] ? word : "rows")
         return 0;
     case "faults":
         return await FaultComparison.RunAsync(args[1..]);
-    case "complexity":
-        ComplexityRun.Run();
-        return 0;
     case "flood":
         await FloodRun.RunAsync();
         return 0;
@@ -60,7 +57,7 @@ switch (args is [var word, ..] ? word : "rows")
     default:
         Console.Error.WriteLine(
             $"usage: [{RowsOptions.Usage} | costs [ROW...] | start | scale [KEYS [etcdnet]] | growth [OVERWRITES [KEYS]] | logins [SECONDS [etcd]] | maintenance [KEYS [etcdnet]] | " +
-            "failover | faults [ROW...] | complexity | flood | usage [KEYS] | rejoin [MEGABYTES] | " +
+            "failover | faults [ROW...] | flood | usage [KEYS] | rejoin [MEGABYTES] | " +
             $"{KubernetesOptions.Usage} | {LargeComparison.Usage} | profile FILE | raft | " +
             $"limits [all|{LimitsComparison.Words} [ROUNDS [etcdnet]]]]");
         return 2;
