@@ -1,20 +1,36 @@
+using EtcdNet.Testing;
+
 namespace EtcdNet.Simulation.Tests;
 
 /// <summary>
-/// Runs the simulation with fixed seeds, so that results are reproducible. To run more seeds, use <c>dotnet run
-/// --project tests/EtcdNet.Simulation -- --seeds N</c>.
+/// Runs the simulation with fixed seeds, so that results are reproducible. <c>ETCDNET_SIMULATION_SEEDS</c> sets their
+/// number.
 /// </summary>
 public sealed class SeedTests
 {
+    private const int BatchSize = 400;
+
+    public static TheoryData<int, int> Batches
+    {
+        get
+        {
+            int seeds = TestSeed.Setting("ETCDNET_SIMULATION_SEEDS", 2000);
+            var batches = new TheoryData<int, int>();
+            for (int done = 0; done < seeds; done += BatchSize)
+                batches.Add(done + 1, Math.Min(BatchSize, seeds - done));
+            return batches;
+        }
+    }
+
     [Theory]
-    [InlineData(1, 400)]
-    [InlineData(401, 400)]
-    [InlineData(801, 400)]
-    [InlineData(1201, 400)]
+    [MemberData(nameof(Batches))]
     [InlineData(950019, 1)] // A new member has a higher term than the leader, and cannot campaign.
-    [InlineData(951955, 1)] // A joint configuration loses its quorum, so convergence is not checked.
-    public void Promises_are_kept_under_faults_and_all_agree_afterwards(int from, int count) =>
-        Assert.Empty(Runs.Many(from, count, Runs.DefaultLength));
+    public void Promises_are_kept_under_faults_and_all_agree_afterwards(int from, int count)
+    {
+        // Assert.Empty would truncate the messages.
+        IReadOnlyList<(int Seed, string Failure)> failures = Runs.Many(from, count, Runs.DefaultLength);
+        Assert.True(failures.Count == 0, string.Join('\n', failures));
+    }
 
     [Fact]
     public void A_long_run_keeps_its_promises() => Assert.Null(Runs.Run(4711, 10 * Runs.DefaultLength));

@@ -117,10 +117,12 @@ internal sealed partial class World
         {
             Recover();
         }
-        catch (SimulationFailure) when (_isStuckInJoint)
+        catch (SimulationFailure liveness) when (_isStuckInJoint)
         {
-            Tell("end", "a joint configuration has lost its quorum, so the members cannot converge");
             CheckLinearizability();
+            if (!StuckSeeds.Allows(Settings.Seed, microseconds, Mutation))
+                throw StuckSeeds.Unlisted(Settings.Seed, liveness);
+            Tell("end", StuckSeeds.Symptom);
             return;
         }
 

@@ -26,12 +26,18 @@ internal static class MutationTable
         const int atOnce = 16;
         for (int from = 1; from <= SeedsMax; from += atOnce)
         {
-            if (Runs.Many(from, atOnce, length, mutation) is [var first, ..])
+            if (Detections(from, atOnce, length, mutation) is [var first, ..])
                 return first;
         }
 
         return null;
     }
+
+    /// <summary>
+    /// Returns the failures that reveal a bug. A stuck joint configuration does not, as it also occurs without one.
+    /// </summary>
+    public static (int Seed, string Failure)[] Detections(int from, int count, long length, Mutation mutation) =>
+        [.. Runs.Many(from, count, length, mutation).Where(static run => !StuckSeeds.IsStuck(run.Failure))];
 
     /// <summary>Prints the table. Returns true if every bug was detected.</summary>
     public static bool Print(long length, TextWriter output)
