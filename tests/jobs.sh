@@ -19,7 +19,7 @@ job grpc Grpc.Tests 7
 job http2 Http2.Tests 7
 job peer Peer.Tests 7
 job storage Storage.Tests 7
-job repo-rules RepoRules.Tests idle
+job repo-rules RepoRules.Tests 7
 job simulation Simulation.Tests idle
 job raft Raft.Tests idle
 job state-machine StateMachine.Tests idle
@@ -28,14 +28,14 @@ job protocol Protocol.Tests idle
 
 # Tests that start processes.
 job containers Containers.Tests 6 threads=1 hang=25m
-job doctor Conformance 4 threads=3 Diagnostics.
 job faults Cluster.Tests 6 threads=1 Faults.
-job commands Conformance 4 threads=2 Commands. Takeover. StoredData.
-job clients Conformance 4 threads=2 EtcdCtl. Patroni. LanguageClients. Kubernetes.
-job cluster Cluster.Tests 7 threads=2
-job operations Conformance 4 threads=2 Maintenance. Startup. Telemetry. Observing. Inspection. V2.
+job doctor Conformance 8 threads=2 Diagnostics.
+job clients Conformance 8 threads=2 EtcdCtl. Patroni. LanguageClients. Kubernetes.
+job commands Conformance 8 threads=2 Commands. Takeover. StoredData.
+job conformance Conformance 12 threads=2
+job cluster Cluster.Tests 12 threads=2
 job packages Conformance 8 threads=1 online Packages. Documentation.
-job conformance Conformance 10 threads=2
+job operations Conformance 8 threads=2 Maintenance. Startup. Telemetry. Observing. Inspection. V2.
 job console Conformance 8 threads=1 WebConsole.
 job embedded Embedded.Tests 8 online
 job windows Windows.Tests 6
@@ -46,7 +46,7 @@ if [ -z "${ETCDNET_TRANSPORT:-}" ]; then
   # The process tests of the default tier cover every feature once.
   [ "$tier" = default ] || is_selection ||
     extra_job kestrel Conformance 8 threads=2 ETCDNET_TRANSPORT=kestrel only=tier=default \
-      Authentication. Coordination. Differential. EtcdCtl. Gateway. LanguageClients. Protocol. Semantics. Tls. V2.
+      Authentication. Coordination. EtcdCtl. Gateway. LanguageClients. Protocol. Semantics. Tls. V2.
 fi
 
 # The release tier runs these after all jobs above have ended.

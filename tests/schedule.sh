@@ -2,9 +2,10 @@
 # The part of tests/run that runs the jobs of tests/jobs.sh side by side.
 
 jobs=()
-declare -A job_project job_load job_options job_classes job_is_extra job_stage job_failures job_is_omitted
+declare -A job_project job_load job_share job_options job_classes job_is_extra job_stage job_failures job_is_omitted
 stage=0
 capacity=$(($(nproc) * 10))
+servers_load=6
 
 # Defines a job, unless its project is not selected. tests/jobs.sh describes the arguments.
 job() {
@@ -12,6 +13,11 @@ job() {
   runs "$2" || return 0
   jobs+=("$name")
   job_project[$name]=EtcdNet.$2 job_load[$name]=$3 job_stage[$name]=$stage job_options[$name]='' job_classes[$name]=''
+  case $3 in
+    idle) job_share[$name]=0 ;;
+    alone) job_share[$name]=$capacity ;;
+    *) job_share[$name]=$(($3 < capacity ? $3 : capacity)) ;;
+  esac
   for word in "${@:4}"; do
     if [[ $word == *=* || $word == online ]]; then job_options[$name]+=" $word"; else job_classes[$name]+=" $word"; fi
   done
@@ -80,6 +86,8 @@ run_job() {
       [A-Z]*) variables+=("$option") ;;
     esac
   done
+  # The executable may not be built yet.
+  ! is_unit_project "$project" || [ $publishes = 0 ] || variables=(-u ETCDNET_BINARY "${variables[@]}")
   if [ "${job_load[$name]}" = idle ]; then
     # At the lowest priority, a test host can take minutes to start.
     launcher+=(nice -n 19) variables+=(VSTEST_CONNECTION_TIMEOUT=1200) hang=40m
@@ -97,54 +105,60 @@ run_job() {
   rm "$results/$name.time"
 }
 
-# Prints the share of the machine that a job occupies.
-load_of() {
-  local load=${job_load[$1]}
-  if [ "$load" = idle ]; then
-    echo 0
-  elif [ "$load" = alone ] || ((load > capacity)); then
-    echo $capacity
-  else
-    echo "$load"
-  fi
-}
-
 # Succeeds if a job can start beside the running ones. Reads the variables of run_jobs.
 can_start() {
   local name=$1 other used=0
-  if ! is_unit_project "${job_project[$name]}"; then has_servers || return 1; fi
-  for other in "${pending[@]}" "${running[@]}"; do ((job_stage[$other] >= job_stage[$name])) || return 1; done
-  for other in "${running[@]}"; do
-    used=$((used + $(load_of "$other")))
+  if [ -n "${running[servers]:-}" ]; then
+    is_unit_project "${job_project[$name]}" || return 1
+    used=$servers_load
+  fi
+  for other in "${pending[@]}"; do ((job_stage[$other] >= job_stage[$name])) || return 1; done
+  for other in "${!running[@]}"; do
+    [ "$other" != servers ] || continue
+    ((job_stage[$other] >= job_stage[$name])) || return 1
+    used=$((used + job_share[$other]))
     [[ ${job_load[$name]} != idle || ${job_load[$other]} != idle ]] || return 1
     # Without namespaces, two jobs that start servers could choose the same port.
     [ ${#isolate[@]} != 0 ] || is_unit_project "${job_project[$name]}" || is_unit_project "${job_project[$other]}" ||
       return 1
   done
-  ((used + $(load_of "$name") <= capacity))
+  ((used + job_share[$name] <= capacity || job_share[$name] == 0))
 }
 
-# Runs all jobs, and saves their results in the given directory.
+# Runs a command in the background, and reports its end to run_jobs as "NAME EXIT_CODE".
+start() {
+  running[$1]=1
+  {
+    trap - INT # a job in the background would ignore Ctrl-C
+    trap "echo $1 \$? >&$ends" EXIT
+    "${@:2}"
+  } &
+}
+
+# Runs all jobs, and saves their results in the given directory. Jobs that start servers wait for build_servers.
 run_jobs() {
-  local results=$1 name index pid pending=()
+  local results=$1 name index status ends pending=()
   local -A running=()
   for name in "${jobs[@]}"; do [ -n "${job_is_omitted[$name]:-}" ] || pending+=("$name"); done
   mkdir -p "$results"
   can_isolate || isolate=()
+  mkfifo "$results/ends" && exec {ends}<> "$results/ends" && rm "$results/ends"
+  [ "$round" != 1 ] || start servers build_servers
   while ((${#pending[@]} + ${#running[@]} > 0)); do
     for index in "${!pending[@]}"; do
       name=${pending[$index]}
       can_start "$name" || continue
-      { trap - INT; run_job "$name" "$results"; } & # a job in the background would ignore Ctrl-C
-      running[$!]=$name
+      start "$name" run_job "$name" "$results"
       unset "pending[$index]"
     done
-    sleep 0.5
-    for pid in "${!running[@]}"; do
-      ! kill -0 "$pid" 2> /dev/null || continue
-      wait "$pid"
-      describe_job "$results" "${running[$pid]}"
-      unset "running[$pid]"
-    done
+    read -r -u "$ends" name status
+    unset "running[$name]"
+    if [ "$status" != 0 ]; then
+      echo "stopping after the running jobs, because $name failed with exit code $status"
+      wait
+      exit 1
+    fi
+    [ "$name" = servers ] || describe_job "$results" "$name"
   done
+  exec {ends}>&-
 }

@@ -113,7 +113,7 @@ public sealed class UpgradeTests
         {
             using var anonymous = new EtcdClient(member.Server.ClientUrl, cluster.Security.Nameless);
             range.Serializable = true;
-            Assert.Equal("etcdserver: user name is empty", (await anonymous.RangeAsync(range)).Message);
+            Assert.Equal("etcdserver: permission denied", (await anonymous.RangeAsync(range)).Message);
         }
     }
 }

@@ -18,7 +18,7 @@ public sealed class DoctorAvailabilityTests
         string latency = cluster.At("latency");
         cluster.Members[2].Place = cluster.Places[2] with { Launcher = await DoctorTimingTests.SlowDiskAsync(latency) };
         await cluster.StartAllAsync("--bcrypt-cost=4");
-        await cluster.EnableAuthenticationAsync();
+        await cluster.EnableAuthenticationAsync("secret");
         string[] flags = ["--user=root:secret", "--command-timeout=2s"];
         var doctor = new DoctorClient([.. flags, "--endpoints", $"{cluster[2].Endpoint},{cluster[0].Endpoint}"]);
 

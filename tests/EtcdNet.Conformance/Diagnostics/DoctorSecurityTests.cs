@@ -119,7 +119,7 @@ public sealed class DoctorSecurityTests
         await using var cluster =
             await ProcessCluster.CreateAsync(new() { Target = DoctorClient.Target(product), Size = 1 });
         await cluster.Members[0].StartAsync("--enable-v2", "--bcrypt-cost=4");
-        await cluster.EnableAuthenticationAsync();
+        await cluster.EnableAuthenticationAsync("secret");
         var root = DoctorClient.Of(cluster[0], "--user=root:secret");
         await root.CureAsync("v2-open", async fix =>
         {
@@ -152,7 +152,7 @@ public sealed class DoctorSecurityTests
         string endpoint = cluster.Places[0].Endpoint, url = $"https://{endpoint}";
         await cluster.Members[0].StartAsync(
             "--bcrypt-cost=4", "--advertise-client-urls", $"http://0.0.0.0:{new Uri(url).Port}");
-        await cluster.EnableAuthenticationAsync();
+        await cluster.EnableAuthenticationAsync("secret");
         var secure = new DoctorClient(
             "--endpoints", url, "--cacert", authority.Authority, "--cert", client.Certificate, "--key", client.Key);
 

@@ -12,7 +12,7 @@ namespace EtcdNet.Testing.Certificates;
 public sealed class ClusterSecurity : IDisposable
 {
     /// <summary>The password of the user root.</summary>
-    public const string Password = "secret";
+    public const string Password = "the-password";
 
     // The doctor reports certificates that expire soon.
     private readonly CertificateWishes _wishes = new() { To = DateTimeOffset.UtcNow.AddDays(90) };
@@ -74,10 +74,11 @@ public sealed class ClusterSecurity : IDisposable
     }
 
     /// <summary>Creates the user root and enables authentication.</summary>
-    public static async Task EnableAuthenticationAsync(Uri member, SslClientAuthenticationOptions? tls)
+    public static async Task EnableAuthenticationAsync(
+        Uri member, SslClientAuthenticationOptions? tls, string password = Password)
     {
         using var client = new GrpcTestClient(member, tls);
-        await CallAsync("UserAdd", new AuthUserAddRequest { Name = "root", Password = Password });
+        await CallAsync("UserAdd", new AuthUserAddRequest { Name = "root", Password = password });
         await CallAsync("UserGrantRole", new AuthUserGrantRoleRequest { User = "root", Role = "root" });
         await CallAsync("AuthEnable", new AuthEnableRequest());
 

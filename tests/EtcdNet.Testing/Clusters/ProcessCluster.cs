@@ -111,12 +111,11 @@ public sealed class ProcessCluster : IReadOnlyList<ServerProcess>, IAsyncDisposa
     }
 
     /// <summary>Creates the user root and enables authentication.</summary>
-    public async Task EnableAuthenticationAsync()
+    public async Task EnableAuthenticationAsync(string password = ClusterSecurity.Password)
     {
-        await ClusterSecurity.EnableAuthenticationAsync(this[0].ClientUrl, _security?.Root);
-        RootPassword = ClusterSecurity.Password;
-        if (!Options.HasTls)
-            ToolFlags = ["--user", $"root:{RootPassword}"];
+        await ClusterSecurity.EnableAuthenticationAsync(this[0].ClientUrl, _security?.Root, password);
+        RootPassword = password;
+        ToolFlags = [.. _security?.ToolFlags("operator") ?? [], "--user", $"root:{password}"];
     }
 
     /// <summary>
