@@ -50,7 +50,7 @@ if [ -z "${ETCDNET_TRANSPORT:-}" ]; then
 fi
 
 # The release tier runs these after all jobs above have ended.
-[ "$tier" = release ] && ! is_selection || return 0
+[ "$tier" = release ] || return 0
 barrier
 extra_job long-seeds Simulation.Tests idle \
   ETCDNET_SIMULATION_SEEDS=10000 ETCDNET_JOIN_SEEDS=2000 ETCDNET_OPERATOR_SEEDS=1000

@@ -3,6 +3,9 @@
 
 unescape() { sed 's/&quot;/"/g; s/&lt;/</g; s/&gt;/>/g; s/&amp;/\&/g'; }
 
+# Succeeds if a TRX file exists and was written to its end.
+has_counters() { grep -qs '<Counters' "$1"; }
+
 # Prints one counter of a TRX file.
 count() { sed -n "s/.*<Counters.* $1=\"\([0-9]*\)\".*/\1/p" "$2" | head -1; }
 
@@ -24,7 +27,7 @@ list_skips() {
 describe_job() {
   local results=$1 name=$2 status seconds passed=0 failed=0
   read -r _ status _ seconds _ < "$results/$name.status"
-  if [ -f "$results/$name.trx" ]; then
+  if has_counters "$results/$name.trx"; then
     passed=$(count passed "$results/$name.trx") failed=$(count failed "$results/$name.trx")
   fi
   [ "$status$passed" != 00 ] || return 0
@@ -36,21 +39,25 @@ describe_job() {
 # Adds the results in a directory to $passed and $failed. Writes the failures to failed.tsv there, as
 # "JOB<tab>PROJECT<tab>TEST". The test is empty if the job itself failed.
 count_results() {
-  local file name project status trx job_failed
+  local file name project status trx job_failed total problem
   while read -r file; do
-    name=$(basename "$file" .status) trx=${file%.status}.trx job_failed=0
+    name=$(basename "$file" .status) trx=${file%.status}.trx job_failed=0 total=0 problem=''
     read -r project status _ < "$file"
-    # A filter that matches nothing may leave no results.
-    if [ -f "$trx" ]; then
-      job_failed=$(count failed "$trx") passed=$((passed + $(count passed "$trx")))
+    if has_counters "$trx"; then
+      total=$(count total "$trx") job_failed=$(count failed "$trx") passed=$((passed + $(count passed "$trx")))
       sed -n 's/.*<UnitTestResult .* testName="\([^"]*\)".* outcome="Failed".*/\1/p' "$trx" | unescape |
         awk -v OFS='\t' -v job="$name" -v project="$project" -v list="$1/failed.tsv" \
           '{ print "failed in " job ": " $0; sub(/\(.*/, ""); print job, project, $0 >> list }'
     fi
     # A test host that crashed or hung leaves its remaining tests without an outcome.
     if [ "$status" != 0 ] && { [ "$job_failed" = 0 ] || grep -q 'Test Run Aborted' "${file%.status}.log"; }; then
+      problem="ended with exit code $status"
+    elif [ "$total" = 0 ] && { [ -z "$filter" ] || [ $only_failed = 1 ]; }; then
+      problem="ran no test"
+    fi
+    if [ -n "$problem" ]; then
       job_failed=$((job_failed + 1))
-      echo "the job $name ended with exit code $status"
+      echo "the job $name $problem; see ${file%.status}.log"
       printf '%s\t%s\t\n' "$name" "$project" >> "$1/failed.tsv"
     fi
     failed=$((failed + job_failed))

@@ -35,6 +35,7 @@ keep_failed_jobs() {
   local name test
   local -A is_whole=()
   while IFS=$'\t' read -r name _ test; do
+    [ -n "${job_project[$name]:-}" ] || reject "the job $name failed, but does not run with these options"
     if [ -z "$test" ]; then is_whole[$name]=1; else job_failures[$name]+="|FullyQualifiedName=$test"; fi
   done <<< "$1"
   for name in "${!is_whole[@]}"; do job_failures[$name]=''; done
@@ -61,7 +62,7 @@ filter_of() {
   elif [ -z "$filter" ]; then
     if [ "$tier" = default ] && ! is_unit_project "$project"; then
       conditions+=(tier=default)
-    elif [ "$tier" != release ] || ! is_selection; then
+    else
       conditions+=('tier!=release')
     fi
   fi
@@ -127,15 +128,25 @@ can_start() {
 
 # Runs a command in the background, and reports its end to run_jobs as "NAME EXIT_CODE".
 start() {
-  running[$1]=1
   {
     trap - INT # a job in the background would ignore Ctrl-C
     trap "echo $1 \$? >&$ends" EXIT
     "${@:2}"
   } &
+  running[$1]=$!
+}
+
+# Ends the descendants of a process.
+end_children() {
+  local child
+  for child in $(cat /proc/"$1"/task/*/children 2> /dev/null); do
+    end_children "$child"
+    kill "$child" 2> /dev/null || true
+  done
 }
 
 # Runs all jobs, and saves their results in the given directory. Jobs that start servers wait for build_servers.
+# Sets $is_aborted if some jobs could not run.
 run_jobs() {
   local results=$1 name index status ends pending=()
   local -A running=()
@@ -151,14 +162,19 @@ run_jobs() {
       start "$name" run_job "$name" "$results"
       unset "pending[$index]"
     done
-    read -r -u "$ends" name status
+    if ! read -r -t 10 -u "$ends" name status; then
+      # A process that was killed cannot report its end.
+      for name in "${!running[@]}"; do kill -0 "${running[$name]}" 2> /dev/null || echo "$name 137" >&"$ends"; done
+      continue
+    fi
+    [ -n "${running[$name]:-}" ] || continue
     unset "running[$name]"
     if [ "$status" != 0 ]; then
       echo "stopping after the running jobs, because $name failed with exit code $status"
-      wait
-      exit 1
+      pending=() is_aborted=1
+    elif [ "$name" != servers ]; then
+      describe_job "$results" "$name"
     fi
-    [ "$name" = servers ] || describe_job "$results" "$name"
   done
   exec {ends}>&-
 }

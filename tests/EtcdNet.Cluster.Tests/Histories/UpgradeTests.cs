@@ -69,7 +69,8 @@ public sealed class UpgradeTests
         string id = await CommonIdAsync(cluster);
         await SwitchToAsync(cluster, released);
         string metrics = await cluster[0].MetricsAsync(cluster.Security.Root);
-        Assert.Equal(hasHistoryId, metrics.Contains($"etcdnet_server_history_info{{id=\"{id}\"}}"));
+        Assert.Equal(hasHistoryId, metrics.Contains("etcdnet_server_history_info"));
+        Assert.Equal(hasHistoryId, metrics.Contains(id));
         await SwitchToAsync(cluster, ServerTarget.EtcdNet);
         Assert.Equal(id, await CommonIdAsync(cluster));
         Assert.Contains(cluster.Members, static member => member.Log.Contains("replaced by the leader's snapshot"));

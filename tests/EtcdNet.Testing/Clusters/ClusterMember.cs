@@ -80,15 +80,13 @@ public sealed class ClusterMember
             await Server.DisposeAsync();
     }
 
-    /// <summary>Kills the member if it runs, and deletes its data.</summary>
+    /// <summary>Kills the member if it runs, and deletes its data, which must exist.</summary>
     public async Task WipeAsync()
     {
         await StopAsync();
-        foreach (string? directory in (string?[])[DataDirectory, WalDisk?.DataDirectory])
-        {
-            if (Directory.Exists(directory))
-                Directory.Delete(directory, recursive: true);
-        }
+        Directory.Delete(DataDirectory, recursive: true);
+        if (WalDisk is not null)
+            Directory.Delete(WalDisk.DataDirectory, recursive: true);
     }
 
     /// <summary>Returns the member's status, or null if it does not respond within three seconds.</summary>
