@@ -33,7 +33,7 @@ job doctor Conformance 8 threads=2 Diagnostics.
 job clients Conformance 8 threads=2 EtcdCtl. Patroni. LanguageClients. Kubernetes.
 job commands Conformance 8 threads=2 Commands. Takeover. StoredData.
 job conformance Conformance 12 threads=2
-job cluster Cluster.Tests 12 threads=2
+job cluster Cluster.Tests 12 threads=2 hang=15m
 job packages Conformance 8 threads=1 online Packages. Documentation.
 job operations Conformance 8 threads=2 Maintenance. Startup. Telemetry. Observing. Inspection. V2.
 job console Conformance 8 threads=1 WebConsole.

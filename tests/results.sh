@@ -86,10 +86,9 @@ count_skips() {
 describe_times() {
   printf '\nthe run took %d min %d s, of which %d s were for the tools and the build\n' \
     $((SECONDS / 60)) $((SECONDS % 60)) "$2"
-  echo "seconds and CPU seconds of each project, summed over its jobs:"
+  echo "seconds of each project, summed over its jobs:"
   find "$1" -name '*.status' -exec cat {} + |
-    awk '{ time[$1] += $4; cpu[$1] += $5 + $6 } END { for (p in time) printf "%6d %6d %s\n", time[p], cpu[p], p }' |
-    sort -rn
+    awk '{ seconds[$1] += $4 } END { for (name in seconds) printf "%6d %s\n", seconds[name], name }' | sort -rn
   echo "seconds of the slowest classes:"
   find "$1" -name '*.trx' -exec cat {} + | LC_ALL=C awk -v RS='<' '
     /^UnitTestResult .* duration="/ {
