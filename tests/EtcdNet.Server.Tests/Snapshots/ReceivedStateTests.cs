@@ -46,12 +46,10 @@ public sealed class ReceivedStateTests
         // The new store is read back during the transfer once 16 MiB of it are written.
         ByteString value = ByteString.CopyFrom(new byte[1_000_000]);
         var put = new PutRequest { Key = ByteString.CopyFromUtf8("k"), Value = value };
+        // The two members held separate elections, and a snapshot never comes from an earlier term.
+        var term = Math.Max(sender.Machine.ConsistentTerm, storage.Machine.ConsistentTerm) + 1;
         for (int i = 0; i < 28; i++)
-        {
-            sender.Machine.Apply(
-                sender.Machine.ConsistentIndex + 1, sender.Machine.ConsistentTerm,
-                new InternalRaftRequest { Put = put });
-        }
+            sender.Machine.Apply(sender.Machine.ConsistentIndex + 1, term, new InternalRaftRequest { Put = put });
         using IOutgoingSnapshot sent = sender.Capture(sender.Configuration)!;
         using var stream = new MemoryStream(30_000_000);
         sent.WriteTo(stream);
