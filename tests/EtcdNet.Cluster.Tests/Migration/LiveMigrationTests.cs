@@ -13,7 +13,6 @@ namespace EtcdNet.Cluster.Tests.Migration;
 /// <c>etcdnet migrate run</c> fails or is killed in both directions.
 /// </summary>
 [Trait("needs", "tools")]
-[Trait("tier", "default")]
 public sealed class LiveMigrationTests(ITestOutputHelper output)
 {
     private const string Etcd = "etcd";

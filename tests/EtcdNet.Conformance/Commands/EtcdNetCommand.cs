@@ -38,7 +38,7 @@ internal static class EtcdNetCommand
     {
         CommandResult result = await RunAsync(arguments);
         Assert.True(result.ExitCode == 1, $"etcdnet {string.Join(' ', arguments)} exited with {result.ExitCode}: {result.Error}{result.Output}");
-        Assert.Contains(reason, result.Error, StringComparison.Ordinal);
+        Assert.True(result.Error.Contains(reason, StringComparison.Ordinal), $"no \"{reason}\" in: {result.Error}");
         Assert.DoesNotContain("   at ", result.Error, StringComparison.Ordinal);
     }
 
