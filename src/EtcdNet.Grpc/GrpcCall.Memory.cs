@@ -76,10 +76,12 @@ public sealed partial class GrpcCall
         try
         {
             PipeReader body = Http.Request.BodyReader;
-            while (_rejection is null)
+            for (long received = 0; _rejection is null;)
             {
                 if (!body.TryRead(out ReadResult read))
                     read = await body.ReadAsync(Cancellation).ConfigureAwait(false);
+                _memory?.AddReceived(read.Buffer.Length - received);
+                received = read.Buffer.Length;
                 if (!read.IsCompleted)
                     _rejection = RequestError.OfIncomplete(read.Buffer, _host.Options.MaxReceiveMessageSize);
                 try

@@ -4,13 +4,14 @@ namespace EtcdNet.Memory;
 internal sealed class DataShare(MemoryBudget budget)
 {
     // If only much smaller work passes the first waiter for this many ticks, the largest holders lose their connections
-    // even if they have traffic.
+    // even if they have traffic, unless it is an upload.
     private const int BlockedTicksMax = 30;
 
     // If a long job such as a backup blocks the first waiter, others that fit may pass it for this many ticks.
     private const int PassingTicks = 100;
 
     private readonly FairQueue _queue = new();
+    private readonly Uploads _uploads = new();
     private long _reserved;
     private long _anonymous;
     private long _buffered;
@@ -85,6 +86,7 @@ internal sealed class DataShare(MemoryBudget budget)
         {
             Add(reservation, -reservation.Bytes);
             reservation.IsDisposed = true;
+            EndUpload(reservation);
             Grant();
         }
     }
@@ -97,6 +99,17 @@ internal sealed class DataShare(MemoryBudget budget)
             reservation.IsPaced = isPaced ?? reservation.IsPaced;
             reservation.Arriving = arriving ?? reservation.Arriving;
             AddTotals(reservation, 1);
+            if (!reservation.IsPaced)
+                EndUpload(reservation);
+        }
+    }
+
+    public void BeginUpload(MemoryReservation reservation)
+    {
+        lock (budget.Gate)
+        {
+            if (!reservation.IsDisposed)
+                _uploads.Add(reservation);
         }
     }
 
@@ -110,6 +123,16 @@ internal sealed class DataShare(MemoryBudget budget)
     public void Tick()
     {
         long now = budget.Time.GetTimestamp();
+        HashSet<MemoryAccount> uploading = _uploads.Tick();
+        // A user never waits for the upload of an unauthenticated client.
+        if (_queue.FirstTrusted is not null)
+            uploading.RemoveWhere(static account => !account.IsTrusted);
+        // Uploads that do not fit together take turns, which can take as long as sharing a slow link would.
+        if (uploading.Count > 0)
+        {
+            foreach (Waiter waiter in _queue.All.Where(static one => one is { UnreadBytes: > 0, Since: not null }))
+                waiter.Since = now;
+        }
         foreach (Waiter waiter in _queue.All.Where(IsOverdue).ToList())
             _queue.Complete(waiter, isGranted: false);
         Grant();
@@ -123,17 +146,24 @@ internal sealed class DataShare(MemoryBudget budget)
         Waiter? next = NextWaiter();
         IEnumerable<MemoryAccount> holders = budget.Accounts.Where(account => next is not null || !account.IsTrusted);
         _blockedBytes = next?.Bytes ?? 0;
-        SlowClients.CloseStalled(holders);
+        SlowClients.CloseStalled(holders, uploading);
         if (_passingTicksLeft > 0)
             _passingTicksLeft--;
         if (_passingTicksLeft > 0 || ++_blockedTicks < BlockedTicksMax)
             return;
         _blockedTicks = 0;
-        if (!SlowClients.CloseLargest(holders, next is null ? 1 : Used + Growth(next) - budget.DataBytes))
+        long missing = next is null ? 1 : Used + Growth(next) - budget.DataBytes;
+        if (!SlowClients.CloseLargest(holders.Except(uploading), missing))
             _passingTicksLeft = PassingTicks;
 
         bool IsOverdue(Waiter waiter) =>
             waiter.Since is { } since && budget.Time.GetElapsedTime(since, now) >= MemoryBudget.WaitLimit;
+    }
+
+    private void EndUpload(MemoryReservation reservation)
+    {
+        _uploads.Remove(reservation);
+        reservation.ReceivedBytes = 0;
     }
 
     private Waiter Enqueue(MemoryReservation reservation, long bytes, bool canFail)

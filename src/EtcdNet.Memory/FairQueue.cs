@@ -8,8 +8,8 @@ internal sealed class Waiter(MemoryReservation reservation, long bytes, long? si
 
     public long Bytes { get; } = bytes;
 
-    /// <summary>When the wait began, or null if it has no time limit.</summary>
-    public long? Since { get; } = since;
+    /// <summary>When the time limit of the wait began, or null if it has none.</summary>
+    public long? Since { get; set; } = since;
 
     public bool IsAnonymous { get; } = !reservation.Account.IsTrusted;
 

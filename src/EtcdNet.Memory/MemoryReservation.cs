@@ -43,6 +43,8 @@ public sealed class MemoryReservation(MemoryAccount account) : IDisposable
 
     internal bool IsPaced { get; set; }
 
+    internal long ReceivedBytes { get; set; }
+
     internal long Arriving { get; set; }
 
     /// <summary>Whether <see cref="Counted"/> is part of the total of the unauthenticated clients.</summary>
@@ -51,6 +53,19 @@ public sealed class MemoryReservation(MemoryAccount account) : IDisposable
     internal bool IsDisposed { get; set; }
 
     private DataShare Data => Account.Budget.Data;
+
+    /// <summary>
+    /// Records that more of a request has arrived. While that continues and <see cref="IsPacedByClient"/> is set, the
+    /// client keeps its connection. Only the reader of the request may call it.
+    /// </summary>
+    public void AddReceived(long bytes)
+    {
+        if (!IsPaced || bytes <= 0)
+            return;
+        if (ReceivedBytes == 0)
+            Data.BeginUpload(this);
+        ReceivedBytes += bytes;
+    }
 
     /// <summary>Adds bytes if they are available and no other work waits.</summary>
     public bool TryReserve(long bytes) => Data.TryReserve(this, bytes, Account.Budget.DataBytes);

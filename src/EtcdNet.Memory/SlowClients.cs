@@ -7,10 +7,12 @@ namespace EtcdNet.Memory;
 internal static class SlowClients
 {
     // Ticks are counted instead of time, so that a paused or starved process does not blame its clients.
-    private const int StalledTicksMax = 20;
+    public const int StalledTicksMax = 20;
 
     /// <summary>Closes the connections that transfer less than a quarter of what they hold in 20 ticks.</summary>
-    public static void CloseStalled(IEnumerable<MemoryAccount> accounts)
+    /// <param name="accounts">The accounts to examine.</param>
+    /// <param name="spared">Those that stay open in any case.</param>
+    public static void CloseStalled(IEnumerable<MemoryAccount> accounts, HashSet<MemoryAccount> spared)
     {
         foreach (MemoryAccount account in accounts)
         {
@@ -22,7 +24,7 @@ internal static class SlowClients
                 account.Progress = (account.Transferred + (held / 4), 0);
             else if (ticks < StalledTicksMax)
                 account.Progress = (target, ticks + 1);
-            else if (!account.IsClosing)
+            else if (!account.IsClosing && !spared.Contains(account))
                 account.Close();
         }
     }

@@ -80,6 +80,7 @@ internal sealed class RequestBody(PipeReader reader, long? length, int bytesMax,
         read.Buffer.Slice(0, count).CopyTo(_bytes.AsSpan(_end));
         reader.AdvanceTo(read.Buffer.GetPosition(count));
         _end += count;
+        memory.AddReceived(count);
         HasEnded = read.IsCompleted && count == arrived;
         if (count > 0 || arrived == 0)
             return true;

@@ -124,6 +124,31 @@ public sealed class MemoryBudgetTests
         await _aborted[full[0].Account];
     }
 
+    [Theory]
+    [InlineData(10_000, true, 0)]
+    [InlineData(1000, true, 1)]
+    [InlineData(10_000, false, 1)]
+    public async Task An_upload_that_advances_keeps_its_connection_and_the_next_one_waits(
+        int bytesPerHalfSecond, bool isVerified, int closed)
+    {
+        _budget.RequiresVerification = static () => true;
+        MemoryReservation upload = Reserve(Open(isVerified), 30 * MiB).Memory;
+        upload.IsPacedByClient = true;
+        using var next = new MemoryReservation(Open()) { UnreadBytes = 64 << 10 };
+        Task waiting = next.ReserveAsync(30 * MiB, default).AsTask();
+
+        for (int i = 0; i < 60 && Closed == 0; i++)
+        {
+            upload.AddReceived(bytesPerHalfSecond);
+            upload.Account.AddTransferred(bytesPerHalfSecond);
+            Pass(0.5);
+        }
+        upload.Dispose();
+
+        Assert.Equal(closed, Closed);
+        await waiting;
+    }
+
     [Fact]
     public async Task Overfilled_buffers_close_the_largest_holder_at_once()
     {
