@@ -129,7 +129,7 @@ public sealed partial class GrpcCall : IServiceProvidersFeature, IServiceProvide
     internal bool IsTorn => IsAnswerPending || _output is { Missing: > 0 };
 
     /// <summary>Whether the stream was reset or the connection has closed.</summary>
-    internal bool IsAborted => _lifetime.RequestAborted.IsCancellationRequested;
+    public bool IsAborted => _lifetime.RequestAborted.IsCancellationRequested;
 
     private bool IsOverdue => TimeLeft <= TimeSpan.Zero;
 

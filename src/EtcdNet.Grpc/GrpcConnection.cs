@@ -1,6 +1,7 @@
 using System.Net;
 using System.Security.Cryptography.X509Certificates;
 using EtcdNet.Memory;
+using Microsoft.AspNetCore.Connections.Features;
 using Microsoft.AspNetCore.Http.Features;
 
 namespace EtcdNet.Grpc;
@@ -11,6 +12,7 @@ public abstract class GrpcConnection(EndPoint? remote)
 {
     private volatile object? _observerState;
     private volatile bool _isClosed;
+    private bool _isDraining;
 
     /// <summary>The remote address as a string, or <c>@</c> for an unnamed socket.</summary>
     public string Peer => field ??= remote?.ToString() is { Length: > 0 } name ? name : "@";
@@ -25,6 +27,11 @@ public abstract class GrpcConnection(EndPoint? remote)
     public MemoryAccount Account { get; init; } = MemoryBudget.Unlimited.Internal;
 
     internal ITlsConnectionFeature? Tls { get; init; }
+
+    internal IConnectionLifetimeNotificationFeature? Lifetime { get; init; }
+
+    /// <summary>Whether <see cref="Drain"/> was called.</summary>
+    internal bool IsDraining => Volatile.Read(ref _isDraining);
 
     /// <summary>
     /// The User-Agent header of the first request, truncated. Null before that request, and empty if it had none.
@@ -45,5 +52,22 @@ public abstract class GrpcConnection(EndPoint? remote)
     {
         get => _observerState;
         set => _observerState = value;
+    }
+
+    /// <summary>Returns the connection of a request, or null.</summary>
+    public static GrpcConnection? Of(IFeatureCollection request)
+    {
+        ArgumentNullException.ThrowIfNull(request);
+        return request.Get<Transport.ConnectionState>();
+    }
+
+    /// <summary>
+    /// Asks the client to use a new connection for its next request, with GOAWAY or <c>Connection: close</c>. The open
+    /// requests continue for as long as they last. Call it only during a request.
+    /// </summary>
+    public void Drain()
+    {
+        if (!Interlocked.Exchange(ref _isDraining, true))
+            Lifetime?.RequestClose();
     }
 }

@@ -9,6 +9,7 @@ using Grpc.AspNetCore.Server;
 using Grpc.AspNetCore.Server.Model;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Connections;
+using Microsoft.AspNetCore.Connections.Features;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Hosting.Server;
 using Microsoft.AspNetCore.Http;
@@ -258,6 +259,7 @@ public sealed class GrpcHost : IAsyncDisposable
         var state = new ConnectionState(endpoint, connection.RemoteEndPoint)
         {
             Tls = connection.Features.Get<ITlsConnectionFeature>(),
+            Lifetime = connection.Features.Get<IConnectionLifetimeNotificationFeature>(),
             Account = memory?.Account ?? MemoryBudget.Unlimited.Internal,
             Pool = memory,
             OpenedAt = _options.TimeProvider.GetUtcNow(),

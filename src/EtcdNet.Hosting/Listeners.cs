@@ -65,9 +65,10 @@ internal sealed class Listeners : IAsyncDisposable
         LimitReporter limits = serverLog.Limits;
         limits.Bind(registry, member.Memory);
         _policy = MemberPolicy.Start(options, member, registry, limits, log);
-        var gate = new CallGate(metrics, member.Status, member.Divergence, member.Progress)
+        var gate = new CallGate(metrics, member, TimeProvider.System)
         {
-            LacksKnownData = () => member.History.LacksKnownData,
+            RequestTimeout = member.RequestTimeout,
+            RedirectsEarly = options.RedirectsEarly,
             CertificatesAreUsers = options.ClientTls.ClientCertAuth,
             Limits = _policy is null ? null : new LimitGate(_policy.Clients, options.ClientTls.ClientCertAuth),
         };
@@ -93,7 +94,8 @@ internal sealed class Listeners : IAsyncDisposable
         if (options.EnableV2)
             http.Add(_v2 = new V2Endpoints(
                 options, member, _policy?.Clients, new V2HttpMetrics(registry.Factory()), TimeProvider.System, limits,
-                log, _stopping.Token));
+                log, _stopping.Token)
+            { DrainIfRedirecting = gate.DrainIfRedirecting });
         _peers = new PeerNetwork(
             options, peerTls, member, http.PeerVersionJson, registry, _v2?.PeerObserver, reporter.ReportAsync, log);
         var slow = new SlowCalls(options.WarningApplyDuration, options.WarningUnaryRequestDuration, metrics.Consensus.SlowReads, log);
@@ -102,7 +104,8 @@ internal sealed class Listeners : IAsyncDisposable
         GrpcServerOptions client = ClientOptions(options, connections - (connections / 4), observer, serverLog);
 
         _clients.Add(new GrpcHost(
-            client with { Memory = member.Memory }, addresses.Clients, methods, http.HandleClientAsync));
+            client with { Memory = member.Memory, OverBudgetStatus = gate.OverBudget }, addresses.Clients, methods,
+            http.HandleClientAsync));
         _peerListener = peerListener;
         if (addresses.Metrics.Count > 0)
         {
@@ -196,7 +199,6 @@ internal sealed class Listeners : IAsyncDisposable
             ShutdownMessage = EtcdError.Stopped.Message,
             Observer = observer,
             LoggerFactory = new FrameworkLog(log.Logger),
-            OverBudgetStatus = RejectedCalls.OverBudget,
             TranslateError = error =>
             {
                 log.Limits.Report((error as EtcdException)?.Limit);

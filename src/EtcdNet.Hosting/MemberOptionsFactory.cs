@@ -27,6 +27,7 @@ internal static class MemberOptionsFactory
             CompactHashCheckInterval = options.FeatureGates.Enabled["CompactHashCheck"] ? options.CompactHashCheckTime : TimeSpan.Zero,
             StateCheckInterval = options.StateCheckInterval,
             LeaderPriority = options.LeaderPriority,
+            RedirectsEarly = options.RedirectsEarly,
             MaxLearners = checked((int)options.MaxLearners),
             Name = options.Name,
             DataDirectory = options.DataDir,

@@ -7,7 +7,6 @@ using EtcdNet.Server.Compaction;
 using EtcdNet.Server.Consensus;
 using EtcdNet.Server.Consensus.Loop;
 using EtcdNet.Server.Consensus.Peers;
-using EtcdNet.Server.Consensus.Stalls;
 using EtcdNet.Server.Inspection;
 using EtcdNet.Server.Leases;
 using EtcdNet.Server.Locks;
@@ -16,6 +15,7 @@ using EtcdNet.Server.Options;
 using EtcdNet.Server.Persistence;
 using EtcdNet.Server.Policies;
 using EtcdNet.Server.Services;
+using EtcdNet.Server.Serving;
 using EtcdNet.Server.Watch;
 using EtcdNet.StateMachine.Auth;
 using EtcdNet.StateMachine.Cluster;
@@ -64,10 +64,10 @@ internal sealed class MemberComponents : IDisposable
         // Segments stay if a component that this constructor creates, such as a log archive, places a hold on them.
         core.Writer.ReleaseBefore(storage.Checkpointer.LowestNeededIndex);
         var size = new StoreQuota(machine, options.QuotaBytes);
-        var memory = new MemoryQuota(() => machine.Store.Footprint, () => MemorySizing.QuotaOf(options), log);
-        memory.WarnWhenNearlyFull();
+        MemoryQuota memory = MakeMemoryQuota(options, machine, log);
+        V2StoreBytes = () => V2Sizing.StoreBytes(options, memory.V3Bytes);
         _budget = new BudgetSizer(
-            options, () => memory.UsedBytes + V2Sizing.MemoryOf(machine.V2), core.Loop.Incoming, time);
+            options, () => memory.V3Bytes + V2Sizing.MemoryOf(machine.V2), core.Loop.Incoming, time);
         BudgetSizer.WarnIfTooLarge(options, log);
         Headroom = new Headroom(size, memory, storage.Space);
         Quota = new QuotaGuard(size, memory, storage.Space, () => core.Pending.Bytes, alarm.Raise, time)
@@ -86,10 +86,8 @@ internal sealed class MemberComponents : IDisposable
         if (_tokens is SimpleTokens simple && storage.Tokens is { } kept)
             simple.Remember(new TokenPersistence(kept, machine.ConsistentIndex, () => machine.Auth.View.Revision));
         machine.Auth.Observer = _tokens as IAuthObserver;
-        Guard = new AuthGuard(machine.Auth, machine.Leases, _tokens)
-        {
-            CatchUp = cancellation => storage.History.IsCurrent ? default : core.Reads.WaitAsync(cancellation),
-        };
+        Serving = new MemberServing(core, storage.History, machine);
+        Guard = MakeGuard(machine, core);
         Memory.RequiresVerification = () => Guard.IsOn;
         Keys = new KeyInspector(machine, core, Guard);
         _passwords = new Passwords(options.BcryptCost);
@@ -165,6 +163,11 @@ internal sealed class MemberComponents : IDisposable
 
     public MemberServices Services { get; }
 
+    public MemberServing Serving { get; }
+
+    /// <summary>Returns the size up to which the v2 store may grow now.</summary>
+    public Func<long> V2StoreBytes { get; }
+
     /// <summary>Creates the components that enforce a policy file.</summary>
     public PolicyEnforcer EnablePolicy(
         StateMachine.StateMachine machine, MemberCore core, Action<string, string> rejected, TimeProvider time,
@@ -231,12 +234,32 @@ internal sealed class MemberComponents : IDisposable
             core.State.Divergence.IsFound ? throw Divergence.Error.ToException() : core.Applier.Run(pin);
     }
 
+    private static MemoryQuota MakeMemoryQuota(MemberOptions options, StateMachine.StateMachine machine, ILogger log)
+    {
+        var quota = new MemoryQuota(() => machine.Store.Footprint, () => MemorySizing.QuotaOf(options), log)
+        {
+            V2Bytes = () => V2Sizing.QuotaBytesOf(machine.V2, options),
+        };
+        quota.WarnWhenNearlyFull();
+        return quota;
+    }
+
+    private AuthGuard MakeGuard(StateMachine.StateMachine machine, MemberCore core) =>
+        new(machine.Auth, machine.Leases, _tokens)
+        {
+            IsJoining = () => Serving.IsJoining,
+            CatchUp = cancellation => Serving.IsCurrent && Guard.IsOn ? default : core.Reads.WaitAsync(cancellation),
+        };
+
     private MemberServices MakeServices(
         MemberOptions options, StateMachine.StateMachine machine, MemberCore core, TimeProvider time, ILogger log, CancellationToken stopping)
     {
         var audit = new AuditLog(log);
         var kv = new KvService(machine, core.Proposer, core.Reads, Guard, Headers, Quota, Housekeeping.Compactions, options.TxnOpsMax, time);
-        var watch = new WatchService(WatchHub, machine.Store, Headers, _leaderMonitor, time, Guard, stopping);
+        var watch = new WatchService(WatchHub, machine.Store, Headers, _leaderMonitor, time, Guard, stopping)
+        {
+            Diverged = core.State.Divergence.Found,
+        };
         var lease = new LeaseService(core.Proposer, core.Reads, Leases, _leaseRouter, machine.Store, Headers, _leaderMonitor, Guard, stopping)
         {
             CheckQuota = Quota.CheckLeaseGrantAsync,
@@ -245,8 +268,7 @@ internal sealed class MemberComponents : IDisposable
         var queue = new LockQueue(kv, watch, lease, Guard);
         var health = new HealthService(options.StopServingOnDefragmentation, log)
         {
-            IsWorking = () =>
-                !core.State.Divergence.IsFound && core.Progress is { Stall: null, Redirect: Redirect.None },
+            IsWorking = () => Serving.Problem is null,
         };
         core.State.Divergence.Found.Register(health.Refresh);
         core.Progress.Changed = health.Refresh;
@@ -255,7 +277,8 @@ internal sealed class MemberComponents : IDisposable
             kv,
             watch,
             lease,
-            new ClusterService(machine.Members, core.Reads, Guard, Headers, _changes, audit),
+            new ClusterService(machine.Members, core.Reads, Guard, Headers, _changes, audit)
+            { IsCurrent = () => Serving.IsCurrent },
             new MaintenanceService(
                 machine, machine.Backend, core.State, core.Proposer, core.Reads, Guard, Headers, Quota,
                 core.Applier.Run, Housekeeping.DefragmentAsync, Leadership, health, Snapshots, audit, core.Stopped)

@@ -21,6 +21,7 @@ using EtcdNet.Server.Options;
 using EtcdNet.Server.Persistence;
 using EtcdNet.Server.Policies;
 using EtcdNet.Server.Services;
+using EtcdNet.Server.Serving;
 using EtcdNet.Server.V2;
 using EtcdNet.Server.Watch;
 using EtcdNet.StateMachine.Errors;
@@ -74,7 +75,7 @@ public sealed class RunningMember : IAsyncDisposable, ICoreOwner
         storage.WriteFailed = _threads.Fail;
         _parts = new MemberComponents(
             options, storage, _core, OnRemoved, result => Checkpointed?.Invoke(result), time, log, _stopping.Token);
-        V2 = new V2Service(storage.Machine, _core, options, _stopping.Token);
+        V2 = new V2Service(storage.Machine, _core, _parts.V2StoreBytes, _stopping.Token);
         Sponsor = new JoinSponsor(_core, storage.Machine.Members, options, time, log);
     }
 
@@ -101,6 +102,12 @@ public sealed class RunningMember : IAsyncDisposable, ICoreOwner
 
     /// <summary>Whether this member makes progress.</summary>
     public MemberProgress Progress => _core.Progress;
+
+    /// <summary>Whether this member may serve.</summary>
+    public MemberServing Serving => _parts.Serving;
+
+    /// <summary>How long a request may wait for the cluster.</summary>
+    public TimeSpan RequestTimeout => _options.Proposals.RequestTimeout;
 
     /// <summary>The replicated state.</summary>
     public StateMachine.StateMachine Machine => _storage.Machine;

@@ -54,6 +54,39 @@ public sealed class ShutdownTests
         await stopping.WaitAsync(TimeSpan.FromMinutes(1));
     }
 
+    [Fact]
+    public async Task A_drained_connection_gets_a_goaway_and_keeps_its_calls()
+    {
+        await using EchoHost host = await EchoHost.StartAsync(s_options);
+        using RawHttp2 client = await RawHttp2.ConnectAsync(host.Port);
+        await client.SendAsync(Call(EchoHost.Wait, 1, ""));
+        await Eventually.TrueAsync(() => host.OpenWaits == 1, "the call waits");
+
+        await client.SendAsync(Call(EchoHost.Range, 3, "drain"));
+
+        Frame? goAway = await client.ReadAsync(Frame.GoAway);
+        Assert.Equal([0x7f, 0xff, 0xff, 0xff, 0, 0, 0, 0], goAway?.Payload);
+        host.Gate.SetResult();
+        Frame? response;
+        do
+            response = await client.ReadAsync(Frame.Data);
+        while (response is { Stream: 3 });
+        Assert.Equal(1, response?.Stream);
+    }
+
+    [Fact]
+    public async Task A_drained_HTTP_1_connection_finishes_its_request_and_closes()
+    {
+        await using EchoHost host = await EchoHost.StartAsync(s_options);
+        using var client = new HttpClient();
+        using var body = new StringContent(new string('b', 1 << 20));
+
+        using HttpResponseMessage response = await client.PostAsync(host.Url + "/drain", body);
+
+        Assert.True(response.Headers.ConnectionClose);
+        Assert.Equal(1 << 20, (await response.Content.ReadAsStringAsync()).Count(static letter => letter == 'b'));
+    }
+
     // Go clients of etcd would retry a write that ends with Canceled, although it may have been applied.
     [Fact]
     public async Task A_call_that_outlasts_the_grace_period_gets_no_status()

@@ -1,10 +1,10 @@
 using EtcdNet.Hosting.Client;
 using EtcdNet.Hosting.Configuration.Options;
-using EtcdNet.Hosting.Rpc;
 using EtcdNet.Memory;
 using EtcdNet.Server.Consensus;
 using EtcdNet.Server.Consensus.Stalls;
 using EtcdNet.Server.Policies;
+using EtcdNet.Server.Serving;
 using EtcdNet.StateMachine.Errors;
 using Google.Protobuf;
 using Grpc.Core;
@@ -23,7 +23,7 @@ internal sealed class ClusterClient(ClientOptions options) : IDisposable
     // A member returns these errors before it executes a unary call.
     private static readonly string[] s_redirections =
     [
-        EtcdError.NotSupportedForLearner.Message, RejectedCalls.NotAdmitted.Message, Divergence.Error.Message,
+        EtcdError.NotSupportedForLearner.Message, MemberServing.KeptOutError.Message, Divergence.Error.Message,
         MemberProgress.Error.Message, MemoryBudgetException.Text,
     ];
 

@@ -41,6 +41,7 @@ public static class OptionsReader
             EnableGrpcGateway = values.Bool("enable-grpc-gateway"),
             AutoRecovery = AutoRecoveryReader.Read(values),
             EnableV2 = values.Bool("enable-v2"),
+            RedirectsEarly = values.Bool("etcdnet-early-redirect"),
             EnableConsole = IsConsoleEnabled(values),
             EnableGrpcReflection = values.Bool("etcdnet-grpc-reflection"),
             PolicyFile = values.Text("etcdnet-policy-file"),

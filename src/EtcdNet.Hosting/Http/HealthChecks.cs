@@ -2,6 +2,7 @@ using System.Text;
 using EtcdNet.Hosting.Logging;
 using EtcdNet.Server.Consensus;
 using EtcdNet.Server.Metrics;
+using EtcdNet.Server.Serving;
 using Microsoft.AspNetCore.Http;
 using Serilog;
 
@@ -31,7 +32,8 @@ internal sealed class HealthChecks
                 new Check("data_corruption", _ => ValueTask.FromResult(FindCorruption())),
                 serializable,
                 new Check("linearizable_read", token => ReadErrorAsync(probe.ReadLinearizableAsync, token)),
-                new Check("non_learner", _ => ValueTask.FromResult(this.probe.IsLearner ? "not supported for learner" : null)),
+                new Check("non_learner", _ => ValueTask.FromResult(
+                    this.probe.State.HasFlag(ServingState.Learner) ? "not supported for learner" : null)),
             ],
         };
     }
@@ -67,7 +69,7 @@ internal sealed class HealthChecks
     private string? FindCorruption()
     {
         if (probe.Alarms.Contains("CORRUPT")) return "alarm activated: CORRUPT";
-        return probe.HasDiverged ? Divergence.Error.Message : null;
+        return probe.State.HasFlag(ServingState.Diverged) ? Divergence.Error.Message : null;
     }
 
     private async Task<(bool Healthy, string Report)> RunAsync(HttpContext context, string type, Check[] wanted)

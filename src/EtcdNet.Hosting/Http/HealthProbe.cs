@@ -1,8 +1,7 @@
-using EtcdNet.Protocol;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Server;
 using EtcdNet.Server.Consensus.Stalls;
-using EtcdNet.StateMachine.Errors;
+using EtcdNet.Server.Serving;
 using Google.Protobuf;
 
 namespace EtcdNet.Hosting.Http;
@@ -16,11 +15,7 @@ internal sealed class HealthProbe(RunningMember member) : IHealthProbe
     public IReadOnlyCollection<string> Alarms =>
         [.. member.Machine.Alarms.Get(AlarmType.None).Select(alarm => alarm.Alarm == AlarmType.Nospace ? "NOSPACE" : "CORRUPT").Distinct()];
 
-    public bool HasLeader => member.Status.Current.Leader != 0;
-
-    public bool IsLearner => member.Status.Current.IsLearner;
-
-    public bool HasDiverged => member.Divergence.IsFound;
+    public ServingState State => member.Serving.State;
 
     public ValueTask ReadSerializableAsync(CancellationToken cancellation) => ReadAsync(serializable: true, cancellation);
 
@@ -32,10 +27,8 @@ internal sealed class HealthProbe(RunningMember member) : IHealthProbe
         while (member.Progress.Stall is { Stage: Stage.Raft })
             await Task.Delay(s_loopPoll, cancellation).ConfigureAwait(false);
         // A read alone proves too little: it needs no disk, and on a sole member no Raft either.
-        if (!serializable && member.Progress.Stall is { } stall)
-            throw new EtcdException(GrpcStatus.Unavailable, stall.Message);
-        if (!serializable && member.Progress.Redirect != Redirect.None)
-            throw (HasLeader ? MemberProgress.Error : EtcdError.NoLeader).ToException();
+        if (!serializable && member.Serving.Problem is { } problem)
+            throw problem.ToException();
         // Read the store directly, because the KV service would require a user.
         if (!serializable)
             await member.Reads.WaitAsync(cancellation).ConfigureAwait(false);

@@ -1,3 +1,5 @@
+using EtcdNet.Server.Serving;
+
 namespace EtcdNet.Hosting.Http;
 
 /// <summary>
@@ -9,14 +11,8 @@ public interface IHealthProbe
     /// <summary>The active alarms of all members, by etcd's names (<c>NOSPACE</c>, <c>CORRUPT</c>).</summary>
     IReadOnlyCollection<string> Alarms { get; }
 
-    /// <summary>True when this member knows a leader.</summary>
-    bool HasLeader { get; }
-
-    /// <summary>True when this member does not vote.</summary>
-    bool IsLearner { get; }
-
-    /// <summary>True when this member's data differs from that of a majority.</summary>
-    bool HasDiverged { get; }
+    /// <summary>What restricts the member.</summary>
+    ServingState State { get; }
 
     /// <summary>Makes a local read. Throws on failure, and the response shows the exception's message.</summary>
     ValueTask ReadSerializableAsync(CancellationToken cancellation);

@@ -1,7 +1,7 @@
 using EtcdNet.Hosting.Common;
 using EtcdNet.Hosting.Logging;
-using EtcdNet.Server.Consensus;
 using EtcdNet.Server.Metrics;
+using EtcdNet.Server.Serving;
 using Microsoft.AspNetCore.Http;
 using Serilog;
 
@@ -34,8 +34,9 @@ internal sealed class LegacyHealth(IHealthProbe probe, ServerMetrics metrics, IL
         var serializable = query["serializable"] == "true";
         var alarm = probe.Alarms.Order(StringComparer.Ordinal).Reverse().FirstOrDefault(alarm => !query["exclude"].Contains(alarm));
         if (alarm is not null) return $"ALARM {alarm}";
-        if (probe.HasDiverged) return Divergence.Error.Message;
-        if (!serializable && !probe.HasLeader) return "RAFT NO LEADER";
+        ServingState state = probe.State;
+        if (MemberServing.DataError(state) is { } invalid) return invalid.Message;
+        if (!serializable && state.HasFlag(ServingState.Leaderless)) return "RAFT NO LEADER";
         var error = await HealthChecks.ReadErrorAsync(
             serializable ? probe.ReadSerializableAsync : probe.ReadLinearizableAsync, context.RequestAborted);
         return error is null ? "" : $"RANGE ERROR:{error}";

@@ -15,19 +15,22 @@ namespace EtcdNet.Hosting.Inspection;
 /// </summary>
 internal static class InspectionMethods
 {
+    private const RpcTraits AboutMember = RpcTraits.Diagnostic | RpcTraits.OnLearner;
+
     public static IReadOnlyList<GrpcMethod> Of(CallGate gate, RunningMember member, Lazy<InspectionService> service) =>
     [
-        Unary(gate, "Session", SessionRequest.Parser, (_, call) => service.Value.SessionAsync(call)),
+        Unary(gate, "Session", SessionRequest.Parser, (_, call) => service.Value.SessionAsync(call), RpcTraits.Always),
         Unary(gate, "Browse", BrowseRequest.Parser, (request, call) => member.Keys.BrowseAsync(request, call)),
         Unary(gate, "KeyHistory", KeyHistoryRequest.Parser,
             (request, call) => member.Keys.KeyHistoryAsync(request, call)),
         Unary(gate, "Search", SearchRequest.Parser, (request, call) => member.Keys.SearchAsync(request, call)),
         Unary(gate, "Describe", DescribeRequest.Parser, (request, call) => DescribeAsync(member, request, call)),
         Unary(gate, "Usage", UsageRequest.Parser, (request, call) => member.Keys.UsageAsync(request, call)),
-        Unary(gate, "Overview", OverviewRequest.Parser, (request, call) => service.Value.OverviewAsync(request, call)),
-        Unary(gate, "Activity", ActivityRequest.Parser, (_, call) => service.Value.ActivityAsync(call)),
-        Unary(gate, "Clients", ClientsRequest.Parser, (_, call) => service.Value.ClientsAsync(call)),
-        Unary(gate, "Backups", BackupsRequest.Parser, (_, call) => service.Value.BackupsAsync(call)),
+        Unary(gate, "Overview", OverviewRequest.Parser, (request, call) => service.Value.OverviewAsync(request, call),
+            AboutMember),
+        Unary(gate, "Activity", ActivityRequest.Parser, (_, call) => service.Value.ActivityAsync(call), AboutMember),
+        Unary(gate, "Clients", ClientsRequest.Parser, (_, call) => service.Value.ClientsAsync(call), AboutMember),
+        Unary(gate, "Backups", BackupsRequest.Parser, (_, call) => service.Value.BackupsAsync(call), AboutMember),
     ];
 
     // The value comes from an ordinary Range call, which authorizes the caller.
@@ -44,8 +47,10 @@ internal static class InspectionMethods
 
     private static GrpcMethod Unary<TRequest, TResponse>(
         CallGate gate, string name, MessageParser<TRequest> parser,
-        Func<TRequest, CallContext, ValueTask<TResponse>> handler)
+        Func<TRequest, CallContext, ValueTask<TResponse>> handler, RpcTraits traits = RpcTraits.None)
         where TRequest : class, IMessage<TRequest>, new()
         where TResponse : class, IMessage<TResponse>, new() =>
-        gate.Unary($"/{RpcTable.InspectionServiceName}/{name}", parser, handler);
+        gate.Unary<TRequest, TResponse>(
+            $"/{RpcTable.InspectionServiceName}/{name}", parser, _ => traits,
+            (request, _, context) => handler(request, context)!);
 }

@@ -4,6 +4,7 @@ using EtcdNet.Protocol.Etcdnetpb;
 using EtcdNet.Server;
 using EtcdNet.Server.Calls;
 using EtcdNet.Server.Metrics;
+using EtcdNet.Server.Serving;
 using EtcdNet.StateMachine.Auth;
 
 namespace EtcdNet.Hosting.Inspection;
@@ -26,6 +27,8 @@ internal sealed class InspectionService(
     /// <exception cref="StateMachine.Errors.EtcdException">InvalidAuthToken.</exception>
     public async ValueTask<SessionResponse> SessionAsync(CallContext call)
     {
+        if (member.Serving.State.HasFlag(ServingState.Joining))
+            return new SessionResponse { AuthEnabled = true };
         Caller caller = await member.IdentifyAsync(call).ConfigureAwait(false);
         AuthView auth = member.Machine.Auth.View;
         var response = new SessionResponse { AuthEnabled = auth.Enabled };
@@ -43,7 +46,11 @@ internal sealed class InspectionService(
     public async ValueTask<OverviewResponse> OverviewAsync(OverviewRequest request, CallContext call)
     {
         await member.Administration.RequireAdminAsync(call).ConfigureAwait(false);
-        return await overview.GetAsync(request.CompareHashes).WaitAsync(call.Cancellation).ConfigureAwait(false);
+        OverviewResponse response =
+            await overview.GetAsync(request.CompareHashes).WaitAsync(call.Cancellation).ConfigureAwait(false);
+        // Authentication may have been enabled in the meantime.
+        await member.Administration.RequireAdminAsync(call).ConfigureAwait(false);
+        return response;
     }
 
     public async ValueTask<ActivityResponse> ActivityAsync(CallContext call)

@@ -31,6 +31,7 @@ internal sealed class LocalReporter(EtcdOptions options, RunningMember member, C
         {
             SpaceShortage = member.DescribeSpaceShortage(),
             ServesV2 = options.EnableV2,
+            IsAuthEnabled = member.Administration.IsAuthEnabled,
         };
     }
 }

@@ -29,7 +29,7 @@ internal sealed class OverviewCollector(
     private Task<OverviewResponse>? _withHashes;
 
     /// <summary>Starts a collection, or joins the one in progress. The response is shared: do not modify it.</summary>
-    /// <exception cref="EtcdException">Stopped.</exception>
+    /// <exception cref="EtcdException">Stopped, UserEmpty.</exception>
     public Task<OverviewResponse> GetAsync(bool compareHashes)
     {
         lock (_gate)
@@ -87,6 +87,10 @@ internal sealed class OverviewCollector(
         else
         {
             seen = await _reports.ObserveAsync(entry.ID, s_peerTimeout, stopping).ConfigureAwait(false);
+            // This member has missed the enabling of authentication, so it has not authorized the caller.
+            if (seen.Report is { IsAuthEnabled: true } peer && !member.Administration.IsAuthEnabled
+                && peer.Status.RaftAppliedIndex > member.Status.Current.AppliedIndex)
+                throw EtcdError.UserEmpty.ToException();
         }
         return new MemberReport(entry)
         {

@@ -1,32 +1,42 @@
-using System.Runtime.CompilerServices;
 using System.Text;
 using EtcdNet.Grpc;
-using EtcdNet.Protocol.Etcdnetpb;
-using EtcdNet.Protocol.Etcdserverpb;
-using EtcdNet.Protocol.Health;
-using EtcdNet.Protocol.V3electionpb;
-using EtcdNet.Protocol.V3lockpb;
+using EtcdNet.Memory;
+using EtcdNet.Protocol;
+using EtcdNet.Server;
 using EtcdNet.Server.Calls;
-using EtcdNet.Server.Consensus;
-using EtcdNet.Server.Consensus.Proposals;
 using EtcdNet.Server.Consensus.Stalls;
 using EtcdNet.Server.Metrics;
+using EtcdNet.Server.Serving;
 using EtcdNet.StateMachine.Errors;
 using Google.Protobuf;
+using Grpc.Core;
 
 namespace EtcdNet.Hosting.Rpc;
 
-/// <summary>Runs the checks that precede every service call, like etcd's interceptors.</summary>
-internal sealed class CallGate(
-    ServerMetrics metrics, IConsensusStatus status, Divergence divergence, MemberProgress progress)
+/// <summary>
+/// Runs the checks that precede every service call, like etcd's interceptors. They compare the member's
+/// <see cref="ServingState"/> with the call's <see cref="RpcTraits"/>. A rejected call has not run.
+/// </summary>
+internal sealed class CallGate(ServerMetrics metrics, RunningMember member, TimeProvider time)
 {
     private const string UnknownVersion = "unknown";
     private static readonly UTF8Encoding s_utf8 = new(encoderShouldEmitUTF8Identifier: false, throwOnInvalidBytes: true);
-    private static readonly HashSet<string> s_learnerStreams = ["/etcdserverpb.Maintenance/Snapshot", "/grpc.health.v1.Health/Watch"];
-    private readonly ReturningCalls _returning = new(TimeProvider.System);
+    private static readonly EtcdError s_overBudget = new(GrpcStatus.Unavailable, MemoryBudgetException.Text);
 
-    /// <summary>Returns whether the member is new and has seen a peer with other data.</summary>
-    public Func<bool> LacksKnownData { get; init; } = static () => false;
+    // The Go client repeats a write on its next endpoint only after an error with exactly this message.
+    private static readonly EtcdError s_notExecuted = new(GrpcStatus.Unavailable, "there is no connection available");
+
+    // Returns the traits of an empty request, for each unary method.
+    private readonly Dictionary<string, Func<RpcTraits>> _traitsOf = [];
+
+    /// <summary>Returns the member's state.</summary>
+    public Func<ServingState> State { get; init; } = () => member.Serving.State;
+
+    /// <summary>How long a call waits for a joining member, and the age at which a connection can drain.</summary>
+    public required TimeSpan RequestTimeout { get; init; }
+
+    /// <summary>Whether all Go clients know several endpoints (<c>--etcdnet-early-redirect</c>).</summary>
+    public bool RedirectsEarly { get; init; }
 
     /// <summary>Whether client certificates are verified and identify users (<c>--client-cert-auth</c>).</summary>
     public bool CertificatesAreUsers { get; init; }
@@ -35,107 +45,166 @@ internal sealed class CallGate(
     public LimitGate? Limits { get; init; }
 
     /// <summary>Creates a unary method that runs these checks and the client limits before its handler.</summary>
+    /// <param name="path">The method's path.</param>
+    /// <param name="parser">Parses the request.</param>
+    /// <param name="traits">Returns the traits of a request.</param>
+    /// <param name="handler">Returns the response, or writes it to the call and returns null.</param>
+    /// <param name="reader">A fast path for parsing.</param>
+    /// <param name="writesOutput">Whether the handler can return null.</param>
     public GrpcMethod Unary<TRequest, TResponse>(
-        string path, MessageParser<TRequest> parser, Func<TRequest, CallContext, ValueTask<TResponse>> handler,
-        GrpcMessageReader<TRequest>? reader = null)
+        string path, MessageParser<TRequest> parser, Func<TRequest, RpcTraits> traits,
+        Func<TRequest, GrpcCall, CallContext, ValueTask<TResponse?>> handler,
+        GrpcMessageReader<TRequest>? reader = null, bool writesOutput = false)
         where TRequest : class, IMessage<TRequest>, new()
-        where TResponse : class, IMessage<TResponse>, new() =>
-        Limits is { } limits
-            ? GrpcMethod.LargeUnary<TRequest, TResponse>(
-                path, parser,
-                (request, call) => limits.UnaryAsync(request, call, Enter(call, request), handler), reader)
-            : GrpcMethod.Unary<TRequest, TResponse>(
-                path, parser, (request, call) => handler(request, Enter(call, request)), reader);
-
-    /// <summary>
-    /// Counts a unary call by client version. Rejects it if this learner, diverged or stalled member cannot serve it,
-    /// or if it requires a leader while the leader is unknown.
-    /// </summary>
-    /// <exception cref="EtcdException">
-    /// InvalidClientAPIVersion, NotSupportedForLearner, NoLeader, or the member has diverged or is stalled.
-    /// </exception>
-    public CallContext Enter(GrpcCall call, IMessage request)
+        where TResponse : class, IMessage<TResponse>, new()
     {
-        string version = VersionOf(call);
-        bool isGoClient = version != UnknownVersion;
-        metrics.CountClientRequest(version, stream: false);
-        var context = new GrpcCallContext(call, CertificatesAreUsers)
+        _traitsOf[path] = () => traits(new TRequest());
+        Func<TRequest, GrpcCall, CallContext, ValueTask<TResponse?>> run = Limits is not { } limits
+            ? handler
+            : (request, call, context) => limits.UnaryAsync<TRequest, TResponse?>(
+                request, call, context, (same, admitted) => handler(same, call, admitted));
+        return writesOutput || Limits is not null
+            ? GrpcMethod.LargeUnary<TRequest, TResponse>(path, parser, Serve, reader)
+            : GrpcMethod.Unary<TRequest, TResponse>(path, parser, Serve!, reader);
+
+        ValueTask<TResponse?> Serve(TRequest request, GrpcCall call)
         {
-            Request = request,
-            // A waiter would lose its place in the queue, so it does not leave for what may only be a slow election.
-            Redirected = progress.NextRedirect(isGoClient && request is not (LockRequest or CampaignRequest)),
-        };
-        call.State = context;
-        if ((divergence.IsFound ? Divergence.Error : LacksKnownData() ? RejectedCalls.NotAdmitted : null) is { } error
-            && !RejectedCalls.IsInspection(request) && request is not (AuthenticateRequest or AuthStatusRequest))
-            throw RejectedCalls.Retriable(request, isGoClient, error);
-        if (Redirects(isGoClient) && RejectedCalls.IsRedirected(request)
-            && !(isGoClient && _returning.IsRetry(KeyOf(call, request), call.TimeLeft)))
-            throw Counted(RejectedCalls.Retriable(request, isGoClient, MemberProgress.Error));
-        if (status.IsLearner && !IsServedByLearner(request))
-            throw EtcdError.NotSupportedForLearner.ToException();
-        if (status.Leader == 0 && context.RequireLeader)
-            throw EtcdError.NoLeader.ToException();
+            bool isGoClient = Count(call, isStream: false);
+            var context = new GrpcCallContext(call, CertificatesAreUsers)
+            { Request = request, Traits = traits(request) };
+            call.State = context;
+            return State() == ServingState.None
+                ? run(request, call, context)
+                : ServeRestrictedAsync(request, call, context, isGoClient);
+        }
+
+        async ValueTask<TResponse?> ServeRestrictedAsync(
+            TRequest request, GrpcCall call, GrpcCallContext context, bool isGoClient)
+        {
+            await AdmitAsync(call, context, isGoClient).ConfigureAwait(false);
+            return await run(request, call, context).ConfigureAwait(false);
+        }
+    }
+
+    /// <summary>Admits a stream. The stream itself handles the loss of the leader.</summary>
+    /// <exception cref="EtcdException">The member cannot serve the stream.</exception>
+    public async ValueTask<CallContext> EnterStreamAsync(GrpcCall call, RpcTraits traits)
+    {
+        bool isGoClient = Count(call, isStream: true);
+        ServingState state = State();
+        bool isResumed = isGoClient && (traits & RpcTraits.Resumed) != 0;
+        // A client that reopens its stream at an impaired member may have no other one, and needs the late responses.
+        bool isRedirected = isGoClient && (RedirectsEarly
+            ? (traits & (RpcTraits.Reopened | RpcTraits.Resumed)) != 0
+            : (traits & RpcTraits.Reopened) != 0 && (state & ServingState.Impaired) == 0);
+        var context = new GrpcCallContext(call, CertificatesAreUsers)
+        { Traits = traits, IsReopened = isResumed, Progress = isRedirected ? member.Progress : null };
+        if (Rejection(state, traits) is { } error)
+            throw error.ToException();
+        if ((traits & RpcTraits.Local) == 0)
+            DrainIfRedirecting(call.Connection);
+        if (isResumed && RedirectsEarly && (state & ServingState.Redirecting) != 0)
+            throw Counted(MemberProgress.Error);
+        if (MustJoinFirst(state, traits))
+        {
+            if ((state & ServingState.Leaderless) != 0 && context.RequireLeader)
+                throw EtcdError.NoLeader.ToException();
+            await JoinAsync(call, traits).ConfigureAwait(false);
+        }
         return context;
     }
 
     /// <summary>
-    /// Counts a stream, and rejects it if this learner, diverged or stalled member cannot serve it. The stream itself
-    /// handles leader loss.
+    /// While the member redirects, asks a client to reconnect, which lets a load balancer choose another member. A new
+    /// connection is left alone, so that a client with only this member does not reconnect for every call.
     /// </summary>
-    /// <exception cref="EtcdException">InvalidClientAPIVersion, NotSupportedForLearner, or a divergence.</exception>
-    public CallContext EnterStream(GrpcCall call, string path)
+    public void DrainIfRedirecting(GrpcConnection? connection)
+    {
+        if ((State() & ServingState.Redirecting) != 0 && time.GetUtcNow() - connection?.OpenedAt >= RequestTimeout)
+            connection!.Drain();
+    }
+
+    /// <summary>Returns the status of a call that the memory budget has rejected, perhaps before parsing it.</summary>
+    public Status OverBudget(GrpcCall call)
+    {
+        EtcdError error = _traitsOf.TryGetValue(call.Method.Path, out Func<RpcTraits>? traits)
+            ? Retriable(s_overBudget, traits(), call.Metadata("client-api-version") is not null)
+            : s_overBudget;
+        return new Status(StatusCode.Unavailable, error.Message);
+    }
+
+    private static EtcdError? Rejection(ServingState state, RpcTraits traits)
+    {
+        ServingState tolerated = ((traits & RpcTraits.OnDiverged) != 0 ? ServingState.Diverged : 0)
+            | ((traits & RpcTraits.OnNewMember) != 0 ? ServingState.KeptOut : 0);
+        return MemberServing.DataError(state & ~tolerated)
+            ?? ((state & ServingState.Learner) != 0 && (traits & RpcTraits.OnLearner) == 0
+                ? EtcdError.NotSupportedForLearner
+                : null);
+    }
+
+    private static bool MustJoinFirst(ServingState state, RpcTraits traits) =>
+        (state & ServingState.Joining) != 0 && (traits & RpcTraits.OnNewMember) == 0;
+
+    /// <summary>Returns the form of an error that makes the client repeat a unary call on its next endpoint.</summary>
+    private static EtcdError Retriable(EtcdError error, RpcTraits traits, bool isGoClient) =>
+        isGoClient && (traits & RpcTraits.Repeatable) == 0 && error != EtcdError.NotSupportedForLearner
+            ? s_notExecuted
+            : error;
+
+    private async ValueTask AdmitAsync(GrpcCall call, GrpcCallContext context, bool isGoClient)
+    {
+        (ServingState state, RpcTraits traits) = (State(), context.Traits);
+        if (Rejection(state, traits) is { } error)
+            throw Retriable(error, traits, isGoClient).ToException();
+        if ((traits & RpcTraits.Local) == 0)
+            DrainIfRedirecting(call.Connection);
+        if ((state & ServingState.Leaderless) != 0 && context.RequireLeader)
+            throw EtcdError.NoLeader.ToException();
+        if (isGoClient && (state & ServingState.Redirecting) != 0 && (traits & RpcTraits.Local) == 0)
+        {
+            // The Go client makes 100 attempts. The delay makes them last for a client that has no other endpoint.
+            if (!RedirectsEarly)
+                await Task.Delay(member.Progress.StallLimit / 10, time, call.Cancellation).ConfigureAwait(false);
+            if ((State() & ServingState.Redirecting) != 0)
+                throw Counted(Retriable(MemberProgress.Error, traits, isGoClient));
+        }
+        if (MustJoinFirst(state, traits))
+            await JoinAsync(call, traits).ConfigureAwait(false);
+    }
+
+    /// <summary>Waits until a joining member knows whether it must authorize the call.</summary>
+    private async Task JoinAsync(GrpcCall call, RpcTraits traits)
+    {
+        while (true)
+        {
+            await member.History.Current.WaitAsync(RequestTimeout, time, call.Cancellation)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            call.Cancellation.ThrowIfCancellationRequested();
+            ServingState state = State();
+            if (Rejection(state, traits) is { } error)
+                throw error.ToException();
+            if (!MustJoinFirst(state, traits))
+                return;
+            // etcd does not respond before it has joined either, and many clients cannot reopen a stream.
+            if (!call.Method.IsLongLived)
+                throw EtcdError.Timeout.ToException();
+        }
+    }
+
+    /// <summary>Counts a call by client version, and returns whether it comes from etcd's Go client.</summary>
+    private bool Count(GrpcCall call, bool isStream)
     {
         string version = VersionOf(call);
-        bool isGoClient = version != UnknownVersion;
-        metrics.CountClientRequest(version, stream: true);
-        if (LacksKnownData() && !RejectedCalls.IsReflection(path))
-            throw RejectedCalls.NotAdmitted.ToException();
-        if (divergence.IsFound && !s_learnerStreams.Contains(path) && !RejectedCalls.IsReflection(path))
-            throw Divergence.Error.ToException();
-        if (status.IsLearner && !s_learnerStreams.Contains(path))
-            throw EtcdError.NotSupportedForLearner.ToException();
-        // Renewals may work during a redirection. The service ends the stream if they do not.
-        if (path == "/etcdserverpb.Lease/LeaseKeepAlive")
-            return new GrpcCallContext(call, CertificatesAreUsers)
-            { CurrentRedirect = () => CurrentRedirect(isGoClient) };
-        var context = new GrpcCallContext(call, CertificatesAreUsers)
-        { Redirected = progress.NextRedirect(isGoClient) };
-        if (!Redirects(isGoClient) || s_learnerStreams.Contains(path) || RejectedCalls.IsReflection(path))
-            return context;
-        if (!isGoClient || !_returning.IsReopened(KeyOf(call, path)))
-            throw Counted(MemberProgress.Error.ToException());
-        // A client that requires a leader prefers an error to a stream without events.
-        return context.RequireLeader && progress.Redirect != Redirect.Lossy
-            ? throw Counted(EtcdError.NoLeader.ToException())
-            : context;
+        metrics.CountClientRequest(version, isStream);
+        return version != UnknownVersion;
     }
 
-    private static int KeyOf(GrpcCall call, object what) =>
-        HashCode.Combine(RuntimeHelpers.GetHashCode(call.Connection), what.GetType(), what);
-
-    private CancellationToken CurrentRedirect(bool isGoClient)
+    private EtcdException Counted(EtcdError error)
     {
-        CancellationToken next = progress.NextRedirect(isGoClient);
-        return Redirects(isGoClient) ? new CancellationToken(canceled: true) : next;
+        member.Progress.CountRedirectedCall();
+        return error.ToException();
     }
-
-    private bool Redirects(bool isGoClient) => progress.Redirect switch
-    {
-        Redirect.None => false,
-        Redirect.Behind => true,
-        _ => isGoClient,
-    };
-
-    private EtcdException Counted(EtcdException error)
-    {
-        progress.CountRedirectedCall();
-        return error;
-    }
-
-    private static bool IsServedByLearner(IMessage request) =>
-        request is StatusRequest or RangeRequest { Serializable: true } or HealthCheckRequest or HealthListRequest
-            or SessionRequest or OverviewRequest or ActivityRequest or ClientsRequest or BackupsRequest;
 
     // Returns the client-api-version header. It becomes a metric label, so it must be valid UTF-8. etcd 3.6 rejects
     // invalid values; 3.5 panics.

@@ -3,6 +3,7 @@ using EtcdNet.Hosting.Tls;
 using EtcdNet.Memory;
 using EtcdNet.Server.Auth;
 using EtcdNet.Server.Calls;
+using EtcdNet.Server.Consensus.Stalls;
 using Google.Protobuf;
 
 namespace EtcdNet.Hosting.Rpc;
@@ -25,14 +26,15 @@ internal sealed class GrpcCallContext(GrpcCall call, bool certificatesAreUsers) 
 
     public override CancellationToken Cancellation => call.Cancellation;
 
-    /// <summary>Supplies <see cref="Redirected"/> for a stream that can outlive a redirection.</summary>
-    public Func<CancellationToken>? CurrentRedirect { get; init; }
+    /// <summary>The properties of the RPC and the request.</summary>
+    public RpcTraits Traits { get; init; }
 
-    public override CancellationToken Redirected
-    {
-        get => CurrentRedirect?.Invoke() ?? base.Redirected;
-        init => base.Redirected = value;
-    }
+    /// <summary>Set for a stream that is redirected while the member is impaired.</summary>
+    public MemberProgress? Progress { get; init; }
+
+    public override CancellationToken Redirected => Progress?.Impaired ?? default;
+
+    public override bool IsAborted => call.IsAborted;
 
     public override TimeSpan? TimeLeft => call.TimeLeft;
 

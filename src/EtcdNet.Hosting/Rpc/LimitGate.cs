@@ -1,7 +1,6 @@
 using EtcdNet.Grpc;
 using EtcdNet.Hosting.Tls;
 using EtcdNet.Protocol.Etcdserverpb;
-using EtcdNet.Protocol.Health;
 using EtcdNet.Protocol.V3electionpb;
 using EtcdNet.Protocol.V3lockpb;
 using EtcdNet.Server.Calls;
@@ -24,7 +23,7 @@ internal sealed class LimitGate(ClientLimiter limiter, bool verifiesCertificates
         where TRequest : class, IMessage
         where TResponse : class?
     {
-        if (ExemptRequests.IsUnlimited(request))
+        if (IsUnlimited(context))
             return await handler(request, context).ConfigureAwait(false);
         if (request is AuthenticateRequest)
             return await LogInAsync(request, context, handler).ConfigureAwait(false);
@@ -81,7 +80,7 @@ internal sealed class LimitGate(ClientLimiter limiter, bool verifiesCertificates
         where TResponse : class, IMessage<TResponse>
     {
         var responses = new ResponseStream<TResponse>(call.Output);
-        if (request is HealthCheckRequest || typeof(TResponse) == typeof(LeaseKeepAliveResponse))
+        if (IsUnlimited(context))
         {
             await handler(responses, context).ConfigureAwait(false);
             return;
@@ -163,6 +162,9 @@ internal sealed class LimitGate(ClientLimiter limiter, bool verifiesCertificates
             throw;
         }
     }
+
+    private static bool IsUnlimited(CallContext context) =>
+        context is GrpcCallContext call && (call.Traits & RpcTraits.Unlimited) != 0;
 
     /// <summary>Waits for a delay, and keeps a delayed call out of the slow-request log.</summary>
     private static Task DelayAsync(CallContext context, Task delay)

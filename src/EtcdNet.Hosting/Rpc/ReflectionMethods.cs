@@ -39,11 +39,13 @@ internal static class ReflectionMethods
         where TResponse : class, IMessage<TResponse>, new()
     {
         string path = $"/{service.FullName}/{service.Methods.Single().Name}";
-        return GrpcMethod.Duplex<TRequest, TResponse>(path, parser, (requests, call) =>
+        return GrpcMethod.Duplex<TRequest, TResponse>(path, parser, async (requests, call) =>
         {
-            CancellationToken end = gate.EnterStream(call, path).Cancellation;
+            await gate.EnterStreamAsync(call, RpcTraits.Diagnostic | RpcTraits.OnNewMember).ConfigureAwait(false);
+            CancellationToken end = call.Cancellation;
             // The reflection services do not use their context.
-            return handler(new Requests<TRequest>(requests, end), new Responses<TResponse>(call.Output, end), null!);
+            await handler(new Requests<TRequest>(requests, end), new Responses<TResponse>(call.Output, end), null!)
+                .ConfigureAwait(false);
         });
     }
 

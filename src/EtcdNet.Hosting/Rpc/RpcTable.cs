@@ -12,6 +12,7 @@ using EtcdNet.Server.Services;
 using EtcdNet.StateMachine.Errors;
 using EtcdNet.StateMachine.Txn;
 using Google.Protobuf;
+using static EtcdNet.Hosting.Rpc.RpcTraits;
 
 namespace EtcdNet.Hosting.Rpc;
 
@@ -32,40 +33,51 @@ internal sealed class RpcTable(CallGate gate, MemoryBudget memory)
     /// <summary>Binds the methods to the services of one member.</summary>
     public IReadOnlyList<GrpcMethod> Build(MemberServices services) =>
     [
-        GrpcMethod.LargeUnary<RangeRequest, RangeResponse>(
-            "/etcdserverpb.KV/Range", RangeRequest.Parser, RangeHandler(services.Kv), ReaderOf<RangeRequest>()),
+        gate.Unary<RangeRequest, RangeResponse>(
+            "/etcdserverpb.KV/Range", RangeRequest.Parser, TraitsOf,
+            (request, call, context) => RangeAsync(services.Kv, request, call, context), ReaderOf<RangeRequest>(),
+            writesOutput: true),
         ServerStreaming("/etcdserverpb.KV/RangeStream", RangeRequest.Parser, (RangeRequest request, IResponseStream<RangeStreamResponse> responses, CallContext call) =>
             services.Kv.RangeStreamAsync(request, responses, call)).Finite(),
-        Unary("/etcdserverpb.KV/Put", PutRequest.Parser, services.Kv.PutAsync, LargePutParser.TryRead),
+        Unary("/etcdserverpb.KV/Put", PutRequest.Parser, services.Kv.PutAsync, reader: LargePutParser.TryRead),
         Unary("/etcdserverpb.KV/DeleteRange", DeleteRangeRequest.Parser, services.Kv.DeleteRangeAsync),
-        Unary("/etcdserverpb.KV/Txn", TxnRequest.Parser, services.Kv.TxnAsync, RejectHugeTxn),
+        Unary("/etcdserverpb.KV/Txn", TxnRequest.Parser, services.Kv.TxnAsync, reader: RejectHugeTxn),
         Unary("/etcdserverpb.KV/Compact", CompactionRequest.Parser, services.Kv.CompactAsync),
         Duplex("/etcdserverpb.Watch/Watch", WatchRequest.Parser, (IRequestStream<WatchRequest> requests, IResponseStream<WatchResponse> responses, CallContext call) =>
-            services.Watch.WatchAsync(requests, responses, call)),
-        Unary("/etcdserverpb.Lease/LeaseGrant", LeaseGrantRequest.Parser, services.Lease.LeaseGrantAsync),
-        Unary("/etcdserverpb.Lease/LeaseRevoke", LeaseRevokeRequest.Parser, services.Lease.LeaseRevokeAsync),
+            services.Watch.WatchAsync(requests, responses, call), Resumed),
+        Unary("/etcdserverpb.Lease/LeaseGrant", LeaseGrantRequest.Parser, services.Lease.LeaseGrantAsync, Repeatable),
+        Unary("/etcdserverpb.Lease/LeaseRevoke", LeaseRevokeRequest.Parser, services.Lease.LeaseRevokeAsync,
+            Repeatable),
         Duplex("/etcdserverpb.Lease/LeaseKeepAlive", LeaseKeepAliveRequest.Parser, (IRequestStream<LeaseKeepAliveRequest> requests, IResponseStream<LeaseKeepAliveResponse> responses, CallContext call) =>
-            services.Lease.LeaseKeepAliveAsync(requests, responses, call)).Essential(),
-        Unary("/etcdserverpb.Lease/LeaseTimeToLive", LeaseTimeToLiveRequest.Parser, services.Lease.LeaseTimeToLiveAsync),
-        Unary("/etcdserverpb.Lease/LeaseLeases", LeaseLeasesRequest.Parser, services.Lease.LeaseLeasesAsync),
+            services.Lease.LeaseKeepAliveAsync(requests, responses, call), Reopened | Unlimited).Essential(),
+        Unary("/etcdserverpb.Lease/LeaseTimeToLive", LeaseTimeToLiveRequest.Parser, services.Lease.LeaseTimeToLiveAsync,
+            Repeatable),
+        Unary("/etcdserverpb.Lease/LeaseLeases", LeaseLeasesRequest.Parser, services.Lease.LeaseLeasesAsync,
+            Repeatable),
         Unary("/etcdserverpb.Cluster/MemberAdd", MemberAddRequest.Parser, services.Cluster.MemberAddAsync),
         Unary("/etcdserverpb.Cluster/MemberRemove", MemberRemoveRequest.Parser, services.Cluster.MemberRemoveAsync),
         Unary("/etcdserverpb.Cluster/MemberUpdate", MemberUpdateRequest.Parser, services.Cluster.MemberUpdateAsync),
         Unary("/etcdserverpb.Cluster/MemberPromote", MemberPromoteRequest.Parser, services.Cluster.MemberPromoteAsync),
-        Unary("/etcdserverpb.Cluster/MemberList", MemberListRequest.Parser, services.Cluster.MemberListAsync),
-        Unary("/etcdserverpb.Maintenance/Alarm", AlarmRequest.Parser, services.Maintenance.AlarmAsync).Essential(),
-        Unary("/etcdserverpb.Maintenance/Status", StatusRequest.Parser, services.Maintenance.StatusAsync).Essential(),
-        Unary("/etcdserverpb.Maintenance/Defragment", DefragmentRequest.Parser, services.Maintenance.DefragmentAsync),
-        Unary("/etcdserverpb.Maintenance/Hash", HashRequest.Parser, services.Maintenance.HashAsync),
-        Unary("/etcdserverpb.Maintenance/HashKV", HashKVRequest.Parser, services.Maintenance.HashKvAsync),
+        Unary("/etcdserverpb.Cluster/MemberList", MemberListRequest.Parser, services.Cluster.MemberListAsync, TraitsOf),
+        Unary("/etcdserverpb.Maintenance/Alarm", AlarmRequest.Parser, services.Maintenance.AlarmAsync,
+            TraitsOf).Essential(),
+        Unary("/etcdserverpb.Maintenance/Status", StatusRequest.Parser, services.Maintenance.StatusAsync,
+            Always | Unlimited).Essential(),
+        Unary("/etcdserverpb.Maintenance/Defragment", DefragmentRequest.Parser, services.Maintenance.DefragmentAsync,
+            Local),
+        Unary("/etcdserverpb.Maintenance/Hash", HashRequest.Parser, services.Maintenance.HashAsync, Diagnostic),
+        Unary("/etcdserverpb.Maintenance/HashKV", HashKVRequest.Parser, services.Maintenance.HashKvAsync, Diagnostic),
         ServerStreaming("/etcdserverpb.Maintenance/Snapshot", SnapshotRequest.Parser, (SnapshotRequest request, IResponseStream<SnapshotResponse> responses, CallContext call) =>
-            services.Maintenance.SnapshotAsync(request, responses, call)).Finite(),
-        Unary("/etcdserverpb.Maintenance/MoveLeader", MoveLeaderRequest.Parser, services.Maintenance.MoveLeaderAsync),
+            services.Maintenance.SnapshotAsync(request, responses, call), Diagnostic | OnLearner).Finite(),
+        Unary("/etcdserverpb.Maintenance/MoveLeader", MoveLeaderRequest.Parser, services.Maintenance.MoveLeaderAsync,
+            Diagnostic),
         Unary("/etcdserverpb.Maintenance/Downgrade", DowngradeRequest.Parser, services.Maintenance.DowngradeAsync),
         Unary("/etcdserverpb.Auth/AuthEnable", AuthEnableRequest.Parser, services.Auth.AuthEnableAsync),
         Unary("/etcdserverpb.Auth/AuthDisable", AuthDisableRequest.Parser, services.Auth.AuthDisableAsync),
-        Unary("/etcdserverpb.Auth/AuthStatus", AuthStatusRequest.Parser, services.Auth.AuthStatusAsync),
-        Unary("/etcdserverpb.Auth/Authenticate", AuthenticateRequest.Parser, services.Auth.AuthenticateAsync),
+        Unary("/etcdserverpb.Auth/AuthStatus", AuthStatusRequest.Parser, services.Auth.AuthStatusAsync,
+            OnDiverged | OnNewMember),
+        Unary("/etcdserverpb.Auth/Authenticate", AuthenticateRequest.Parser, services.Auth.AuthenticateAsync,
+            OnDiverged | OnNewMember),
         Unary("/etcdserverpb.Auth/UserAdd", AuthUserAddRequest.Parser, services.Auth.UserAddAsync),
         Unary("/etcdserverpb.Auth/UserGet", AuthUserGetRequest.Parser, services.Auth.UserGetAsync),
         Unary("/etcdserverpb.Auth/UserList", AuthUserListRequest.Parser, services.Auth.UserListAsync),
@@ -87,11 +99,25 @@ internal sealed class RpcTable(CallGate gate, MemoryBudget memory)
         ServerStreaming("/v3electionpb.Election/Observe", LeaderRequest.Parser, (LeaderRequest request, IResponseStream<LeaderResponse> responses, CallContext call) =>
             services.Election.ObserveAsync(request, responses, call)),
         Unary("/v3electionpb.Election/Resign", ResignRequest.Parser, services.Election.ResignAsync),
-        Unary("/grpc.health.v1.Health/Check", HealthCheckRequest.Parser, services.Health.CheckAsync).Essential(),
-        Unary("/grpc.health.v1.Health/List", HealthListRequest.Parser, services.Health.ListAsync).Essential(),
+        Unary("/grpc.health.v1.Health/Check", HealthCheckRequest.Parser, services.Health.CheckAsync,
+            Always | Unlimited).Essential(),
+        Unary("/grpc.health.v1.Health/List", HealthListRequest.Parser, services.Health.ListAsync,
+            Always | Unlimited).Essential(),
         ServerStreaming("/grpc.health.v1.Health/Watch", HealthCheckRequest.Parser, (HealthCheckRequest request, IResponseStream<HealthCheckResponse> responses, CallContext call) =>
-            services.Health.WatchAsync(request, responses, call)).Essential(),
+            services.Health.WatchAsync(request, responses, call), Always | Unlimited).Essential(),
     ];
+
+    // "etcdctl endpoint health" reads the key "health".
+    private static RpcTraits TraitsOf(RangeRequest request) => Repeatable
+        | (request.Serializable ? Local | OnLearner : None)
+        | (request.RangeEnd.IsEmpty && request.Key.Span.SequenceEqual("health"u8) ? Unlimited : None);
+
+    private static RpcTraits TraitsOf(MemberListRequest request) =>
+        Repeatable | Unlimited | OnDiverged | OnNewMember | (request.Linearizable ? None : Local);
+
+    // Even listing the alarms goes through the log.
+    private static RpcTraits TraitsOf(AlarmRequest request) =>
+        Repeatable | (request.Action == AlarmRequest.Types.AlarmAction.Get ? OnDiverged | OnNewMember : None);
 
     /// <summary>Rejects a transaction whose parsed form would take a large part of the budget. Returns null.</summary>
     private TxnRequest? RejectHugeTxn(in ReadOnlySequence<byte> message)
@@ -106,14 +132,6 @@ internal sealed class RpcTable(CallGate gate, MemoryBudget memory)
             copy.AsSpan(0, (int)message.Length), MessageSchema.Of(TxnRequest.Descriptor), LevelsMax);
         BoundedArrayPool.Instance.Return(copy);
         return messages <= messagesMax ? null : throw EtcdError.TooManyOps.ToException();
-    }
-
-    private Func<RangeRequest, GrpcCall, ValueTask<RangeResponse?>> RangeHandler(KvService kv)
-    {
-        if (gate.Limits is not { } limits)
-            return (request, call) => RangeAsync(kv, request, call, gate.Enter(call, request));
-        return (request, call) => limits.UnaryAsync<RangeRequest, RangeResponse?>(
-            request, call, gate.Enter(call, request), (range, context) => RangeAsync(kv, range, call, context));
     }
 
     private static ValueTask<RangeResponse?> RangeAsync(
@@ -146,41 +164,50 @@ internal sealed class RpcTable(CallGate gate, MemoryBudget memory)
 
     private GrpcMethod Unary<TRequest, TResponse>(
         string path, MessageParser<TRequest> parser, Func<TRequest, CallContext, ValueTask<TResponse>> handler,
-        GrpcMessageReader<TRequest>? reader = null)
+        RpcTraits traits = None, GrpcMessageReader<TRequest>? reader = null)
         where TRequest : class, IMessage<TRequest>, new()
         where TResponse : class, IMessage<TResponse>, new() =>
-        gate.Unary(path, parser, handler, ReaderOf(reader));
+        Unary(path, parser, handler, _ => traits, reader);
+
+    private GrpcMethod Unary<TRequest, TResponse>(
+        string path, MessageParser<TRequest> parser, Func<TRequest, CallContext, ValueTask<TResponse>> handler,
+        Func<TRequest, RpcTraits> traits, GrpcMessageReader<TRequest>? reader = null)
+        where TRequest : class, IMessage<TRequest>, new()
+        where TResponse : class, IMessage<TResponse>, new() =>
+        gate.Unary<TRequest, TResponse>(
+            path, parser, traits, (request, _, context) => handler(request, context)!, ReaderOf(reader));
 
     private GrpcMethod ServerStreaming<TRequest, TResponse>(
-        string path, MessageParser<TRequest> parser, Func<TRequest, IResponseStream<TResponse>, CallContext, Task> handler)
+        string path, MessageParser<TRequest> parser,
+        Func<TRequest, IResponseStream<TResponse>, CallContext, Task> handler, RpcTraits traits = None)
         where TRequest : class, IMessage<TRequest>, new()
         where TResponse : class, IMessage<TResponse>, new() =>
         GrpcMethod.ServerStreaming<TRequest, TResponse>(
             path, parser,
             (request, call) => StreamAsync<TResponse>(
-                request, call, path, (responses, context) => handler(request, responses, context)),
+                request, call, traits, (responses, context) => handler(request, responses, context)),
             ReaderOf<TRequest>());
 
     private GrpcMethod Duplex<TRequest, TResponse>(
         string path, MessageParser<TRequest> parser,
-        Func<IRequestStream<TRequest>, IResponseStream<TResponse>, CallContext, Task> handler)
+        Func<IRequestStream<TRequest>, IResponseStream<TResponse>, CallContext, Task> handler, RpcTraits traits)
         where TRequest : class, IMessage<TRequest>, new()
         where TResponse : class, IMessage<TResponse>, new() =>
         GrpcMethod.Duplex<TRequest, TResponse>(
             path, parser,
             (requests, call) => StreamAsync<TResponse>(
-                request: null, call, path,
+                request: null, call, traits,
                 (responses, context) => handler(new RequestStream<TRequest>(requests), responses, context)),
             ReaderOf<TRequest>());
 
-    private Task StreamAsync<TResponse>(
-        IMessage? request, GrpcCall call, string path, Func<IResponseStream<TResponse>, CallContext, Task> handler)
+    private async Task StreamAsync<TResponse>(
+        IMessage? request, GrpcCall call, RpcTraits traits, Func<IResponseStream<TResponse>, CallContext, Task> handler)
         where TResponse : class, IMessage<TResponse>
     {
-        CallContext context = gate.EnterStream(call, path);
-        return gate.Limits is { } limits
+        CallContext context = await gate.EnterStreamAsync(call, traits).ConfigureAwait(false);
+        await (gate.Limits is { } limits
             ? limits.StreamAsync(request, call, context, handler)
-            : handler(new ResponseStream<TResponse>(call.Output), context);
+            : handler(new ResponseStream<TResponse>(call.Output), context)).ConfigureAwait(false);
     }
 
     /// <summary>Creates a reader that accepts the same messages as etcd and drops unknown fields.</summary>

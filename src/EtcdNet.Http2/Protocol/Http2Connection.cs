@@ -40,6 +40,7 @@ internal sealed class Http2Connection : IThreadPoolWorkItem
     private IHttpConnectionFeature? _ends;
     private volatile Http2ConnectionException? _error;
     private int _isFlushScheduled;
+    private bool _isDraining;
     private volatile bool _isClosing;
     private volatile bool _isClosed;
 
@@ -99,7 +100,10 @@ internal sealed class Http2Connection : IThreadPoolWorkItem
             ?.OnHeartbeat(static self => ((Http2Connection)self).OnHeartbeat(), this);
         _reader.WritePreface();
         Output.Flush();
+        CancellationToken requested =
+            Features.Get<IConnectionLifetimeNotificationFeature>()?.ConnectionClosedRequested ?? default;
         // These callbacks can send GOAWAY, so register them only after the preface, which must be sent first.
+        await using (requested.UnsafeRegister(static self => ((Http2Connection)self!).BeginDraining(), this))
         await using (_options.Draining.UnsafeRegister(static self => ((Http2Connection)self!).BeginDraining(), this))
         await using (_options.Closing.UnsafeRegister(static self => ((Http2Connection)self!).CloseWhenIdle(), this))
         {
@@ -215,6 +219,8 @@ internal sealed class Http2Connection : IThreadPoolWorkItem
 
     private void BeginDraining()
     {
+        if (Interlocked.Exchange(ref _isDraining, true))
+            return;
         Resets.Stop();
         // A GOAWAY with the maximum stream ID tells the client that its streams in flight will still be served.
         Output.WriteGoAway(int.MaxValue, Http2Error.None, []);

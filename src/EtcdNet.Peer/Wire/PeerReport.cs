@@ -23,6 +23,9 @@ public sealed record PeerReport(StatusResponse Status, string Metrics, string Ve
     /// <summary>Whether the member serves the v2 API; null if its version does not report that.</summary>
     public bool? ServesV2 { get; init; }
 
+    /// <summary>Whether authentication is enabled; false if the member's version does not report that.</summary>
+    public bool IsAuthEnabled { get; init; }
+
     /// <summary>Parses a report. Returns null if it is malformed. Unknown fields are ignored.</summary>
     internal static PeerReport? Parse(byte[] body)
     {
@@ -37,6 +40,7 @@ public sealed record PeerReport(StatusResponse Status, string Metrics, string Ve
             {
                 SpaceShortage = json.TryGetProperty("spaceShortage", out JsonElement space) ? space.GetString() : null,
                 ServesV2 = json.TryGetProperty("servesV2", out JsonElement v2) ? v2.GetBoolean() : null,
+                IsAuthEnabled = json.TryGetProperty("authEnabled", out JsonElement auth) && auth.GetBoolean(),
             };
         }
         catch (Exception error) when (error is JsonException or KeyNotFoundException or InvalidOperationException
@@ -56,6 +60,7 @@ public sealed record PeerReport(StatusResponse Status, string Metrics, string Ve
         json.WriteString("spaceShortage", SpaceShortage);
         if (ServesV2 is { } servesV2)
             json.WriteBoolean("servesV2", servesV2);
+        json.WriteBoolean("authEnabled", IsAuthEnabled);
         json.WriteEndObject();
     }
 }

@@ -17,7 +17,10 @@ public sealed class AuthGuard(AuthStore store, LeaseStore leases, ITokenProvider
     /// <summary>Maximum number of authorization attempts while the auth state keeps changing.</summary>
     private const int AttemptsMax = 5;
 
-    /// <summary>Waits until the member has caught up with its cluster once since it was opened.</summary>
+    /// <summary>Returns whether the member has never caught up, so that its auth state means nothing.</summary>
+    internal Func<bool> IsJoining { get; init; } = static () => false;
+
+    /// <summary>Catches up with the cluster, unless the member is known to have authentication enabled.</summary>
     internal Func<CancellationToken, ValueTask> CatchUp { get; init; } = static _ => default;
 
     /// <summary>Whether authentication is enabled. If it is not, callers can skip all checks.</summary>
@@ -50,8 +53,10 @@ public sealed class AuthGuard(AuthStore store, LeaseStore leases, ITokenProvider
     /// <exception cref="EtcdException">UserEmpty, InvalidAuthToken, UserNotFound, PermissionDenied.</exception>
     public async ValueTask<Caller> RequireAdminAsync(CallContext call)
     {
+        // Read in this order, because the entries that end the joining can also enable authentication.
+        bool isJoining = IsJoining();
         if (!IsOn)
-            return Caller.Anonymous;
+            return isJoining ? throw EtcdError.UserEmpty.ToException() : Caller.Anonymous;
         AuthorizationResult admission = await AdmitAsync(call).ConfigureAwait(false);
         admission.Auth.CheckAdmin(admission.Caller);
         return admission.Caller;
@@ -59,12 +64,22 @@ public sealed class AuthGuard(AuthStore store, LeaseStore leases, ITokenProvider
 
     /// <summary>
     /// Like <see cref="RequireAdminAsync"/>, for a change that is not authorized again when it is applied. A member
-    /// that is still starting may not even know that authentication is enabled, so it catches up first.
+    /// that is starting or partitioned may not know that authentication is enabled, so it catches up first.
     /// </summary>
     public async ValueTask<Caller> RequireAdminForChangeAsync(CallContext call)
     {
-        await CatchUp(call.Cancellation).ConfigureAwait(false);
-        return await RequireAdminAsync(call).ConfigureAwait(false);
+        while (true)
+        {
+            try
+            {
+                await CatchUp(call.Cancellation).ConfigureAwait(false);
+                return await RequireAdminAsync(call).ConfigureAwait(false);
+            }
+            catch (EtcdException error) when (error.Message == EtcdError.LeaderChanged.Message)
+            {
+                // The change itself would have waited for the new leader.
+            }
+        }
     }
 
     /// <summary>

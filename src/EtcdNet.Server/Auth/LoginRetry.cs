@@ -1,6 +1,4 @@
 using EtcdNet.Protocol;
-using EtcdNet.Server.Calls;
-using EtcdNet.Server.Consensus.Stalls;
 using EtcdNet.StateMachine.Errors;
 
 namespace EtcdNet.Server.Auth;
@@ -21,7 +19,7 @@ internal static class LoginRetry
     /// <exception cref="EtcdException">
     /// Unavailable, with the cause after a prefix, for a temporary failure. Other errors are not changed.
     /// </exception>
-    public static async ValueTask<T> RunAsync<T>(Func<ValueTask<T>> login, CallContext? call = null)
+    public static async ValueTask<T> RunAsync<T>(Func<ValueTask<T>> login)
     {
         for (int attempt = 1; ; attempt++)
         {
@@ -31,9 +29,6 @@ internal static class LoginRetry
             }
             catch (EtcdException error) when (IsTemporary(error))
             {
-                // The Go client repeats a login on its next endpoint only after this error.
-                if (call is { Redirected.IsCancellationRequested: true, ClientApiVersion: not "unknown" })
-                    throw MemberProgress.NotExecuted.ToException();
                 if (attempt == MaxAttempts || !IsLeaderChange(error))
                 {
                     string message = $"login failed, try again: {error.Message}";

@@ -37,21 +37,29 @@ internal sealed class DatabaseSnapshots(
     /// <summary>Sends a snapshot to a client.</summary>
     /// <exception cref="EtcdException">Stopped; Compacted when the client is too slow.</exception>
     /// <exception cref="MemoryBudgetException">The budget has no room.</exception>
-    public async Task SendAsync(IResponseStream<SnapshotResponse> responses, CallContext call)
+    /// <remarks><paramref name="authorize"/> runs after the state is pinned, and before anything is sent.</remarks>
+    public async Task SendAsync(
+        IResponseStream<SnapshotResponse> responses, CallContext call, Func<Task>? authorize = null)
     {
         using var memory = new MemoryReservation(call.Memory.Account);
         await memory.ReserveAsync(MemoryBytes, call.Cancellation).ConfigureAwait(false);
-        await SendAsync(_ => new PacedStream(responses, memory), call.Cancellation).ConfigureAwait(false);
+        await SendAsync(_ => new PacedStream(responses, memory), authorize, call.Cancellation).ConfigureAwait(false);
     }
 
     /// <summary>Pins the state, passes it to <c>open</c>, and sends the snapshot to the returned stream.</summary>
     /// <exception cref="EtcdException">Stopped; Compacted when the client is too slow.</exception>
-    public async Task SendAsync(Func<PinnedState, IResponseStream<SnapshotResponse>> open, CancellationToken cancellation)
+    public Task SendAsync(Func<PinnedState, IResponseStream<SnapshotResponse>> open, CancellationToken cancellation) =>
+        SendAsync(open, authorize: null, cancellation);
+
+    private async Task SendAsync(
+        Func<PinnedState, IResponseStream<SnapshotResponse>> open, Func<Task>? authorize,
+        CancellationToken cancellation)
     {
         PinnedState state = await PinAsync(cancellation).ConfigureAwait(false);
         long started = time.GetTimestamp();
         using (var streamer = new SnapshotStreamer(state, open(state), time, _log))
         {
+            await (authorize?.Invoke() ?? Task.CompletedTask).ConfigureAwait(false);
             try
             {
                 await streamer.RunAsync(cancellation).ConfigureAwait(false);

@@ -12,8 +12,14 @@ public class CallContext : IProposalClient
     /// <summary>Cancelled when the client disconnects, the deadline passes, or the server stops.</summary>
     public virtual CancellationToken Cancellation { get; init; }
 
-    /// <inheritdoc/>
+    /// <summary>Cancelled when a stream should end, so that its client reopens it on another member.</summary>
     public virtual CancellationToken Redirected { get; init; }
+
+    /// <summary>Whether the client is known to reopen this stream by itself after the code Unavailable.</summary>
+    public bool IsReopened { get; init; }
+
+    /// <summary>Whether the client can no longer receive responses. A shutdown does not count.</summary>
+    public virtual bool IsAborted => Cancellation.IsCancellationRequested;
 
     /// <inheritdoc/>
     public virtual TimeSpan? TimeLeft { get; init; }

@@ -9,8 +9,6 @@ internal sealed class InnerCall(CallContext outer, CancellationToken cancellatio
 {
     public override CancellationToken Cancellation => cancellation;
 
-    public override CancellationToken Redirected => outer.Redirected;
-
     public override string? Token => outer.Token;
 
     public override string? CertificateUser => outer.CertificateUser;

@@ -83,10 +83,11 @@ internal sealed class MemberCore : IDisposable
         {
             IsBacklogFull = () => Writer.QueuedBytes >= limits.QueueBytes || backlog.IsFull(),
         };
-        Progress = new MemberProgress(State, settings.ProgressUnit, time, log) { FailWaitingCalls = FailWaitingCalls };
+        Progress = new MemberProgress(State, settings.ProgressUnit, time, log);
         Monitor = new ProgressMonitor(State, settings, Progress, time);
         Handover = new LeaderHandover(Monitor, State, settings.LeaderPriority, router.Send, log);
         Loop.DefersElection = () => Handover.DefersElection;
+        Loop.HoldsProposals = () => Monitor.IsBlockedByDisk;
         parts.Entries.SetSnapshotSource(Outgoing.Offer);
     }
 
@@ -183,7 +184,7 @@ internal sealed class MemberCore : IDisposable
     /// <summary>Retries the waiting reads and notes when the new term began. Called by the Raft loop.</summary>
     public void OnLeaderChanged(LeaderChange change)
     {
-        Monitor.OnLeaderChanged(change);
+        Monitor.OnLeaderChanged();
         if (change.Leader != 0)
         {
             Reads.LeaderChanged();
@@ -207,22 +208,6 @@ internal sealed class MemberCore : IDisposable
 
     private byte CountLinks() => (byte)State.Configuration.Voters.Count(
         id => id != State.MemberId && Client?.ActiveSince(id) is not null);
-
-    /// <summary>Times out the waiting calls early, so that their clients can use another member.</summary>
-    private void FailWaitingCalls(Redirect redirect)
-    {
-        Reads.ExpireAll();
-        if (redirect == Redirect.Behind)
-        {
-            _expired += Pending.ExpireEarly(static _ => true);
-            return;
-        }
-        // An election may only be slow, so writes keep waiting unless they went to the lost leader or can be retried.
-        Loop.Queued.RejectRedirected(MemberProgress.NotExecuted);
-        ProposedIds sent = Loop.Queued.CaptureProposed();
-        _expired += Pending.ExpireEarly(
-            pending => sent.Contains(pending.Id) && pending.Client?.Redirected.IsCancellationRequested != false);
-    }
 
     /// <summary>
     /// Chooses among etcd's three errors for a timed-out proposal: due to a leader failure, due to a lost connection,
@@ -286,6 +271,9 @@ internal sealed record CoreSettings
 
     /// <summary>A leader hands over to a healthy member with a higher priority.</summary>
     public sbyte LeaderPriority { get; init; }
+
+    /// <summary>Whether an impaired member redirects its clients at once, not only after the request timeout.</summary>
+    public bool RedirectsEarly { get; init; }
 
     public bool PreVote { get; init; } = true;
 

@@ -22,13 +22,13 @@ public sealed class MemberHistory
     private readonly HistoryReporter _reporter;
     private readonly TimeProvider _time;
     private readonly TaskCompletionSource _admitted = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly TaskCompletionSource _current = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     // An asynchronous lock for the agreement, which may wait for the disk. It holds an item while it is taken.
     private readonly Channel<bool> _turn = Channel.CreateBounded<bool>(1);
     private readonly Channel<bool> _wake = Channel.CreateBounded<bool>(1);
     private readonly Dictionary<ulong, long> _lastRequests = [];
     private volatile bool _isRunning;
-    private volatile bool _isCurrent;
     private volatile int _conflicts;
 
     private MemberHistory(
@@ -51,7 +51,10 @@ public sealed class MemberHistory
     public HistoryRecord Record => _agreement.Record;
 
     /// <summary>Whether the member has caught up with its cluster since it was opened.</summary>
-    public bool IsCurrent => _isCurrent;
+    public bool IsCurrent => _current.Task.IsCompleted;
+
+    /// <summary>Completes when <see cref="IsCurrent"/> becomes true.</summary>
+    public Task Current => _current.Task;
 
     /// <summary>Completes when the member may take part in Raft.</summary>
     public Task Admitted => _admitted.Task;
@@ -113,7 +116,7 @@ public sealed class MemberHistory
     /// <summary>Reports that the member has caught up with its cluster.</summary>
     internal void MarkCurrent()
     {
-        _isCurrent = true;
+        _current.TrySetResult();
         Wake();
     }
 
@@ -201,7 +204,7 @@ public sealed class MemberHistory
     private void Advance()
     {
         HistoryRecord before = _agreement.Record;
-        _agreement.Advance(_machine.Members.Members, _machine.Members.Removed, _isCurrent);
+        _agreement.Advance(_machine.Members.Members, _machine.Members.Removed, IsCurrent);
         HistoryRecord record = _agreement.Record;
         _conflicts = _agreement.Conflicts.Count();
         _reporter.Report(_agreement);

@@ -23,6 +23,9 @@ internal sealed class MembershipChanges(
 
     private static readonly TimeSpan LeaderPoll = TimeSpan.FromMilliseconds(50);
 
+    /// <summary>The safety checks for changes; null if they are disabled.</summary>
+    public ReconfigurationCheck? Check => check;
+
     /// <summary>Adds a member that has not been started yet, and returns it with its new ID.</summary>
     /// <exception cref="EtcdException">
     /// MemberBadURLs, MemberNotEnoughStarted, Unhealthy, PeerURLExist, TooManyLearners; or any error of

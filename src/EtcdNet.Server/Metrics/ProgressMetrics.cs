@@ -38,7 +38,7 @@ internal static class ProgressMetrics
                 waits.WithLabels(name).Set(progress.WaitOf(stage).TotalSeconds);
                 stalls.WithLabels(name).IncTo(progress.StallsOf(stage));
             }
-            redirecting.Set(progress.Redirect == Redirect.None ? 0 : 1);
+            redirecting.Set(progress.IsRedirecting ? 1 : 0);
             redirected.IncTo(progress.RedirectedCalls);
             foreach ((HandoverReason reason, string name) in reasons)
                 handovers.WithLabels(name).IncTo(handover.CountOf(reason));

@@ -97,6 +97,9 @@ public sealed record MemberOptions
     /// </summary>
     public sbyte LeaderPriority { get; init; }
 
+    /// <summary>Whether an impaired member redirects its clients at once (<c>--etcdnet-early-redirect</c>).</summary>
+    public bool RedirectsEarly { get; init; }
+
     /// <summary>
     /// How often the leader checks whether a downgrade is complete (<c>--downgrade-check-time</c>). With zero, a
     /// downgrade never completes automatically.
@@ -294,6 +297,7 @@ public sealed record MemberOptions
         PreVote = PreVote,
         ProgressUnitMin = TimeSpan.FromSeconds(1),
         LeaderPriority = LeaderPriority,
+        RedirectsEarly = RedirectsEarly,
         // The first request ID must differ between members and restarts. A Guid serves as the random source: all but
         // six bits of a new Guid come from the system's random generator, which does not need OpenSSL.
         FirstRequestId = BitConverter.ToUInt64(Guid.NewGuid().ToByteArray(), sizeof(ulong)) >> 1,

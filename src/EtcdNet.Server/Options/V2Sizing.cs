@@ -3,8 +3,8 @@ using EtcdNet.StateMachine.V2;
 namespace EtcdNet.Server.Options;
 
 /// <summary>
-/// Fits the v2 store to the heap limit. With all copies, it takes about 1/5 of the heap, which is less than the default
-/// memory quota leaves free. From 2 GiB on, the fixed limits of the store and its history apply instead.
+/// Fits the v2 store to the heap limit. Its guaranteed size takes about 1/5 of the heap with all copies, which is less
+/// than the default memory quota leaves free. Beyond that size, it shares the quota with the v3 store.
 /// </summary>
 internal static class V2Sizing
 {
@@ -16,7 +16,15 @@ internal static class V2Sizing
     private const int Copies = 8;
 
     /// <summary>Returns the size in JSON up to which the store may grow.</summary>
-    public static long StoreBytes(MemberOptions options) => Heap(options) / StoreShare;
+    /// <param name="options">The heap limit and the memory quota.</param>
+    /// <param name="v3Bytes">The part of the memory quota that the v3 store uses.</param>
+    public static long StoreBytes(MemberOptions options, long v3Bytes) =>
+        // Only half of the free quota is available, so that v2 writes cannot raise the NOSPACE alarm.
+        (Heap(options) / StoreShare) + (Math.Max(0, MemorySizing.QuotaOf(options) - v3Bytes) / 2 / Copies);
+
+    /// <summary>Returns the part of the memory quota that the store uses.</summary>
+    public static long QuotaBytesOf(V2State v2, MemberOptions options) =>
+        v2.IsUsed ? Copies * Math.Max(0, v2.Store.SizeInBytes - (Heap(options) / StoreShare)) : 0;
 
     /// <summary>Returns the size in JSON of the events to keep.</summary>
     public static long HistoryBytes(MemberOptions options) => Heap(options) / HistoryShare;

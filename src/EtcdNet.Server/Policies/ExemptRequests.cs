@@ -1,5 +1,4 @@
 using EtcdNet.Protocol.Etcdserverpb;
-using EtcdNet.Protocol.Health;
 using EtcdNet.Protocol.V3electionpb;
 using EtcdNet.Protocol.V3lockpb;
 using Google.Protobuf;
@@ -10,14 +9,6 @@ namespace EtcdNet.Server.Policies;
 /// <summary>Classifies the requests that the client limits must not starve.</summary>
 public static class ExemptRequests
 {
-    /// <summary>Returns whether a request is a health check.</summary>
-    public static bool IsUnlimited(IMessage request) => request switch
-    {
-        // "etcdctl endpoint health" reads this key.
-        RangeRequest range => range.RangeEnd.IsEmpty && range.Key.Span.SequenceEqual("health"u8),
-        _ => request is HealthCheckRequest or HealthListRequest or StatusRequest or MemberListRequest,
-    };
-
     /// <summary>Returns whether the purpose of a request is to free resources.</summary>
     public static bool IsDeletion(IMessage request) => request is TxnRequest txn
         ? IsConditionalDeletion(txn)

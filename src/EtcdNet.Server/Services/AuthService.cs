@@ -97,7 +97,7 @@ public sealed class AuthService
         // Drop the part of the password that bcrypt ignores, to bound memory. Up to 200 logins wait for bcrypt, and a
         // small compressed request can contain a very long password.
         request.Password = Bcrypt.Shorten(request.Password);
-        return LoginRetry.RunAsync(() => LogInAsync(request, call), call);
+        return LoginRetry.RunAsync(() => LogInAsync(request, call));
     }
 
     /// <summary>Adds a user.</summary>

@@ -34,6 +34,12 @@ public sealed class ClusterService
         _headers = headers;
     }
 
+    /// <summary>Returns whether the member has caught up with its cluster since it was opened.</summary>
+    internal Func<bool> IsCurrent { get; init; } = static () => true;
+
+    // Without authentication, authorizing a change needs a quorum. Checking first keeps etcd's prompt errors.
+    private ReconfigurationCheck? PrecheckIfOpen => _guard.IsOn || !IsCurrent() ? null : _changes.Check;
+
     /// <summary>Adds a member that has not started yet.</summary>
     /// <exception cref="StateMachine.Errors.EtcdException">
     /// MemberBadURLs, MemberNotEnoughStarted, Unhealthy, PeerURLExist, TooManyLearners; or any error of
@@ -42,6 +48,7 @@ public sealed class ClusterService
     public async ValueTask<MemberAddResponse> MemberAddAsync(MemberAddRequest request, CallContext call)
     {
         MembershipChanges.ThrowUnlessUrls(request.PeerURLs);
+        PrecheckIfOpen?.ThrowUnlessAddable(request.IsLearner);
         Caller caller = await _guard.RequireAdminForChangeAsync(call).ConfigureAwait(false);
         Task<StateMachine.Cluster.Member> adding = _changes.AddAsync(request.PeerURLs, request.IsLearner, call.Cancellation).AsTask();
         await _audit.WatchAsync(new ValueTask(adding), "MemberAdd", string.Join(',', request.PeerURLs), caller, call).ConfigureAwait(false);
@@ -58,6 +65,7 @@ public sealed class ClusterService
     /// </exception>
     public async ValueTask<MemberRemoveResponse> MemberRemoveAsync(MemberRemoveRequest request, CallContext call)
     {
+        PrecheckIfOpen?.ThrowUnlessRemovable(request.ID);
         Caller caller = await _guard.RequireAdminForChangeAsync(call).ConfigureAwait(false);
         string subject = $"{request.ID:x}";
         await _audit.WatchAsync(_changes.RemoveAsync(request.ID, call.Cancellation), "MemberRemove", subject, caller, call).ConfigureAwait(false);

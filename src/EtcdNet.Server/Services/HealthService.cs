@@ -29,7 +29,7 @@ public sealed class HealthService
         _log = log.ForContext<HealthService>();
     }
 
-    /// <summary>Returns false while the member is stalled, redirects its clients or has diverged.</summary>
+    /// <summary>Returns false while the member is stalled or impaired, or must not serve its data.</summary>
     internal Func<bool> IsWorking { get; init; } = static () => true;
 
     /// <summary>Returns the server's status.</summary>

@@ -190,7 +190,7 @@ public sealed class LeaseService(
     }
 
     /// <summary>
-    /// Waits for a renewal, but only briefly once clients are redirected. A stream whose renewals succeed stays open:
+    /// Waits for a renewal, but only briefly once the stream is redirected. A stream whose renewals succeed stays open:
     /// forwarding them needs no disk, and its client may have no other endpoint.
     /// </summary>
     private static async ValueTask<long> UnlessRedirectedAsync(

@@ -116,6 +116,9 @@ public sealed class MaintenanceService
             await _guard.RequireAdminForChangeAsync(call).ConfigureAwait(false);
         var proposal = new InternalRaftRequest { Alarm = request };
         var response = (AlarmResponse)await _audit.WatchAsync(_guard.ProposeAsync(_proposer, proposal, call, call.Cancellation), proposal, call).ConfigureAwait(false);
+        // The member has caught up now, and may have learned that authentication is enabled.
+        if (request.Action == AlarmRequest.Types.AlarmAction.Get)
+            await _guard.RequireUserAsync(call).ConfigureAwait(false);
         _audit.Note(proposal, call);
         response.Header ??= new ResponseHeader();
         response.Header.Revision = _machine.Store.CurrentRevision;
@@ -207,7 +210,9 @@ public sealed class MaintenanceService
     public async Task SnapshotAsync(SnapshotRequest request, IResponseStream<SnapshotResponse> responses, CallContext call)
     {
         await _guard.RequireAdminAsync(call).ConfigureAwait(false);
-        await _snapshots.SendAsync(responses, call).ConfigureAwait(false);
+        // The pinned state can be newer, and authentication may be enabled in it.
+        await _snapshots.SendAsync(responses, call, () => _guard.RequireAdminAsync(call).AsTask())
+            .ConfigureAwait(false);
     }
 
     /// <summary>

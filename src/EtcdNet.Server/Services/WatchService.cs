@@ -23,6 +23,9 @@ public sealed class WatchService(
     WatchHub hub, IHistory history, IHeaderSource headers, LeaderMonitor leader, TimeProvider time,
     IWatchGuard? guard, CancellationToken stopping)
 {
+    /// <summary>Cancelled when the member's revisions can no longer be trusted.</summary>
+    internal CancellationToken Diverged { get; init; }
+
     /// <summary>
     /// Serves one stream until the client disconnects. If <paramref name="responses"/> is also an
     /// <see cref="IRawResponseStream"/>, serialized events are shared between watchers.
@@ -36,14 +39,16 @@ public sealed class WatchService(
         if (context.RequireLeader && !leader.HasLeader)
             throw EtcdError.NoLeader.ToException();
         var lost = new CancellationTokenSource(); // not disposed: the monitor may cancel it while the stream ends
+        CancellationToken redirected = context.Redirected;
         using var ended = CancellationTokenSource.CreateLinkedTokenSource(
-            context.Cancellation, stopping, lost.Token, context.Redirected);
+            context.Cancellation, stopping, lost.Token, redirected);
         using IDisposable? registration = context.RequireLeader ? leader.Register(lost.Cancel) : null;
         using var session = new WatchSession(hub, headers, guard, time, context);
         context.WatchStreamOpened(session);
         try
         {
-            await session.RunAsync(requests, new WatchResponseWriter(responses, headers, history, hub), ended);
+            await session.RunAsync(
+                requests, new WatchResponseWriter(responses, headers, history, hub), ended, Diverged);
             if (!context.Cancellation.IsCancellationRequested)
                 ended.Token.ThrowIfCancellationRequested();
         }
@@ -51,7 +56,9 @@ public sealed class WatchService(
         {
             throw EtcdError.Stopped.ToException();
         }
-        catch (Exception) when (context.Redirected.IsCancellationRequested)
+        // The other members may have a leader. A client that reopens the stream here gets NoLeader then.
+        catch (Exception) when (
+            redirected.IsCancellationRequested || (lost.IsCancellationRequested && context.IsReopened))
         {
             throw MemberProgress.Error.ToException();
         }

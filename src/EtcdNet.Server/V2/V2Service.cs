@@ -5,7 +5,6 @@ using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Server.Consensus;
 using EtcdNet.Server.Consensus.Peers;
 using EtcdNet.Server.Consensus.Proposals;
-using EtcdNet.Server.Options;
 using EtcdNet.StateMachine.Errors;
 using EtcdNet.StateMachine.V2;
 using Google.Protobuf;
@@ -18,13 +17,13 @@ public sealed class V2Service
     private readonly StateMachine.StateMachine _machine;
     private readonly MemberCore _core;
     private readonly V2Readiness _readiness;
-    private readonly MemberOptions _options;
+    private readonly Func<long> _storeBytes;
     private long _reservedBytes;
 
     internal V2Service(
-        StateMachine.StateMachine machine, MemberCore core, MemberOptions options, CancellationToken stopping)
+        StateMachine.StateMachine machine, MemberCore core, Func<long> storeBytes, CancellationToken stopping)
     {
-        (_machine, _core, _options, Stopping) = (machine, core, options, stopping);
+        (_machine, _core, _storeBytes, Stopping) = (machine, core, storeBytes, stopping);
         _readiness = new V2Readiness(
             core.State.MemberId, machine.V2, machine.Members, core.Proposer, core.Reads, () => core.Client);
     }
@@ -137,7 +136,7 @@ public sealed class V2Service
             throw new V2RejectedException(
                 Status,
                 $"the v2 store would exceed its limit of {V2Limits.StoreBytesMax >> 20} MiB; delete keys first");
-        long limit = V2Sizing.StoreBytes(_options);
+        long limit = _storeBytes();
         if (limit >= V2Limits.StoreBytesMax)
             return;
         // The other members admit writes at the same time, so each may use only its share of the free space.

@@ -54,6 +54,11 @@ internal sealed class HubWatcher(WatchStream stream, long id, WatcherParameters 
     /// </summary>
     public long NextRevision { get; set; }
 
+    /// <summary>
+    /// The revision of the last event that was written, or the one before the start. Only the writer changes it.
+    /// </summary>
+    public long LastRevision { get; set; }
+
     /// <summary>The memory of the first event that an unsynced watcher has missed, or 0 if it is unknown.</summary>
     public long MissedBytes { get; set; }
 

@@ -40,4 +40,21 @@ public sealed partial class WatchHub
         }
         return count;
     }
+
+    /// <summary>Returns whether a stream has a watcher.</summary>
+    internal bool HasWatchers(WatchStream stream)
+    {
+        lock (_gate)
+            return stream.Watchers.Count > 0;
+    }
+
+    /// <summary>Returns the latest matched revision, and the watchers whose events up to it were all queued.</summary>
+    internal (long Revision, List<HubWatcher> Watchers) ListUpToDate(WatchStream stream)
+    {
+        lock (_gate)
+        {
+            DeliverUnderLock();
+            return (_revision, [.. stream.Watchers.Values.Where(IsUpToDateUnderLock)]);
+        }
+    }
 }

@@ -206,8 +206,8 @@ public sealed partial class WatchHub : IWatchSink
                 stream.Memory.RemoveSession(StreamMemory.SizeOf(requested.Range));
                 return "mvcc: duplicate watch ID provided on the WatchStream";
             }
-            long start = requested.StartRevision;
-            var watcher = new HubWatcher(stream, id, requested) { NextRevision = start == 0 ? current + 1 : start };
+            long start = requested.StartRevision == 0 ? current + 1 : requested.StartRevision;
+            var watcher = new HubWatcher(stream, id, requested) { NextRevision = start, LastRevision = start - 1 };
             stream.Watchers.Add(id, watcher);
             stream.Enqueue(answer(watcher, current));
             if (watcher.NextRevision > _revision)

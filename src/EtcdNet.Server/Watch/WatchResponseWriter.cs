@@ -57,6 +57,7 @@ internal sealed partial class WatchResponseWriter(
         if (_raw is null || slice.Events is not [var one])
             return WriteEventsAsync(watcher, slice.Events, slice.Batch.Revision, cancellation);
         Count(1);
+        watcher.LastRevision = one.Revision;
         ReadOnlyMemory<byte> head = HeadOf(watcher.Id, one.Revision, fragment: false);
         return slice.IsForOne && !watcher.PreviousPair && one.Source.Footprint <= PooledBytesMax
             ? WriteOnceAsync(head, one.NewMessage(null), cancellation)
@@ -120,6 +121,7 @@ internal sealed partial class WatchResponseWriter(
                 if (bytes.IsEmpty || bytes.Length > left)
                     throw Overtaken();
                 left -= bytes.Length;
+                watcher.LastRevision = source.Current.Revision;
                 if (response is null)
                     await _raw!.WritePartAsync(bytes, cancellation);
                 else

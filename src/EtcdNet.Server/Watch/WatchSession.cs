@@ -1,3 +1,4 @@
+using EtcdNet.Memory;
 using EtcdNet.Protocol.Etcdnetpb;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Server.Auth;
@@ -17,6 +18,9 @@ internal sealed class WatchSession(
     /// <summary>The watch ID of a response that does not belong to a watcher.</summary>
     private const long NoWatcher = -1;
 
+    // A client that does not read must not delay the end of its stream, or a shutdown, for long.
+    private static readonly TimeSpan s_finalProgressLimit = TimeSpan.FromMilliseconds(500);
+
     // A lock or election call counts its watchers in advance, so that a shortage cannot cost it its position.
     private readonly WatchStream _stream = hub.OpenStream(
         new StreamMemory(context.Memory.Account, countsSessions: context is not InnerCall),
@@ -33,14 +37,22 @@ internal sealed class WatchSession(
     /// does not end the session.
     /// </summary>
     public async Task RunAsync(
-        IRequestStream<WatchRequest> requests, WatchResponseWriter output, CancellationTokenSource ended)
+        IRequestStream<WatchRequest> requests, WatchResponseWriter output, CancellationTokenSource ended,
+        CancellationToken diverged)
     {
         using CancellationTokenRegistration wake = ended.Token.Register(_stream.Wake);
-        Task writing = EndWhenFailed(new WatchSessionWriter(hub, _stream, headers, output).RunAsync(ended.Token), ended);
+        var writer = new WatchSessionWriter(hub, _stream, headers, output);
+        Task writing = EndWhenFailed(writer.RunAsync(ended.Token), ended);
         Task reading = EndWhenFailed(ReadAsync(requests, ended.Token), ended);
         Task first = await Task.WhenAny(writing, reading);
         // Wait for both tasks: events continue after a half-close.
         await Task.WhenAll(writing, reading).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        if (context is not InnerCall && !context.IsAborted && !diverged.IsCancellationRequested)
+        {
+            // This fails if the stream is broken or has an unfinished message. The stream ends in any case.
+            using var limit = new CancellationTokenSource(s_finalProgressLimit, time);
+            await writer.WriteFinalProgressAsync(limit.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
         // Report the first failure. A task that was only cancelled has not failed.
         Task reason = first.IsFaulted ? first : first == writing ? reading : writing;
         if (reason.IsFaulted)
@@ -160,6 +172,11 @@ internal sealed class WatchSession(
         catch (EtcdException refused) when (refused.Code != Protocol.GrpcStatus.Unavailable)
         {
             return ReasonOf(refused);
+        }
+        // Ending the stream lets its client try again, but would also end the watchers that it has.
+        catch (MemoryBudgetException) when (hub.HasWatchers(_stream))
+        {
+            return $"rpc error: code = {Protocol.GrpcStatus.ResourceExhausted} desc = {MemoryBudgetException.Text}";
         }
     }
 

@@ -29,6 +29,9 @@ internal sealed class WatchSessionWriter(WatchHub hub, WatchStream stream, IHead
     // their queued cancel responses are written, later events and progress notifications would hide that gap.
     private HashSet<long>? _gaps;
 
+    // The IDs of watchers whose responses were dropped when the writer stopped.
+    private HashSet<long>? _unsent;
+
     // Whether a queued job may have an unsent response.
     private bool _hasGathered;
 
@@ -41,14 +44,15 @@ internal sealed class WatchSessionWriter(WatchHub hub, WatchStream stream, IHead
     {
         var queue = new ResponseQueue(stream.Memory);
         List<HubWatcher> behind = [];
+        int written = 0;
         try
         {
             while (!cancellation.IsCancellationRequested)
             {
                 stream.TakeAll(ref queue, ref behind);
                 long started = Stopwatch.GetTimestamp();
-                for (int i = 0; i < queue.Count; i++)
-                    await WriteAsync(queue[i], cancellation);
+                for (written = 0; written < queue.Count; written++)
+                    await WriteAsync(queue[written], cancellation);
                 AddJobs(behind);
                 queue.Clear();
                 behind = Emptied(behind);
@@ -62,10 +66,39 @@ internal sealed class WatchSessionWriter(WatchHub hub, WatchStream stream, IHead
         }
         finally
         {
-            queue.Clear();
+            _unsent = [.. _jobs.SelectMany(static job => job.Watchers).Select(static watcher => watcher.Id)];
+            Drop(queue, written);
             foreach (CatchUpJob job in _jobs)
                 job.Dispose();
         }
+    }
+
+    /// <summary>
+    /// After <see cref="RunAsync"/> has ended, sends the current revision to each watcher that has received all of its
+    /// events. A client resumes from the last revision that it saw, which may long have been compacted.
+    /// </summary>
+    public async Task WriteFinalProgressAsync(CancellationToken cancellation)
+    {
+        (long revision, List<HubWatcher> watchers) = hub.ListUpToDate(stream);
+        (ResponseQueue queue, List<HubWatcher> behind) = (new(stream.Memory), []);
+        stream.TakeAll(ref queue, ref behind);
+        Drop(queue, 0);
+        foreach (HubWatcher watcher in watchers)
+        {
+            // Older Go clients resume at the notified revision, and would get an event of that revision twice.
+            if (watcher.LastRevision >= revision || _unsent!.Contains(watcher.Id))
+                continue;
+            await output.WriteControlAsync(
+                new WatchResponse { Header = headers.Header(revision), WatchId = watcher.Id }, cancellation);
+        }
+        await output.FlushAsync(cancellation);
+    }
+
+    private void Drop(ResponseQueue queue, int start)
+    {
+        for (int i = start; i < queue.Count; i++)
+            _unsent!.Add(queue[i].Target is HubWatcher watcher ? watcher.Id : ((WatchResponse)queue[i].Target).WatchId);
+        queue.Clear();
     }
 
     /// <summary>Clears a list, or replaces it if it has grown large, to limit the memory per stream.</summary>

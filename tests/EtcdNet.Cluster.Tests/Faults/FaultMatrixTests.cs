@@ -27,7 +27,7 @@ public sealed class FaultMatrixTests(ITestOutputHelper output)
         string[] words = wanted switch { "" => Selection.Split(','), "all" => [], _ => wanted.Split(',') };
         await using var matrix = new FaultMatrix(ServerTarget.UnderTest, seed)
         {
-            DuringFault = DuringFaultAsync, AfterFault = AfterFaultAsync,
+            DuringFault = DuringFaultAsync, AfterFault = AfterFaultAsync, RedirectsEarly = true,
         };
         var failures = new List<string>();
         foreach (MatrixRow row in MatrixRow.Matching(words))

@@ -122,7 +122,13 @@ public sealed class RollingRestartTests
         {
             foreach (Command watch in Watches)
             {
-                foreach (string line in (string[])["PUT", _key, value])
+                // A member that shuts down sends the current revision to its watchers.
+                string first;
+                do
+                    first = await watch.ReadLineAsync(s_limit);
+                while (first.StartsWith("progress notify: ", StringComparison.Ordinal));
+                Assert.Equal("PUT", first);
+                foreach (string line in (string[])[_key, value])
                     Assert.Equal(line, await watch.ReadLineAsync(s_limit));
             }
         }

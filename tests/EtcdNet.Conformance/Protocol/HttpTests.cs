@@ -134,7 +134,12 @@ public sealed class HttpTests(ServerFixture fixture) : IClassFixture<ServerFixtu
     {
         try
         {
-            Assert.Null(await watch.ReadAsync());
+            // EtcdNet first sends the current revision.
+            if (await watch.ReadAsync() is { } progress)
+            {
+                Assert.Equal((false, 0), (progress.Canceled, progress.Events.Count));
+                Assert.Null(await watch.ReadAsync());
+            }
             return watch.End!.Value.Status;
         }
         catch (HttpRequestException)

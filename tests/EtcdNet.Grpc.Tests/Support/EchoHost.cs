@@ -76,6 +76,8 @@ internal sealed class EchoHost : IAsyncDisposable
 
     private static async Task FallBackAsync(HttpContext context)
     {
+        if (context.Request.Path == "/drain")
+            GrpcConnection.Of(context.Features)!.Drain();
         using var body = new StreamReader(context.Request.Body);
         string text = await body.ReadToEndAsync();
         await context.Response.WriteAsync($"{context.Request.Protocol} {context.Request.Method} {context.Request.Path} {text}");
@@ -96,6 +98,8 @@ internal sealed class EchoHost : IAsyncDisposable
 
     private ValueTask<RangeResponse> RangeAsync(RangeRequest request, GrpcCall call)
     {
+        if (request.Key.Span.SequenceEqual("drain"u8))
+            call.Connection!.Drain();
         var response = new RangeResponse { Header = new ResponseHeader { Revision = 1 } };
         if (_values.TryGetValue(request.Key, out var value))
         {

@@ -2,6 +2,7 @@ using System.Text;
 using EtcdNet.Hosting.Http;
 using EtcdNet.Hosting.Http.WebConsole;
 using EtcdNet.Server.Metrics;
+using EtcdNet.Server.Serving;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 using Prometheus;
@@ -146,11 +147,7 @@ public sealed class ConsoleEndpointTests
     {
         public IReadOnlyCollection<string> Alarms => [];
 
-        public bool HasLeader => true;
-
-        public bool IsLearner => false;
-
-        public bool HasDiverged => false;
+        public ServingState State => ServingState.None;
 
         public ValueTask ReadSerializableAsync(CancellationToken cancellation) => ValueTask.CompletedTask;
 

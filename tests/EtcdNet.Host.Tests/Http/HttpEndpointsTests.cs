@@ -3,6 +3,7 @@ using EtcdNet.Hosting.Configuration;
 using EtcdNet.Hosting.Http;
 using EtcdNet.Hosting.Observability;
 using EtcdNet.Server.Metrics;
+using EtcdNet.Server.Serving;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 using Prometheus;
@@ -63,7 +64,7 @@ public sealed class HttpEndpointsTests
         probe.LinearizableError = new IOException("etcdserver: \"stopped\"");
         Assert.Equal((503, """{"health":"false","reason":"RANGE ERROR:etcdserver: \"stopped\""}""" + "\n"), await StatusAsync("/health"));
         Assert.Equal(200, (await StatusAsync("/health?serializable=true")).Status);
-        probe.HasLeader = false;
+        probe.State = ServingState.Leaderless;
         Assert.Equal((503, """{"health":"false","reason":"RAFT NO LEADER"}""" + "\n"), await StatusAsync("/health"));
         Assert.Equal(200, (await StatusAsync("/health?serializable=true")).Status);
         probe.Alarms = ["NOSPACE"];
@@ -77,11 +78,22 @@ public sealed class HttpEndpointsTests
         Assert.Equal(4, samples["etcd_server_health_failures"]);
     }
 
+    [Theory]
+    [InlineData(ServingState.Diverged, 503)]
+    [InlineData(ServingState.KeptOut, 503)]
+    [InlineData(ServingState.Leaderless | ServingState.Impaired | ServingState.Redirecting, 200)]
+    public async Task Serializable_health_agrees_with_serializable_reads(ServingState state, int status)
+    {
+        probe.State = state;
+        Assert.Equal(status, (await StatusAsync("/health?serializable=true")).Status);
+        Assert.Equal(200, (await StatusAsync("/livez")).Status);
+    }
+
     [Fact]
     public async Task A_failing_check_lists_all_and_is_counted()
     {
         probe.Alarms = ["CORRUPT", "NOSPACE"];
-        probe.IsLearner = true;
+        probe.State = ServingState.Learner;
         probe.LinearizableError = new OperationCanceledException();
         Assert.Equal(
             (503, "[-]data_corruption failed: alarm activated: CORRUPT\n[+]serializable_read ok\n[-]linearizable_read failed: etcdserver: request timed out\n[-]non_learner failed: not supported for learner\n\n"),
@@ -218,11 +230,7 @@ public sealed class HttpEndpointsTests
     {
         public IReadOnlyCollection<string> Alarms { get; set; } = [];
 
-        public bool HasLeader { get; set; } = true;
-
-        public bool IsLearner { get; set; }
-
-        public bool HasDiverged => false;
+        public ServingState State { get; set; }
 
         public Exception? LinearizableError { get; set; }
 

@@ -84,7 +84,6 @@ public sealed class ClientLimiterTests : IAsyncLifetime
     [Fact]
     public async Task Alarm_requests_are_delayed_only_by_other_alarm_requests()
     {
-        Assert.False(ExemptRequests.IsUnlimited(new AlarmRequest()));
         await ApplyAsync(new ClientLimits { RequestsPerSecond = 1, Burst = 1 });
         ClientBudget budget = await EnterAsync("alice");
         Assert.Equal(1, Admitted(budget));
@@ -173,7 +172,6 @@ public sealed class ClientLimiterTests : IAsyncLifetime
     [Fact]
     public async Task Repeated_failed_logins_are_delayed_without_affecting_anonymous_clients()
     {
-        Assert.False(ExemptRequests.IsUnlimited(new AuthenticateRequest()));
         Assert.True(_enforcer.Clients.PaceFailedLoginAsync(0, null).IsCompleted);
         Task delayed = _enforcer.Clients.PaceFailedLoginAsync(_world[1].Memory.DataBytes / 20, null);
         Assert.False(delayed.IsCompleted);

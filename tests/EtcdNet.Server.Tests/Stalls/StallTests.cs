@@ -14,11 +14,11 @@ public sealed class StallTests
     [InlineData(2, Stage.Apply)]
     [InlineData(1, Stage.Commit)]
     [InlineData(2, Stage.Commit)]
-    public void A_stalled_member_stops_leading_and_redirects_until_it_has_caught_up(ulong id, Stage stage)
+    public void A_stalled_member_stops_leading_and_is_impaired_until_it_has_caught_up(ulong id, Stage stage)
     {
         var world = new StallWorld();
         StallWorld.Member sick = world[id];
-        CancellationToken streams = sick.Progress.NextRedirect(retries: false);
+        CancellationToken streams = sick.Progress.Impaired;
         sick.Disk.Duration = stage == Stage.Wal ? StallWorld.Forever : 0;
         sick.Applier.Duration = stage == Stage.Apply ? StallWorld.Forever : 0;
         // With a wrong MTU, heartbeats pass and entries do not.
@@ -26,7 +26,7 @@ public sealed class StallTests
             world.Delay = m => m.Entries.Count > 0 && (m.From == id || m.To == id) ? StallWorld.Forever : 0;
 
         world.RunUntil(
-            () => sick.Progress.Redirect == Redirect.Behind && world.Leader is not 0 && world.Leader != id, 4700);
+            () => sick.Progress.Impairment == Impairment.Behind && world.Leader is not 0 && world.Leader != id, 4700);
 
         Assert.Equal(stage, sick.Progress.Stall?.Stage);
         Assert.True(streams.IsCancellationRequested);
@@ -34,11 +34,12 @@ public sealed class StallTests
         world.Run(30_000);
         Assert.InRange(world[3].State.AppliedIndex, applied + 590, applied + 610);
         Assert.Equal(id == 1 ? 1UL : 0UL, world.Elections);
-        Assert.Equal([sick], world.Members.Where(static member => member.Redirections > 0));
+        Assert.Equal([sick], world.Members.Where(static member => member.Impairments > 0));
         (sick.Disk.Duration, sick.Applier.Duration) = (0, 0);
         world.Heal();
-        world.RunUntil(() => sick.Progress is { Stall: null, Redirect: Redirect.None }, 1000);
-        Assert.False(sick.Progress.NextRedirect(retries: false).IsCancellationRequested);
+        world.RunUntil(() => sick.Progress is { Stall: null, Impairment: Impairment.None }, 1000);
+        world.Run(100);
+        Assert.False(sick.Progress.Impaired.IsCancellationRequested);
     }
 
     [Theory]
@@ -48,70 +49,58 @@ public sealed class StallTests
     [InlineData(2, true, true)]
     [InlineData(2, true, false)]
     [InlineData(2, false, true)]
-    public void A_partitioned_member_redirects_clients_that_retry(ulong id, bool cannotSend, bool cannotReceive)
+    public void A_partitioned_member_is_isolated(ulong id, bool cannotSend, bool cannotReceive)
     {
         var world = new StallWorld { HasWrites = false };
         MemberProgress sick = world[id].Progress;
-        (CancellationToken retrying, CancellationToken others) = (sick.NextRedirect(true), sick.NextRedirect(false));
         world.Delay = m => (cannotSend && m.From == id) || (cannotReceive && m.To == id) ? null : 0;
 
         // A former leader that can still receive starts over when it hears from its successor.
-        world.RunUntil(() => sick.Redirect == Redirect.Isolated, id == 1 && !cannotReceive ? 5300 : 3300);
+        world.RunUntil(() => sick.Impairment == Impairment.Isolated, id == 1 && !cannotReceive ? 5300 : 3300);
 
-        Assert.Equal((true, false), (retrying.IsCancellationRequested, others.IsCancellationRequested));
+        Assert.Equal((true, false), (sick.Impaired.IsCancellationRequested, sick.IsRedirecting));
         world.RunUntil(() => world.Leader is not 0 && world.Leader != id, 5000);
         world.Heal();
-        world.RunUntil(() => world.Members.All(static member => member.Progress.Redirect == Redirect.None), 5500);
+        world.RunUntil(() => world.Members.All(static member => member.Progress.Impairment == Impairment.None), 5500);
     }
 
-    [Fact]
-    public void A_member_whose_heartbeats_return_accepts_clients_only_when_it_has_caught_up()
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void A_member_redirects_only_while_its_trouble_has_outlasted_the_request_timeout(bool isDisk)
     {
         var world = new StallWorld();
-        world.IsConnected = static (a, b) => a != 2 && b != 2;
-        world.RunUntil(() => world[2].Progress.Redirect == Redirect.Isolated, 3000);
-        world.IsConnected = static (_, _) => true;
-        world.Delay = static m => m.To == 2 && m.Entries.Count > 0 ? StallWorld.Forever : 0;
-
-        for (int step = 0; step < 500; step++)
+        // The second time, the member stays impaired for a while after it has caught up.
+        for (int round = 0; round < 2; round++)
         {
-            world.Run(10);
-            Assert.NotEqual(Redirect.None, world[2].Progress.Redirect);
+            world[2].Disk.Duration = isDisk ? StallWorld.Forever : 0;
+            world.IsConnected = (a, b) => isDisk || (a != 2 && b != 2);
+
+            world.Run(6800);
+            Assert.Equal((true, false), (world[2].Progress.Impaired.IsCancellationRequested, IsRedirecting()));
+            world.RunUntil(IsRedirecting, 500);
+
+            (world[2].Disk.Duration, world.IsConnected) = (0, static (_, _) => true);
+            world.RunUntil(() => !IsRedirecting(), 500);
+            world.Run(1000);
         }
 
-        world.Heal();
-        world.RunUntil(() => world[2].Progress.Redirect == Redirect.None, 1000);
+        bool IsRedirecting() => world[2].Progress.IsRedirecting;
     }
 
-    [Fact]
-    public void A_leader_with_lossy_links_hands_over()
+    [Theory]
+    [InlineData(0)]
+    [InlineData(1)]
+    [InlineData(2)]
+    public void Links_that_pause_briefly_change_nothing(ulong id)
     {
         var world = new StallWorld(TestSeed.Next());
-        world.Delay = m => m.From == 1 || m.To == 1 ? Retransmissions(world.Random) : 0;
+        // The links of one member, or all links, stop for half of each second, which is too short for an election.
+        world.Delay = m => id == 0 || m.From == id || m.To == id ? Math.Max(0, 600 - (int)(world.Now % 1000)) : 0;
 
-        world.RunUntil(() => world.Leader > 1, 30_000);
+        world.Run(120_000);
 
-        world.Run(1000);
-        ulong successor = world.Leader;
-        world.Run(60_000);
-        Assert.Equal(successor, world.Leader);
-    }
-
-    [Fact]
-    public void A_follower_with_a_lossy_link_redirects_clients_that_retry()
-    {
-        var world = new StallWorld(TestSeed.Next());
-        CancellationToken others = world[2].Progress.NextRedirect(retries: false);
-        world.Delay = m => m.From == 2 || m.To == 2 ? Math.Max(0, 600 - (int)(world.Now % 1000)) : 0;
-
-        world.RunUntil(() => world[2].Progress.Redirect == Redirect.Lossy, 4000);
-
-        world.Run(20_000);
-        Assert.Equal((0, 1, 0), (world[1].Redirections, world[2].Redirections, world[3].Redirections));
-        Assert.False(others.IsCancellationRequested);
-        world.Heal();
-        world.RunUntil(() => world[2].Progress.Redirect == Redirect.None, 7500);
-        Assert.Equal(0UL, world.Elections);
+        AssertUnharmed(world);
     }
 
     [Fact]
@@ -175,7 +164,7 @@ public sealed class StallTests
         world.Run(60_000);
 
         Assert.Equal((3UL, 1UL), (world.Leader, world.Elections));
-        Assert.All(world.Members, static member => Assert.Equal(Redirect.None, member.Progress.Redirect));
+        Assert.All(world.Members, static member => Assert.Equal(Impairment.None, member.Progress.Impairment));
     }
 
     [Fact]
@@ -228,11 +217,10 @@ public sealed class StallTests
         for (int stall = 1; stall <= 2; stall++)
         {
             world[2].Disk.Duration = StallWorld.Forever;
-            world.RunUntil(() => world[2].Progress.Redirect == Redirect.Behind, 10_000);
-            CancellationToken admitted = world[2].Progress.NextRedirect(retries: false);
-            world.RunUntil(() => admitted.IsCancellationRequested, 10_100);
+            world.RunUntil(() => world[2].Progress.Impairment == Impairment.Behind, 10_000);
+            world.RunUntil(() => world[2].Progress.IsRedirecting, 10_100);
             world[2].Disk.Duration = 1200;
-            world.RunUntil(() => world[2].Progress.Redirect == Redirect.None, 10_000);
+            world.RunUntil(() => world[2].Progress.Impairment == Impairment.None, 10_000);
             world.Run(200);
         }
     }
@@ -260,20 +248,6 @@ public sealed class StallTests
         world.Run(60_000);
 
         AssertUnharmed(world);
-    }
-
-    [Fact]
-    public void The_leadership_does_not_circle_when_all_links_are_lossy()
-    {
-        var world = new StallWorld(TestSeed.Next());
-        // Every link stops for half of each second, which is too short for an election.
-        world.Delay = _ => Math.Max(0, 600 - (int)(world.Now % 1000));
-
-        world.Run(300_000);
-
-        // A handover takes two terms if the first successor lacks entries.
-        Assert.InRange(world.Members.Sum(static member => member.Handover.CountOf(HandoverReason.Network)), 0, 3);
-        Assert.InRange(world.Elections, 0UL, 6UL);
     }
 
     [Fact]
@@ -357,7 +331,7 @@ public sealed class StallTests
 
         world[id].Disk.Duration = StallWorld.Forever;
 
-        world.RunUntil(() => world[id].Progress.Redirect == Redirect.Behind && world.Leader != id, 5500);
+        world.RunUntil(() => world[id].Progress.Impairment == Impairment.Behind && world.Leader != id, 5500);
     }
 
     [Fact]
@@ -374,7 +348,7 @@ public sealed class StallTests
                 Applied = (ulong)random.NextInt64(), Received = (ulong)random.NextInt64(),
                 Pace = TimeSpan.FromMilliseconds(random.Next(1 << 24)), Priority = (sbyte)random.Next(-100, 101),
                 Links = (byte)random.Next(256), IsUnfit = random.Next(2) == 0, IsUnheard = random.Next(2) == 0,
-                IsStarved = random.Next(2) == 0, IsLossy = random.Next(2) == 0, IsBehind = random.Next(2) == 0,
+                IsStarved = random.Next(2) == 0, IsBehind = random.Next(2) == 0,
                 IsReceiving = random.Next(2) == 0,
             };
             Message sent = report.AddTo(heartbeat);
@@ -384,18 +358,9 @@ public sealed class StallTests
         }
     }
 
-    /// <summary>Returns the delay of a TCP segment on a link that loses a fifth of its packets.</summary>
-    private static int Retransmissions(Random random)
-    {
-        int delay = 0;
-        for (int timeout = 200; random.Next(5) == 0 && timeout < 1000; timeout *= 2)
-            delay += timeout;
-        return delay;
-    }
-
     private static void AssertUnharmed(StallWorld world, string what = "")
     {
         Assert.True(world.Elections == 0, $"the leader changed; {what}");
-        Assert.True(world.Members.All(static member => member.Redirections == 0), $"clients were redirected; {what}");
+        Assert.True(world.Members.All(static member => member.Impairments == 0), $"a member was impaired; {what}");
     }
 }

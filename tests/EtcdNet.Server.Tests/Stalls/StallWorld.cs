@@ -130,7 +130,7 @@ internal sealed class StallWorld
                 new RaftNode(settings.ForRaft(id, 0, null!), _log), State, new PendingProposals(), this,
                 settings.TickInterval, settings.Entries, world.Time, Logger.None);
             Progress = new MemberProgress(State, settings.ProgressUnit, world.Time, Logger.None);
-            Progress.Changed = () => Redirections += Progress.Redirect == Redirect.None ? 0 : 1;
+            Progress.Changed = () => Impairments += Progress.Impairment == Impairment.None ? 0 : 1;
             _monitor = new ProgressMonitor(State, settings, Progress, world.Time);
             Handover = new LeaderHandover(_monitor, State, priority, Send, Logger.None);
             Loop.DefersElection = () => Handover.DefersElection;
@@ -155,8 +155,8 @@ internal sealed class StallWorld
         /// <summary>Whether the member neither sends nor reads reports, like etcd.</summary>
         public bool IsEtcd { get; set; }
 
-        /// <summary>How often the member has redirected its clients.</summary>
-        public int Redirections { get; private set; }
+        /// <summary>How often the member has reported that it is impaired.</summary>
+        public int Impairments { get; private set; }
 
         public void Run()
         {
@@ -186,7 +186,7 @@ internal sealed class StallWorld
 
         public void OnReadConfirmed(ulong round, ulong index) => Assert.Fail("there are no reads");
 
-        public void OnLeaderChanged(LeaderChange change) => _monitor.OnLeaderChanged(change);
+        public void OnLeaderChanged(LeaderChange change) => _monitor.OnLeaderChanged();
 
         public void OnHeartbeat(Message message) => _monitor.OnHeartbeat(message);
 

@@ -2,6 +2,7 @@ using System.Text;
 using System.Text.Json;
 using EtcdNet.Memory;
 using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Server.Options;
 using EtcdNet.Server.Tests.Cluster;
 using EtcdNet.Server.V2;
 using EtcdNet.StateMachine.V2;
@@ -17,7 +18,7 @@ public sealed class V2MemoryTests
     public async Task The_heap_limits_the_store_and_the_history_of_every_member()
     {
         await using var world = new ClusterWorld(3);
-        world.Adjust = static options => options with { HeapLimit = static () => Heap };
+        world.Adjust = WithoutFreeQuota;
         await world.StartAllAsync();
         RunningMember leader = await world.LeaderAsync();
         // Three such writes through different members would exceed the limit together.
@@ -39,7 +40,7 @@ public sealed class V2MemoryTests
         for (int i = 0; i < 4; i++)
             await WriteAsync(world[1], $"/1/{i}", 400_000);
         await world.StopAsync(1);
-        world.Adjust = static options => options with { HeapLimit = static () => Heap };
+        world.Adjust = WithoutFreeQuota;
         await world.StartAsync(1);
 
         Assert.InRange(HistoryBytes(world[1]), 1, Heap / 128);
@@ -54,7 +55,7 @@ public sealed class V2MemoryTests
     public async Task A_write_that_only_concurrent_writes_displace_can_be_retried()
     {
         await using var world = new ClusterWorld(1);
-        world.Adjust = static options => options with { HeapLimit = static () => Heap };
+        world.Adjust = WithoutFreeQuota;
         await world.StartAllAsync();
         await WriteAsync(world[1], "/1/a", 600_000);
         await Assert.ThrowsAsync<MemoryBudgetException>(async () =>
@@ -63,6 +64,20 @@ public sealed class V2MemoryTests
                 await Task.WhenAll(WriteAsync(world[1], "/1/a", 600_000), WriteAsync(world[1], $"/1/{i}", 1));
         });
         await WriteAsync(world[1], "/1/new", 1);
+    }
+
+    [Fact]
+    public async Task The_store_grows_into_half_of_the_free_memory_quota()
+    {
+        await using var world = new ClusterWorld(1);
+        world.Adjust = static options => options with { HeapLimit = static () => Heap };
+        await world.StartAllAsync();
+        // The quota is 32 MiB, so the limit is 3 MiB instead of 1 MiB.
+        for (int i = 0; i < 7; i++)
+            await WriteAsync(world[1], $"/1/{i}", 400_000);
+
+        await AssertFullAsync(WriteAsync(world[1], "/1/more", 400_000));
+        await ClusterWorld.PutAsync(world[1], "v3", "has room");
     }
 
     [Fact]
@@ -89,6 +104,9 @@ public sealed class V2MemoryTests
         Assert.True(json.Span.IndexOf(Encoding.UTF8.GetBytes($"\"Value\":\"{JsonEncodedText.Encode(value)}\",")) > 0);
         Assert.Equal(value, V2Store.Load(json).Get("/1/a", recursive: false).Event.Node.Value);
     }
+
+    private static MemberOptions WithoutFreeQuota(MemberOptions options) =>
+        options with { HeapLimit = static () => Heap, MemoryQuotaBytes = -1 };
 
     private static long HistoryBytes(RunningMember member) =>
         member.V2.Store.SizeWithHistoryInBytes - member.V2.Store.SizeInBytes;

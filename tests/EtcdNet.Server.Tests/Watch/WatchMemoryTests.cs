@@ -131,7 +131,7 @@ public sealed class WatchMemoryTests : IDisposable
     }
 
     [Fact]
-    public async Task Watchers_that_do_not_fit_end_the_stream_without_a_cancellation()
+    public async Task A_watcher_that_does_not_fit_is_canceled_and_the_others_continue()
     {
         WatchCall call = _world.Open();
         for (int id = 0; id < 100; id++)
@@ -140,11 +140,18 @@ public sealed class WatchMemoryTests : IDisposable
             call.SendCancel(id);
             Assert.True((await call.NextAsync()).Canceled);
         }
-        await Assert.ThrowsAsync<MemoryBudgetException>(async () =>
-        {
-            for (int i = 0; i < 100; i++)
-                Assert.False((await call.CreateAsync(s_large)).Canceled);
-        });
+        long first = (await call.CreateAsync("first")).WatchId;
+        WatchResponse last = new();
+        for (int i = 0; i < 100 && !last.Canceled; i++)
+            last = await call.CreateAsync(s_large);
+
+        Assert.Contains(MemoryBudgetException.Text, last.CancelReason, StringComparison.Ordinal);
+        _world.Store.Put("first", "v");
+        Assert.Equal(first, (await call.NextAsync()).WatchId);
+        // A stream without watchers has nothing to lose, so its client may try again.
+        await Assert.ThrowsAsync<MemoryBudgetException>(() => _world.Open().CreateAsync(s_large));
+        call.Leave();
+        await call.Ended.WaitAsync(Deadline.Limit);
         Assert.Equal((0, 0), (_world.Budget.UsedBySessions, _world.Hub.WatcherTotal));
     }
 

@@ -25,6 +25,9 @@ public sealed class FaultMatrix(ServerTarget target, int seed) : IAsyncDisposabl
     /// <summary>A length of a fault that outlasts a lease.</summary>
     public static TimeSpan FullDuration { get; } = TimeSpan.FromSeconds(15);
 
+    /// <summary>Whether EtcdNet is told that all clients know all endpoints, as those of the matrix do.</summary>
+    public bool RedirectsEarly { get; init; }
+
     /// <summary>Runs while the fault lasts, and prolongs it. Its task argument completes after the duration.</summary>
     public Func<MatrixRun, Task, Task> DuringFault { get; init; } = static (_, elapsed) => elapsed;
 
@@ -43,6 +46,7 @@ public sealed class FaultMatrix(ServerTarget target, int seed) : IAsyncDisposabl
         {
             Target = target, Size = Size, HasTls = true, HasAuthentication = true, HasNamespaces = true,
             Disks = ClusterDisks.DataAndWal, HasSlowSyncs = true, HeapMebibytes = 512,
+            Flags = RedirectsEarly && target.IsEtcdNet ? ["--etcdnet-early-redirect"] : [],
         });
         int[] logged = [.. cluster.Select(static member => member.Log.Length)];
         var log = new CallLog();

@@ -86,6 +86,9 @@ public sealed class MatrixWatch(string name, long firstRevision, CallLog log)
 
     private static List<StoreEvent> Parse(string line)
     {
+        // etcdctl announces a response without events on a line of its own.
+        if (line.StartsWith("progress notify: ", StringComparison.Ordinal))
+            return [];
         using var response = JsonDocument.Parse(line);
         JsonElement events = response.RootElement.GetProperty("Events"u8);
         return events.ValueKind == JsonValueKind.Null ? [] :

@@ -14,6 +14,7 @@ internal sealed class KestrelConnection : IDuplexPipe, IConnectionHeartbeatFeatu
     private static readonly TimeSpan s_shutdownHeartbeat = TimeSpan.FromMilliseconds(50);
 
     private readonly ConnectionContext _connection;
+    private readonly ConnectionState _state;
     private readonly HostState _host;
     private readonly IDuplexPipe _transport;
     private readonly IConnectionHeartbeatFeature? _heartbeat;
@@ -24,7 +25,7 @@ internal sealed class KestrelConnection : IDuplexPipe, IConnectionHeartbeatFeatu
 
     public KestrelConnection(ConnectionContext connection, ConnectionState state, HostState host)
     {
-        (_connection, _host, _transport) = (connection, host, connection.Transport);
+        (_connection, _state, _host, _transport) = (connection, state, host, connection.Transport);
         _heartbeat = connection.Features.Get<IConnectionHeartbeatFeature>();
         _lifetime = connection.Features.Get<IConnectionLifetimeNotificationFeature>();
         _output = new OutgoingFrames(_transport, state);
@@ -54,10 +55,11 @@ internal sealed class KestrelConnection : IDuplexPipe, IConnectionHeartbeatFeatu
             _ended.SetResult();
         }
         // During shutdown, keep the connection open until the host closes it. A .NET client loses a call's final status
-        // if it reads the status together with the end of the connection.
+        // if it reads the status together with the end of the connection. A drained connection only pauses.
         if (_lifetime is { ConnectionClosedRequested.IsCancellationRequested: true })
         {
-            await Task.Delay(Timeout.Infinite, _host.Closing).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await Task.Delay(_state.IsDraining ? s_shutdownHeartbeat : Timeout.InfiniteTimeSpan, _host.Closing)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }
 

@@ -69,6 +69,9 @@ public static partial class FlagTable
         new("etcdnet-leader-priority", FlagKind.Int, "0", FlagGroup.Clustering, FlagStatus.Built,
             "Preference for this member as the leader, from -100 to 100. The leader hands over to a member with a "
             + "higher value that has been healthy for ten election timeouts.") { Versions = "EtcdNet" },
+        new("etcdnet-early-redirect", FlagKind.Bool, "false", FlagGroup.Clustering, FlagStatus.Built,
+            "When stalled or isolated, send Go clients and their watches to other members at once. Set it only if "
+            + "every Go client knows all endpoints.") { Versions = "EtcdNet" },
         new("etcdnet-infer-peer-urls", FlagKind.Bool, "false", FlagGroup.Clustering, FlagStatus.Built,
             "Without --initial-advertise-peer-urls, advertise the URLs that --initial-cluster lists for this member.")
             { Versions = "EtcdNet" },

@@ -198,6 +198,9 @@ public sealed record EtcdOptions
     /// <summary>A leader hands over to a healthy member with a higher value.</summary>
     public sbyte LeaderPriority { get; init; }
 
+    /// <summary>Whether a stalled or isolated member sends Go clients and their watches elsewhere at once.</summary>
+    public bool RedirectsEarly { get; init; }
+
     /// <summary>Time between progress notifications of an idle watch.</summary>
     public required TimeSpan WatchProgressNotifyInterval { get; init; }
 

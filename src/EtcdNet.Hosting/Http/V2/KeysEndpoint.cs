@@ -31,9 +31,6 @@ internal sealed class KeysEndpoint(
     // Percent-encoding can triple the size of a value.
     private readonly int _bodyBytesMax = (int)Math.Min(FormBytesMax, (3L * service.RequestBytesMax) + 4096);
 
-    /// <summary>Returns a token that ends a watch when the member falls behind its peers.</summary>
-    public Func<CancellationToken> NextRedirect { get; init; } = static () => default;
-
     /// <summary>Receives the limits that requests reach.</summary>
     public LimitReporter? Limits { get; init; }
 
@@ -216,8 +213,7 @@ internal sealed class KeysEndpoint(
             V2Responses.WriteKeyError(context, error.Code, error.Cause, service.Store.Index);
             return;
         }
-        using var ended = CancellationTokenSource.CreateLinkedTokenSource(
-            context.RequestAborted, stopping, NextRedirect());
+        using var ended = CancellationTokenSource.CreateLinkedTokenSource(context.RequestAborted, stopping);
         MemoryReservation memory = context.Memory();
         using StreamBacklog? backlog = request.Stream ? new StreamBacklog(memory.Account) : null;
         watch.TryHold = backlog is null ? null : backlog.TryHold;

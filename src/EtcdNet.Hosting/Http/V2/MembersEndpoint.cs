@@ -42,6 +42,8 @@ internal sealed class MembersEndpoint(
                     "the member has not caught up with its cluster").ConfigureAwait(false);
                 return;
             }
+            // A partitioned member may not know them either.
+            await member.Reads.WaitAsync(context.RequestAborted).ConfigureAwait(false);
             if (await authorizer.HasRootAccessAsync(context).ConfigureAwait(false))
                 call = await credentials.AuthorizeAsync(context).ConfigureAwait(false);
             if (call is null)

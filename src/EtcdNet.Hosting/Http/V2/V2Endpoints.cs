@@ -1,13 +1,13 @@
 using System.Text;
+using EtcdNet.Grpc;
 using EtcdNet.Hosting.Configuration.Options;
 using EtcdNet.Hosting.Http.V2.Auth;
 using EtcdNet.Memory;
 using EtcdNet.Peer.Transport;
 using EtcdNet.Server;
-using EtcdNet.Server.Consensus;
-using EtcdNet.Server.Consensus.Stalls;
 using EtcdNet.Server.Metrics;
 using EtcdNet.Server.Policies;
+using EtcdNet.Server.Serving;
 using EtcdNet.Server.V2;
 using EtcdNet.StateMachine.Errors;
 using Microsoft.AspNetCore.Http;
@@ -49,7 +49,6 @@ internal sealed class V2Endpoints
         _keys = new KeysEndpoint(member.V2, member.Status, authorizer, options.Transport, time, metrics, ended)
         {
             Limits = limits,
-            NextRedirect = () => member.Progress.NextRedirect(retries: false),
         };
         _members = new MembersEndpoint(member, authorizer, new AdminCredentials(member, certificates), _log);
         _stats = new StatsEndpoint(member, options.Name, time);
@@ -58,6 +57,9 @@ internal sealed class V2Endpoints
             Limits = limits,
         };
     }
+
+    /// <summary>Asks a client to reconnect if the member redirects its clients.</summary>
+    public Action<GrpcConnection?> DrainIfRedirecting { get; init; } = static _ => { };
 
     /// <summary>Collects the peer statistics of /v2/stats.</summary>
     public IPeerObserver PeerObserver => _stats;
@@ -110,17 +112,16 @@ internal sealed class V2Endpoints
 
     private Task RouteAsync(HttpContext context)
     {
-        if (!_isReady || _member.Divergence.IsFound)
-        {
-            string reason = _isReady ? Divergence.Error.Message : "the member has not joined a quorum yet";
+        string? reason = _isReady
+            ? MemberServing.DataError(_member.Serving.State)?.Message
+            : "the member has not joined a quorum yet";
+        if (reason is not null)
             return V2Responses.WriteErrorAsync(context, StatusCodes.Status503ServiceUnavailable, reason);
-        }
+        DrainIfRedirecting(GrpcConnection.Of(context.Features));
         if (DecodePath(context.Features.Get<IHttpRequestFeature>()!.RawTarget) is not { } path)
             HttpResponseWriter.Plain(context, StatusCodes.Status400BadRequest, "400 Bad Request");
         else if (Below(path, "/v2/keys") is { } key)
-            return _member.Progress.Redirect == Redirect.Behind
-                ? RedirectAsync(context)
-                : _keys.HandleAsync(context, key);
+            return _keys.HandleAsync(context, key);
         else if (Below(path, "/v2/members") is { } name)
             return _members.HandleAsync(context, name.TrimStart('/'));
         else if (path is "/v2/stats/self" or "/v2/stats/leader" or "/v2/stats/store")
@@ -132,13 +133,6 @@ internal sealed class V2Endpoints
         else
             HttpResponseWriter.NotFound(context);
         return Task.CompletedTask;
-    }
-
-    private Task RedirectAsync(HttpContext context)
-    {
-        _member.Progress.CountRedirectedCall();
-        return V2Responses.WriteErrorAsync(
-            context, StatusCodes.Status503ServiceUnavailable, MemberProgress.Error.Message);
     }
 
     /// <summary>

@@ -75,6 +75,9 @@ public sealed class RaftLoop
     /// <summary>Returns whether the election timer is paused. Set it before running the loop.</summary>
     internal Func<bool> DefersElection { get; set; } = static () => false;
 
+    /// <summary>Returns whether a follower keeps proposals to itself. Set it before running the loop.</summary>
+    internal Func<bool> HoldsProposals { get; set; } = static () => false;
+
     /// <summary>The waiting proposals of other members.</summary>
     internal ForwardedProposals Forwarded { get; }
 
@@ -361,7 +364,7 @@ public sealed class RaftLoop
     {
         // As in etcd, proposals wait for a leader until they time out. They also wait during a leadership transfer,
         // when the leader would drop them.
-        if (_node.Leader == 0 || IsTransferringLeadership)
+        if (_node.Leader == 0 || IsTransferringLeadership || (!_state.IsLeader && HoldsProposals()))
         {
             _proposals.Hold(ticked);
             return;

@@ -11,9 +11,6 @@ public interface IWaitingClient
     /// <summary>Cancelled when the client disconnects or stops waiting.</summary>
     CancellationToken Cancellation { get; }
 
-    /// <summary>Cancelled when a stream or a wait must end so that the client uses another member.</summary>
-    CancellationToken Redirected => CancellationToken.None;
-
     /// <summary>
     /// Schedules work on the thread that writes this client's response, so that responses are batched. If a work item
     /// is slow, another thread may execute it concurrently, so it must tolerate that. If null, the thread pool is used.

@@ -113,17 +113,6 @@ internal sealed class PendingProposals
     public int Expire(long now, Func<long, Exception> error) =>
         FailAll(pending => !pending.IsClientDeadline && pending.Deadline <= now, TakeAbandoned, pending => error(pending.Deadline));
 
-    /// <summary>Times out proposals before their deadlines. They may still be applied. Thread-safe.</summary>
-    public int ExpireEarly(Predicate<PendingProposal> isOver) =>
-        FailAll(isOver, TakeAbandoned, static _ => EtcdError.Timeout.ToException());
-
-    /// <summary>Returns whether the client of a proposal is to be sent to another member.</summary>
-    public bool IsRedirected(ulong id)
-    {
-        lock (_gate)
-            return _byId.GetValueOrDefault(id)?.Client?.Redirected.IsCancellationRequested == true;
-    }
-
     /// <summary>Fails the proposals whose client deadline has passed. Thread-safe.</summary>
     public int ExpireClients(long now) =>
         FailAll(pending => pending.IsClientDeadline && pending.Deadline <= now, TakeAbandoned, static _ => EtcdError.DeadlineExceeded.ToException());

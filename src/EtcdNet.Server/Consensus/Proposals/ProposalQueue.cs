@@ -69,15 +69,6 @@ internal sealed class ProposalQueue(RaftNode node, PendingProposals pending, Pro
             DropAbandoned();
     }
 
-    /// <summary>Fails the queued requests of redirected clients. Raft has not seen them, so a retry is safe.</summary>
-    public void RejectRedirected(EtcdError error) => RemoveWhere(id =>
-    {
-        if (!pending.IsRedirected(id))
-            return false;
-        pending.Remove(id)?.Fail(error.ToException());
-        return true;
-    });
-
     /// <summary>Passes the queued proposals to the node, except for large ones that must wait for room.</summary>
     public void Propose(bool ticked)
     {

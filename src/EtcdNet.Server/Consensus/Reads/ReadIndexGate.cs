@@ -181,22 +181,6 @@ internal sealed class ReadIndexGate : IReadIndexGate
             read.Client.PostCompletion!(new CompletionBatch<PendingRead>([read]));
     }
 
-    /// <summary>Times out all waiting reads now. Raft loop only.</summary>
-    public void ExpireAll()
-    {
-        ReadRound?[] all;
-        lock (_gate)
-        {
-            if (_running is not null)
-                Failed++;
-            all = [_running, _next, .. _waitingForApply];
-            (_running, _next) = (null, null);
-            _waitingForApply.Clear();
-        }
-        foreach (ReadRound? round in all)
-            round?.End(EtcdError.Timeout.ToException());
-    }
-
     /// <summary>Fails all current and future reads with the given error.</summary>
     public void Close(Exception error)
     {

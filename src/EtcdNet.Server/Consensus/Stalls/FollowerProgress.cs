@@ -27,9 +27,6 @@ internal sealed class FollowerProgress(TimeSpan heardAt, TimeSpan unit)
     /// <summary>Whether the link loses packets, or delivers heartbeats but no entries.</summary>
     public bool HasBadLink => Gaps >= 2 || (_delivery.Wait > 1.5 * unit && !_isInGap);
 
-    /// <summary>Returns whether the link has been losing packets for a while, and still does.</summary>
-    public bool IsLossy(TimeSpan now) => Gaps >= 3 && (_isInGap || now - _gapsAt[^1] < 2 * unit);
-
     /// <summary>Samples the link.</summary>
     /// <param name="now">The time.</param>
     /// <param name="gapMin">The shortest silence that counts as a gap.</param>

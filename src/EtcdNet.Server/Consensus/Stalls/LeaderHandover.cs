@@ -63,8 +63,6 @@ internal sealed class LeaderHandover(
         if ((ForDivergence(status) ?? ForOwnStages(status) ?? ForLinks(status) ?? ForRank(status)) is not { } next)
             return;
         _attempt = next;
-        if (next is { IsFault: true, Reason: HandoverReason.Network })
-            monitor.ReportBadLinks();
         _log.Write(
             next.IsFault ? Serilog.Events.LogEventLevel.Warning : Serilog.Events.LogEventLevel.Information,
             "{Reason}; transferring the leadership to {RemotePeerId:x}", next.Cause, next.Target);
@@ -147,24 +145,17 @@ internal sealed class LeaderHandover(
     }
 
     /// <summary>
-    /// Checks whether this member's links keep it from a quorum although a quorum of the others is well. If all
-    /// links are bad, probation keeps the leadership from circling, unless nothing commits at all.
+    /// Checks whether this member's links keep it from committing although a quorum of the others is well. Links that
+    /// only delay commits are no reason, because the leader cannot know whether those of another member are better.
     /// </summary>
     private Attempt? ForLinks(RaftStatus status)
     {
+        if (monitor.Progress.WaitOf(Stage.Commit) < 2 * Unit)
+            return null;
         int quorum = (status.Config.Voters.Count / 2) + 1;
         var voters = monitor.Followers.Where(follower => status.Config.Voters.Contains(follower.Key)).ToList();
         if (1 + voters.Count(static voter => !voter.Value.HasBadLink) >= quorum)
             return null;
-        bool isStalled = monitor.Progress.WaitOf(Stage.Commit) >= 2 * Unit;
-        if (!isStalled && Now < monitor.UnfitUntil)
-            return null;
-        // If the previous leader gave way for the same reason, the fault is everywhere, and all members wait longer.
-        if (!isStalled && voters.Exists(static voter => voter.Value.Report is { IsUnfit: true }))
-        {
-            BeginProbation();
-            return null;
-        }
         var well = voters.FindAll(
             voter => Now - voter.Value.HeardAt < 3 * Unit && voter.Value.Report?.Pace < 0.3 * Unit);
         return well.Count < quorum ? null : Try(

@@ -20,12 +20,6 @@ public sealed class MemberProgress
         GrpcStatus.Unavailable,
         "etcdnet: this member is stalled or has poor contact with the leader; use another endpoint and see its log");
 
-    /// <summary>
-    /// The error for a write of the Go client that was not executed. That client retries a read on its next endpoint
-    /// after any Unavailable error, but a write only after an error with exactly this message.
-    /// </summary>
-    public static readonly EtcdError NotExecuted = new(GrpcStatus.Unavailable, "there is no connection available");
-
     private static readonly TimeSpan s_logInterval = TimeSpan.FromSeconds(30);
 
     private readonly ConsensusState _state;
@@ -34,10 +28,8 @@ public sealed class MemberProgress
     private readonly long _pauseLimit;
     private readonly long[] _stalls = new long[Enum.GetValues<Stage>().Length];
     private volatile ProgressResult _result = new();
-    private volatile CancellationTokenSource _retrying = new();
-    private volatile CancellationTokenSource _all = new();
+    private volatile CancellationTokenSource _impaired = new();
     private long _redirectedCalls;
-    private long _redirectedAt;
     private long _loggedAt;
     private bool _hasHadLeader;
 
@@ -61,36 +53,32 @@ public sealed class MemberProgress
         }
     }
 
-    /// <summary>Which clients are sent to other members now.</summary>
-    public Redirect Redirect
+    /// <summary>Whether the member keeps up with its cluster.</summary>
+    public Impairment Impairment
     {
         get
         {
             ProgressResult result = _result;
-            return result.Redirect == Redirect.Behind && _state.AppliedIndex >= result.EndsAtIndex
-                ? Redirect.None
-                : result.Redirect;
+            return result.Impairment == Impairment.Behind && _state.AppliedIndex >= result.EndsAtIndex
+                ? Impairment.None
+                : result.Impairment;
         }
     }
 
+    /// <summary>Whether the member has been impaired for so long that it asks its clients to move.</summary>
+    public bool IsRedirecting => _result.Redirects && Impairment != Impairment.None;
+
+    /// <summary>A token that is cancelled while the member is impaired. It is replaced after the recovery.</summary>
+    public CancellationToken Impaired => _impaired.Token;
+
     /// <summary>The wait after which a stage is stalled, even if the other members are no faster.</summary>
-    internal TimeSpan StallLimit { get; }
+    public TimeSpan StallLimit { get; }
 
     /// <summary>The number of calls that were rejected because of a redirection.</summary>
     internal long RedirectedCalls => Volatile.Read(ref _redirectedCalls);
 
-    /// <summary>Called on the Raft loop when a stall or a redirection has begun or ended.</summary>
+    /// <summary>Called on the Raft loop when a stall or an impairment has begun or ended.</summary>
     internal Action Changed { get; set; } = static () => { };
-
-    /// <summary>Called on the Raft loop whenever clients are redirected, to fail the calls that are waiting.</summary>
-    internal Action<Redirect> FailWaitingCalls { get; init; } = static _ => { };
-
-    /// <summary>
-    /// Returns a token that is cancelled when clients are next redirected. Get it before reading
-    /// <see cref="Redirect"/>, so that no redirection is missed.
-    /// </summary>
-    /// <param name="retries">Whether the client is known to retry on its other endpoints.</param>
-    public CancellationToken NextRedirect(bool retries) => (retries ? _retrying : _all).Token;
 
     /// <summary>Counts a call that was rejected because of a redirection.</summary>
     public void CountRedirectedCall() => Interlocked.Increment(ref _redirectedCalls);
@@ -127,39 +115,30 @@ public sealed class MemberProgress
         if (old.Timestamp is { } tick && _time.GetElapsedTime(tick, now) >= StallLimit)
             _stalls[(int)Stage.Raft]++;
         _hasHadLeader |= _state.Leader != 0;
-        // A client without a better endpoint was admitted anyway, but it may have one by now.
-        if (result.Redirect > old.Redirect
-            || (result.Redirect > Redirect.Lossy && _time.GetElapsedTime(_redirectedAt, now) >= 2 * StallLimit))
-            EndCalls(result.Redirect, now);
+        // Cancel asynchronously, because thousands of streams may end.
+        if (result.Impairment != Impairment.None)
+            _ = _impaired.CancelAsync();
+        else if (_impaired.IsCancellationRequested)
+            _impaired = new CancellationTokenSource();
         if (result.Stall is { } stall && stall.Stage != old.Stall?.Stage)
             _stalls[(int)stall.Stage]++;
-        bool hasChanged = result.Redirect != old.Redirect || result.Stall?.Stage != old.Stall?.Stage;
+        bool hasChanged = (result.Impairment, result.Redirects, result.Stall?.Stage)
+            != (old.Impairment, old.Redirects, old.Stall?.Stage);
         if (hasChanged)
             Changed();
         if (hasChanged || (result.Stall is not null && _time.GetElapsedTime(_loggedAt) >= s_logInterval))
             Log(result, old);
     }
 
-    /// <summary>Accepts clients again as soon as a leader is known, instead of on the next tick.</summary>
-    internal void EndIsolation(Redirect remaining)
+    /// <summary>Ends the isolation as soon as a leader is known, instead of on the next tick.</summary>
+    internal void EndIsolation()
     {
-        if (_result is { Redirect: Redirect.Isolated } result)
-            Publish(result with { Redirect = remaining });
+        if (_result is { Impairment: Impairment.Isolated } result)
+            Publish(result with { Impairment = Impairment.None, Redirects = false });
     }
 
     private long LostUntil(ProgressResult result, long now) => result.Timestamp is not { } tick ? 0
         : result.LostTime + Math.Max(0, now - tick - (result.RenewsLeases ? _pauseLimit : 0));
-
-    private void EndCalls(Redirect redirect, long now)
-    {
-        _redirectedAt = now;
-        // Cancel asynchronously, because thousands of streams may end.
-        _ = Interlocked.Exchange(ref _retrying, new CancellationTokenSource()).CancelAsync();
-        if (redirect == Redirect.Behind)
-            _ = Interlocked.Exchange(ref _all, new CancellationTokenSource()).CancelAsync();
-        if (_hasHadLeader && redirect != Redirect.Lossy)
-            FailWaitingCalls(redirect);
-    }
 
     private void Log(ProgressResult result, ProgressResult old)
     {
@@ -167,22 +146,20 @@ public sealed class MemberProgress
         if (result.Stall is { } stall)
         {
             _log.ForContext("stage", Stall.NameOf(stall.Stage)).Warning(
-                result.Redirect == Redirect.None
-                    ? "member is stalled: {Reason}"
-                    : "member is stalled and redirects its clients: {Reason}",
+                result.Redirects
+                    ? "member is stalled and redirects its clients: {Reason}"
+                    : "member is stalled: {Reason}",
                 stall.Message[Stall.Prefix.Length..]);
         }
-        else if (result.Redirect == Redirect.Isolated)
+        else if (result.Impairment == Impairment.Isolated)
         {
             // It is normal for a member to wait for its first leader.
-            if (_hasHadLeader)
+            if (_hasHadLeader && result.Redirects)
                 _log.Warning("member has no contact with a leader and redirects its clients");
+            else if (_hasHadLeader)
+                _log.Warning("member has no contact with a leader");
         }
-        else if (result.Redirect == Redirect.Lossy)
-        {
-            _log.Warning("member has a link that loses or delays messages, and redirects its clients");
-        }
-        else if (old.Stall is not null || old.Redirect != Redirect.None)
+        else if (old.Stall is not null || old.Impairment != Impairment.None)
         {
             _log.Information("member is making progress");
         }
@@ -203,7 +180,9 @@ internal sealed record ProgressResult
 
     public Stall? Stall { get; init; }
 
-    public Redirect Redirect { get; init; }
+    public Impairment Impairment { get; init; }
+
+    public bool Redirects { get; init; }
 
     /// <summary>The applied index at which the stall is over, which may be reached before the next tick.</summary>
     public ulong EndsAtIndex { get; init; }

@@ -1,5 +1,4 @@
 using EtcdNet.Raft;
-using EtcdNet.Server.Consensus.Loop;
 
 namespace EtcdNet.Server.Consensus.Stalls;
 
@@ -10,6 +9,8 @@ namespace EtcdNet.Server.Consensus.Stalls;
 internal sealed class ProgressMonitor
 {
     private const int AheadSamplesMax = 1024;
+
+    private static readonly TimeSpan s_stallLimitToRequestTimeout = TimeSpan.FromSeconds(2);
 
     private readonly ConsensusState _state;
     private readonly CoreSettings _settings;
@@ -31,10 +32,6 @@ internal sealed class ProgressMonitor
     private TimeSpan? _recoveredAt;
     private TimeSpan _hold;
     private TimeSpan _lateAt;
-    private TimeSpan _lossyUntil;
-    private TimeSpan? _steppedDownAt;
-    private ulong _missedUpTo;
-    private bool _hasSoundQuorum;
 
     public ProgressMonitor(ConsensusState state, CoreSettings settings, MemberProgress progress, TimeProvider time)
     {
@@ -67,15 +64,15 @@ internal sealed class ProgressMonitor
     /// <summary>Until when this member asks not to receive the leadership.</summary>
     public TimeSpan UnfitUntil { get; set; }
 
+    /// <summary>
+    /// Whether the others advance while this member waits for its WAL. A write that it forwarded now would take effect
+    /// without a response, and the client's retry on another member would conflict with it. etcd forwards none either.
+    /// </summary>
+    public bool IsBlockedByDisk => _isBehind && Wal.Wait >= Unit;
+
     private TimeSpan Pace => Max(_loop.Peak, Max(Wal.Peak, Apply.Peak));
 
-    private Redirect LinkRedirect =>
-        Now < _lossyUntil || _state.AppliedIndex < _missedUpTo ? Redirect.Lossy : Redirect.None;
-
     private bool IsStarved => _loop.Peak > TimeSpan.Zero;
-
-    /// <summary>Sends the clients that retry to other members for a while, because of this member's links.</summary>
-    public void ReportBadLinks() => _lossyUntil = Now + (5 * Unit);
 
     /// <summary>Takes one sample of all stages and publishes the result.</summary>
     public void Tick(in ProgressSample sample)
@@ -99,16 +96,9 @@ internal sealed class ProgressMonitor
     }
 
     /// <summary>Starts over with the peers, because what they reported belongs to the previous leader.</summary>
-    public void OnLeaderChanged(LeaderChange change)
+    public void OnLeaderChanged()
     {
         _followers.Clear();
-        if (change.OldLeader == _state.MemberId && change.Term == change.OldTerm)
-            _steppedDownAt = Now;
-        // If the others soon found the quorum that this member had lost, the fault is probably in its own links.
-        if (_state.IsLeader)
-            (_lossyUntil, _steppedDownAt) = (TimeSpan.Zero, null);
-        else if (change.Leader != 0 && Now - _steppedDownAt < 3 * Unit)
-            ReportBadLinks();
         if (_state.Leader != 0)
             RecordContact();
     }
@@ -123,9 +113,6 @@ internal sealed class ProgressMonitor
             _clusterPace = report?.Pace;
             if (report is not { IsUnheard: true })
                 RecordContact();
-            _missedUpTo = Math.Min(_missedUpTo, _ahead);
-            if (report is { IsLossy: true })
-                ReportBadLinks();
         }
         else if (_followers.TryGetValue(message.From, out FollowerProgress? follower))
         {
@@ -150,7 +137,6 @@ internal sealed class ProgressMonitor
             IsUnfit = Now < UnfitUntil || _state.Divergence.IsFound,
             IsUnheard = Now - to?.HeardAt > Unit / 2,
             IsStarved = IsStarved,
-            IsLossy = _hasSoundQuorum && to?.IsLossy(Now) == true,
         }.AddTo(message);
     }
 
@@ -160,14 +146,8 @@ internal sealed class ProgressMonitor
 
     private void RecordContact()
     {
-        // One message does not show that a broken link works again, so catch up before accepting clients. The next
-        // heartbeat says how far.
-        if (_state.IsLeader)
-            _missedUpTo = 0;
-        else if (Progress.Redirect == Redirect.Isolated && _contactAt > TimeSpan.Zero)
-            _missedUpTo = ulong.MaxValue;
         _contactAt = Now;
-        Progress.EndIsolation(LinkRedirect);
+        Progress.EndIsolation();
     }
 
     private void TickFollowers()
@@ -175,7 +155,6 @@ internal sealed class ProgressMonitor
         ConfState configuration = _state.Configuration;
         List<TimeSpan> silences = [], paces = [];
         TimeSpan gapMin = Max(0.3 * Unit, 3 * _settings.TickInterval);
-        int sound = 0;
         foreach (ulong id in configuration.Voters.Concat(configuration.Learners))
         {
             FollowerProgress? follower = null;
@@ -186,11 +165,9 @@ internal sealed class ProgressMonitor
                 continue;
             TimeSpan silence = Now - (follower?.HeardAt ?? Now);
             silences.Add(silence);
-            sound += follower is null || (follower.Gaps == 0 && silence <= gapMin) ? 1 : 0;
             // A follower that does not report is assumed to be no faster than this member.
             paces.Add(follower?.Report is { } report && silence < Unit ? report.Pace : Pace);
         }
-        _hasSoundQuorum = sound > silences.Count / 2;
         if (silences.Count == 0)
             return;
         silences.Sort();
@@ -228,20 +205,24 @@ internal sealed class ProgressMonitor
         bool isIsolated = silence >= 2.5 * Unit;
         bool hasCaughtUp = lag < (Unit / 2) + allowance && wait < Unit + allowance;
         UpdateBehind(isLate && !isLeaderless, hasCaughtUp || (isLeaderless && isIsolated));
+        Impairment impairment = _isBehind ? Impairment.Behind : isIsolated ? Impairment.Isolated : Impairment.None;
+        // Until the request timeout, the member must assume that its clients would rather wait.
+        bool isLong = Max(silence, Max(wait, lag)) >= Progress.StallLimit + s_stallLimitToRequestTimeout;
         Progress.Publish(new ProgressResult
         {
             Timestamp = timestamp,
             WalWait = Wal.Wait, CommitWait = _commit.Wait, ApplyWait = Apply.Wait,
             Stall = _isBehind || isStalled ? new Stall(stage, Max(Unit, Max(wait, lag))) : null,
-            Redirect = _isBehind ? Redirect.Behind : isIsolated ? Redirect.Isolated : LinkRedirect,
+            Impairment = impairment,
+            Redirects = impairment != Impairment.None && (isLong || _settings.RedirectsEarly),
             EndsAtIndex = _isBehind && _hold > TimeSpan.Zero ? ulong.MaxValue : Math.Max(_ahead, applied + 1),
             RenewsLeases = wait < Unit && silence < Unit,
         });
     }
 
     /// <summary>
-    /// Enters or leaves the state in which all clients are redirected. A member that falls behind again soon after it
-    /// recovered must then stay well for a while, so that its clients do not move back and forth.
+    /// Enters or leaves <see cref="Impairment.Behind"/>. A member that falls behind again soon after it recovered must
+    /// then stay well for a while, so that load balancers do not move its clients back and forth.
     /// </summary>
     private void UpdateBehind(bool isLate, bool isWell)
     {

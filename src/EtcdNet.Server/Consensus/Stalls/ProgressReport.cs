@@ -8,8 +8,8 @@ namespace EtcdNet.Server.Consensus.Stalls;
 /// </summary>
 internal readonly record struct ProgressReport
 {
-    private const ulong Present = 1, Unfit = 2, Unheard = 4, Starved = 8, Lossy = 16, Behind = 32;
-    private const ulong Receiving = 64;
+    // Bit 4 is reserved, because it makes a member of version 0.2.0 reject clients.
+    private const ulong Present = 1, Unfit = 2, Unheard = 4, Starved = 8, Behind = 32, Receiving = 64;
     private const int PriorityShift = 8, LinksShift = 16, PaceShift = 24;
     private const ulong PaceMax = 0xFFFFFF;
 
@@ -37,7 +37,7 @@ internal readonly record struct ProgressReport
     /// <summary>From the leader: whether the receiver's responses have stopped arriving.</summary>
     public bool IsUnheard { get; init; }
 
-    /// <summary>Whether the sender redirects all clients, which may be the fault of the leader's links.</summary>
+    /// <summary>Whether the sender is behind the others, which may be the fault of the leader's links.</summary>
     public bool IsBehind { get; init; }
 
     /// <summary>Whether bytes of entries keep arriving at the sender, so that its link is at worst slow.</summary>
@@ -45,11 +45,6 @@ internal readonly record struct ProgressReport
 
     /// <summary>Whether the sender's Raft loop has recently missed ticks.</summary>
     public bool IsStarved { get; init; }
-
-    /// <summary>
-    /// From the leader: whether the link to the receiver loses packets, while a quorum has good links.
-    /// </summary>
-    public bool IsLossy { get; init; }
 
     /// <summary>Returns the report in a heartbeat or its response, or null if the sender added none.</summary>
     public static ProgressReport? Of(Message message)
@@ -67,7 +62,6 @@ internal readonly record struct ProgressReport
             IsStarved = (bits & Starved) != 0,
             IsBehind = (bits & Behind) != 0,
             IsReceiving = (bits & Receiving) != 0,
-            IsLossy = (bits & Lossy) != 0,
         };
     }
 
@@ -77,8 +71,7 @@ internal readonly record struct ProgressReport
         Type = message.Type, To = message.To, From = message.From, Term = message.Term, Commit = message.Commit,
         Context = message.Context, Index = Applied, LogTerm = Received,
         RejectHint = Present | (IsUnfit ? Unfit : 0) | (IsUnheard ? Unheard : 0)
-            | (IsStarved ? Starved : 0) | (IsLossy ? Lossy : 0) | (IsBehind ? Behind : 0)
-            | (IsReceiving ? Receiving : 0)
+            | (IsStarved ? Starved : 0) | (IsBehind ? Behind : 0) | (IsReceiving ? Receiving : 0)
             | ((ulong)unchecked((byte)Priority) << PriorityShift) | ((ulong)Links << LinksShift)
             | (Math.Min((ulong)Pace.TotalMilliseconds, PaceMax) << PaceShift),
     };

@@ -18,25 +18,16 @@ public enum Stage
     Raft,
 }
 
-/// <summary>Which clients a member sends to its peers.</summary>
-public enum Redirect
+/// <summary>Why the clients of a member may be better off with another one.</summary>
+public enum Impairment
 {
-    /// <summary>The member serves all clients.</summary>
+    /// <summary>The member keeps up with its cluster.</summary>
     None,
 
-    /// <summary>
-    /// The member's links lose packets. It still works, so it finishes the calls in flight and rejects only the clients
-    /// that are known to retry by themselves.
-    /// </summary>
-    Lossy,
-
-    /// <summary>
-    /// The member has no contact with a leader. The others may be no better, so it rejects only the clients that are
-    /// known to retry by themselves.
-    /// </summary>
+    /// <summary>The member has no contact with a leader. The others may be no better.</summary>
     Isolated,
 
-    /// <summary>The other members make progress without this one, so it rejects all clients.</summary>
+    /// <summary>The other members make progress without this one.</summary>
     Behind,
 }
 

@@ -1,0 +1,69 @@
+using EtcdNet.Protocol;
+using EtcdNet.Server.Consensus;
+using EtcdNet.Server.Consensus.Stalls;
+using EtcdNet.Server.History;
+using EtcdNet.StateMachine.Errors;
+
+namespace EtcdNet.Server.Serving;
+
+/// <summary>Decides whether a member may serve. Calls, routes and health checks all ask it. Thread-safe.</summary>
+public sealed class MemberServing
+{
+    /// <summary>The error of a member that is <see cref="ServingState.KeptOut"/>.</summary>
+    public static readonly EtcdError KeptOutError = new(
+        GrpcStatus.Unavailable,
+        "etcdnet: this member does not have the data of its peers; use another endpoint and see its log");
+
+    private readonly ConsensusState _consensus;
+    private readonly MemberProgress _progress;
+    private readonly MemberHistory _history;
+    private readonly StateMachine.StateMachine _machine;
+    private readonly bool _isRestored;
+
+    internal MemberServing(MemberCore core, MemberHistory history, StateMachine.StateMachine machine)
+    {
+        (_consensus, _progress, _history, _machine) = (core.State, core.Progress, history, machine);
+        // A restored member has the auth state of its backup, although no member has started with that data.
+        _isRestored = machine.Store.CurrentRevision > 1
+            && machine.Members.Members.All(static member => member.ClientUrls.Count == 0);
+    }
+
+    /// <summary>The current state.</summary>
+    public ServingState State =>
+        (_consensus.Divergence.IsFound ? ServingState.Diverged : 0)
+        | (_history.LacksKnownData ? ServingState.KeptOut : 0)
+        | (IsJoining ? ServingState.Joining : 0)
+        | (_consensus.IsLearner ? ServingState.Learner : 0)
+        | (_consensus.Leader == 0 ? ServingState.Leaderless : 0)
+        | (_progress.Impairment != Impairment.None ? ServingState.Impaired : 0)
+        | (_progress.IsRedirecting ? ServingState.Redirecting : 0);
+
+    /// <summary>Why the member fails its readiness checks, or null.</summary>
+    public EtcdError? Problem
+    {
+        get
+        {
+            ServingState state = State;
+            if (DataError(state) is { } error)
+                return error;
+            if (_progress.Stall is { } stall)
+                return new EtcdError(GrpcStatus.Unavailable, stall.Message);
+            return (state & ServingState.Impaired) == 0 ? null
+                : (state & ServingState.Leaderless) == 0 ? MemberProgress.Error : EtcdError.NoLeader;
+        }
+    }
+
+    internal bool IsCurrent => _history.IsCurrent;
+
+    // A member's client URLs reach its state through the log, after every entry that preceded its first start. A
+    // snapshot from the leader replaces the members before the auth state, so the order of the last check matters.
+    internal bool IsJoining => !IsCurrent && !_isRestored
+        && (_machine.Members.Find(_consensus.MemberId) is not { ClientUrls.Count: > 0 }
+            || _machine.Auth.IsBeingReplaced);
+
+    /// <summary>Returns why a member in this state must not serve its data, or null.</summary>
+    public static EtcdError? DataError(ServingState state) =>
+        (state & ServingState.Diverged) != 0 ? Divergence.Error
+        : (state & ServingState.KeptOut) != 0 ? KeptOutError
+        : null;
+}
