@@ -22,9 +22,12 @@ internal static class V2Sizing
         // Only half of the free quota is available, so that v2 writes cannot raise the NOSPACE alarm.
         (Heap(options) / StoreShare) + (Math.Max(0, MemorySizing.QuotaOf(options) - v3Bytes) / 2 / Copies);
 
-    /// <summary>Returns the part of the memory quota that the store uses.</summary>
-    public static long QuotaBytesOf(V2State v2, MemberOptions options) =>
-        v2.IsUsed ? Copies * Math.Max(0, v2.Store.SizeInBytes - (Heap(options) / StoreShare)) : 0;
+    /// <summary>
+    /// Returns the part of the memory quota that the store uses. A store that was filled with a larger heap counts no
+    /// more than a full one, so that it does not raise the alarm either.
+    /// </summary>
+    public static long QuotaBytesOf(V2State v2, MemberOptions options) => !v2.IsUsed ? 0
+        : Copies * Math.Max(0, Math.Min(v2.Store.SizeInBytes, StoreBytes(options, 0)) - (Heap(options) / StoreShare));
 
     /// <summary>Returns the size in JSON of the events to keep.</summary>
     public static long HistoryBytes(MemberOptions options) => Heap(options) / HistoryShare;

@@ -74,7 +74,6 @@ public sealed class ClientDeadlinesTests
             call => kv.PutAsync(put, call).AsTask(),
             call => kv.DeleteRangeAsync(new DeleteRangeRequest { Key = s_key }, call).AsTask(),
             call => kv.TxnAsync(new TxnRequest { Success = { new RequestOp { RequestPut = put } } }, call).AsTask(),
-            call => kv.CompactAsync(new CompactionRequest { Revision = 1 }, call).AsTask(),
         ];
         await Task.WhenAll(writes.Select(async write =>
         {
@@ -82,6 +81,10 @@ public sealed class ClientDeadlinesTests
             EtcdException late = await Assert.ThrowsAsync<EtcdException>(() => waiting.WaitAsync(Deadline.Limit));
             Assert.Equal(EtcdError.DeadlineExceeded.Message, late.Message);
         }));
+        // A compaction is authorized with a read, which the transport cancels at the deadline.
+        using var deadline = new CancellationTokenSource(TimeSpan.FromMilliseconds(100));
+        Task compaction = kv.CompactAsync(new() { Revision = 1 }, new() { Cancellation = deadline.Token }).AsTask();
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => compaction.WaitAsync(Deadline.Limit));
         world.Network.Heal();
         await ClusterWorld.PutAsync(world[1], "k", "after");
     }

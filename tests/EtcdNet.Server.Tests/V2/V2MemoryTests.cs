@@ -81,6 +81,22 @@ public sealed class V2MemoryTests
     }
 
     [Fact]
+    public async Task A_store_from_a_larger_heap_does_not_block_v3_writes()
+    {
+        await using var world = new ClusterWorld(1);
+        await world.StartAllAsync();
+        for (int i = 0; i < 15; i++)
+            await WriteAsync(world[1], $"/1/{i}", 400_000);
+        await world.StopAsync(1);
+        world.Adjust = static options => options with { HeapLimit = static () => Heap };
+        await world.StartAsync(1);
+
+        await ClusterWorld.PutAsync(world[1], "v3", "has room");
+
+        Assert.False(world[1].Machine.Alarms.HasNoSpace);
+    }
+
+    [Fact]
     public async Task Only_the_fixed_limits_apply_without_a_memory_budget()
     {
         await using var world = new ClusterWorld(1);
