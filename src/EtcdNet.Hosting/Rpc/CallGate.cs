@@ -159,13 +159,16 @@ internal sealed class CallGate(ServerMetrics metrics, RunningMember member, Time
             throw Retriable(error, traits, isGoClient).ToException();
         if ((traits & RpcTraits.Local) == 0)
             DrainIfRedirecting(call.Connection);
+        bool isRedirected = isGoClient && (state & ServingState.Redirecting) != 0 && (traits & RpcTraits.Local) == 0;
+        // This precedes the next check, because "no leader" from the login for a reopened stream would end its watches.
+        if (isRedirected && RedirectsEarly)
+            throw Counted(Retriable(MemberProgress.Error, traits, isGoClient));
         if ((state & ServingState.Leaderless) != 0 && context.RequireLeader)
             throw EtcdError.NoLeader.ToException();
-        if (isGoClient && (state & ServingState.Redirecting) != 0 && (traits & RpcTraits.Local) == 0)
+        if (isRedirected)
         {
             // The Go client makes 100 attempts. The delay makes them last for a client that has no other endpoint.
-            if (!RedirectsEarly)
-                await Task.Delay(member.Progress.StallLimit / 10, time, call.Cancellation).ConfigureAwait(false);
+            await Task.Delay(member.Progress.StallLimit / 10, time, call.Cancellation).ConfigureAwait(false);
             if ((State() & ServingState.Redirecting) != 0)
                 throw Counted(Retriable(MemberProgress.Error, traits, isGoClient));
         }

@@ -57,7 +57,8 @@ public sealed class ServingTableTests
     [InlineData(ServingState.Learner, true)]
     [InlineData(ServingState.Redirecting, true)]
     [InlineData(ServingState.Redirecting, false)]
-    public async Task Each_state_admits_only_its_RPCs(ServingState state, bool isGoClient)
+    [InlineData(ServingState.Redirecting | ServingState.Leaderless, true, true)]
+    public async Task Each_state_admits_only_its_RPCs(ServingState state, bool isGoClient, bool isEarly = false)
     {
         using var directory = new TempDirectory();
         // The member is not started, so that no call has an effect. An admitted call fails or waits for its deadline.
@@ -65,7 +66,7 @@ public sealed class ServingTableTests
         var metrics = new ServerMetrics(new Prometheus.CollectorRegistry().Factory());
         var gate = new CallGate(metrics, member, new InstantDelays())
         {
-            State = () => state, RequestTimeout = TimeSpan.FromSeconds(7),
+            State = () => state, RequestTimeout = TimeSpan.FromSeconds(7), RedirectsEarly = isEarly,
         };
         IReadOnlyList<GrpcMethod> methods =
         [
@@ -85,15 +86,21 @@ public sealed class ServingTableTests
             ("SerializableRange", methods[0], new RangeRequest { Serializable = true }.ToByteArray()),
         ];
 
+        Metadata headers = isGoClient ? new() { { "client-api-version", "3.5" } } : [];
+        if (isEarly)
+            headers.Add("hasleader", "true");
+
         string[] outcomes = await Task.WhenAll(calls.Select(async call =>
-            $"{call.Name}: {await CallAsync(channel, call.Method, call.Request, isGoClient, Expected(call))}"));
+            $"{call.Name}: {await CallAsync(channel, call.Method, call.Request, headers, Expected(call))}"));
 
         Assert.Equal(calls.Select(call => $"{call.Name}: {Expected(call)}"), outcomes);
 
         string? Expected((string Name, GrpcMethod Method, byte[] Request) call)
         {
             bool isUnary = call.Method.Kind == MethodType.Unary;
-            if (!s_rules.TryGetValue(state, out (string Admitted, EtcdError Error) rule)
+            if (isEarly && call.Name == "Watch")
+                return MemberProgress.Error.Message;
+            if (!s_rules.TryGetValue(state & ~ServingState.Leaderless, out (string Admitted, EtcdError Error) rule)
                 || rule.Admitted.Split(' ').Contains(call.Name) || (state == ServingState.Redirecting && !isGoClient))
                 return null;
             // A long-lived stream waits for a joining member without a limit.
@@ -107,11 +114,10 @@ public sealed class ServingTableTests
 
     /// <summary>Returns the error of the gate, or null if the call reached its service.</summary>
     private static async Task<string?> CallAsync(
-        GrpcChannel channel, GrpcMethod method, byte[] request, bool isGoClient, string? expected)
+        GrpcChannel channel, GrpcMethod method, byte[] request, Metadata headers, string? expected)
     {
         // Only a call that should be rejected gets a long deadline.
         DateTime deadline = DateTime.UtcNow.AddSeconds(expected is null or "waits" ? 2 : 60);
-        Metadata headers = isGoClient ? new() { { "client-api-version", "3.5" } } : [];
         using AsyncServerStreamingCall<byte[]> call = channel.CreateCallInvoker().AsyncServerStreamingCall(
             new Method<byte[], byte[]>(MethodType.ServerStreaming, method.Service, method.Name, s_bytes, s_bytes),
             host: null, new CallOptions(headers, deadline), request);
