@@ -21,8 +21,9 @@ public sealed class BoundedArrayPool(Func<long> retainedMax) : ArrayPool<byte>
     /// <summary>The heap limit of the process, which must be updated when it changes.</summary>
     public static long HeapLimit { get; set; } = GC.GetGCMemoryInfo().TotalAvailableMemoryBytes;
 
-    /// <summary>The pool of the process. It retains 1/32 of the heap limit, and at most 64 MiB.</summary>
-    public static BoundedArrayPool Instance { get; } = new(static () => Math.Min(HeapLimit / 32, 64 << 20));
+    /// <summary>The pool of the process. It retains a share of the heap limit, and at most 64 MiB.</summary>
+    public static BoundedArrayPool Instance { get; } =
+        new(static () => Math.Min(MemoryShares.Heap.PooledArrays.Of(HeapLimit), 64 << 20));
 
     /// <inheritdoc/>
     public override byte[] Rent(int minimumLength)

@@ -30,10 +30,10 @@ internal sealed class DataShare(MemoryBudget budget)
     private long Used => Reserved + Buffered;
 
     // The excess over what admitted work and its waiters may hold together.
-    private long Overdraft => Used - Arriving - (budget.DataBytes / 4 * 5);
+    private long Overdraft => Used - Arriving - budget.DataBytes - MemoryShares.Data.Waiters.Of(budget.DataBytes);
 
     // The most that one reservation counts. Two such reservations do not fit, but small ones fit beside one.
-    private long ReservationMax => budget.DataBytes / 16 * 9;
+    private long ReservationMax => MemoryShares.Data.Reservation.Of(budget.DataBytes);
 
     public bool TryReserve(MemoryReservation reservation, long bytes, long limit)
     {
@@ -174,7 +174,7 @@ internal sealed class DataShare(MemoryBudget budget)
             _queue.Add(waiter);
             Grant();
             // Waiting work must not fill the budget that it waits for.
-            while (_queue.HeldBytes > budget.DataBytes / 4
+            while (_queue.HeldBytes > MemoryShares.Data.Waiters.Of(budget.DataBytes)
                 && _queue.Reversed.FirstOrDefault(static w => w is { HeldBytes: > 0, Since: not null }) is { } last)
                 _queue.Complete(last, isGranted: false);
             if (!waiter.Task.IsCompleted)
@@ -203,7 +203,7 @@ internal sealed class DataShare(MemoryBudget budget)
                 Grant();
         }
         // Closing takes a moment, so the accounts are examined again only if the overdraft has grown further.
-        long step = budget.DataBytes / 8;
+        long step = MemoryShares.Data.OverdraftStep.Of(budget.DataBytes);
         long overdraft = Overdraft;
         if (overdraft <= 0 && _overdraftHandled > 0)
             _overdraftHandled = 0;

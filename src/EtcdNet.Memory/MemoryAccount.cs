@@ -46,7 +46,8 @@ public sealed class MemoryAccount : IDisposable
     internal long Buffered => InSteps(Volatile.Read(ref _buffered));
 
     // The streams of a connection may all report the same bytes, so their sum can be far too high.
-    internal long Shared => Math.Min(Volatile.Read(ref _shared), Budget.DataBytes / 8);
+    internal long Shared =>
+        Math.Min(Volatile.Read(ref _shared), MemoryShares.Data.SharedPerAccount.Of(Budget.DataBytes));
 
     internal long Transferred => Volatile.Read(ref _transferred);
 

@@ -71,7 +71,8 @@ public sealed class MemoryReservation(MemoryAccount account) : IDisposable
     public bool TryReserve(long bytes) => Data.TryReserve(this, bytes, Account.Budget.DataBytes);
 
     /// <summary>Adds bytes for a cache or another optional use, if half of the budget's data part stays free.</summary>
-    public bool TryReserveSpare(long bytes) => Data.TryReserve(this, bytes, Account.Budget.DataBytes / 2);
+    public bool TryReserveSpare(long bytes) =>
+        Data.TryReserve(this, bytes, MemoryShares.Data.Spare.Of(Account.Budget.DataBytes));
 
     /// <summary>
     /// Adds bytes, and waits for them if necessary. Reservations that exceed the budget are granted one at a time.

@@ -16,7 +16,7 @@ internal sealed class SessionShare(MemoryBudget budget)
     public long Used => Volatile.Read(ref _used);
 
     // Connections leave room for their calls.
-    private long ConnectionLimit => budget.SessionBytes / 8 * 7;
+    private long ConnectionLimit => MemoryShares.Sessions.Connections.Of(budget.SessionBytes);
 
     public void Add(long bytes) => Interlocked.Add(ref _used, bytes);
 
@@ -81,7 +81,7 @@ internal sealed class SessionShare(MemoryBudget budget)
         _hasRejectedUser = false;
         // Free more than one connection needs, because others are probably in the listener's backlog.
         long excess = Used - ConnectionLimit + (_waiting.Count > 0 ? _waiting[0].Account.ConnectionBytes : 0)
-            + (budget.SessionBytes / 32)
+            + MemoryShares.Sessions.FreedAhead.Of(budget.SessionBytes)
             - budget.Accounts.Where(static account => account.IsClosing).Sum(static account => account.SessionBytes);
         foreach (MemoryAccount account in Expendable())
         {
@@ -99,11 +99,11 @@ internal sealed class SessionShare(MemoryBudget budget)
     private IEnumerable<MemoryAccount> Expendable()
     {
         List<MemoryAccount> candidates = [];
-        long kept = 0, newAnonymous = 0;
+        long kept = 0, newAnonymous = 0, usersMax = MemoryShares.Sessions.OldestUsers.Of(budget.SessionBytes);
         foreach (MemoryAccount account in budget.Accounts.Where(static account => !account.IsClosing))
         {
             if (account is { IsTrusted: true, HasSessions: true } && (_waiting.Count == 0
-                || kept + account.SessionBytes <= (kept == 0 ? ConnectionLimit : budget.SessionBytes / 2)))
+                || kept + account.SessionBytes <= (kept == 0 ? ConnectionLimit : usersMax)))
                 kept += account.SessionBytes;
             else if (budget.Time.GetElapsedTime(account.AdmittedAt) >= s_grace)
                 candidates.Add(account);
@@ -111,7 +111,7 @@ internal sealed class SessionShare(MemoryBudget budget)
                 newAnonymous += account.SessionBytes;
         }
         // Unauthenticated connections replace each other once they have some room.
-        if (newAnonymous >= budget.SessionBytes / 8)
+        if (newAnonymous >= MemoryShares.Sessions.Newcomers.Of(budget.SessionBytes))
             candidates.RemoveAll(static account => account.IsTrusted);
         candidates.Reverse();
         return candidates.OrderBy(static account => (account.IsTrusted ? 2L : 0) + (account.HasSessions ? 1 : 0));

@@ -25,7 +25,8 @@ internal sealed class LargeResponse : IBufferWriter<byte>
     public static async Task SendAsync(GrpcCall call, IMessage message, int size, IBufferWriter<byte> destination)
     {
         MemoryReservation memory = call.Memory;
-        long section = Math.Min(size, Math.Max(2 << 20, memory.Account.Budget.DataBytes / 4));
+        long sectionMax = MemoryShares.Data.ResponseSection.Of(memory.Account.Budget.DataBytes);
+        long section = Math.Min(size, Math.Max(2 << 20, sectionMax));
         memory.IsPacedByClient = true;
         // Most handlers have reserved this before they built the message.
         memory.Charge(Math.Max(0, size + section - memory.Bytes));

@@ -26,7 +26,7 @@ internal sealed class ConnectionMemory(IMemoryPoolFactory<byte> small) : IMemory
 
     // A small heap gives at most 1/128 of its size.
     private readonly long _blocksMax =
-        Math.Min(LargeBlocksMax, BoundedArrayPool.HeapLimit / 128 / LargeBlockBytes);
+        Math.Min(LargeBlocksMax, MemoryShares.Heap.PooledBlocks.Of(BoundedArrayPool.HeapLimit) / LargeBlockBytes);
 
     private readonly Lock _gate = new();
     private readonly Block[] _free = new Block[LargeBlocksMax];

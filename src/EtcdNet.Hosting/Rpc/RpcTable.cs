@@ -123,7 +123,7 @@ internal sealed class RpcTable(CallGate gate, MemoryBudget memory)
     private TxnRequest? RejectHugeTxn(in ReadOnlySequence<byte> message)
     {
         const int BytesPerMessage = 128;
-        long messagesMax = memory.DataBytes / 4 / BytesPerMessage;
+        long messagesMax = MemoryShares.Data.ParsedMessages.Of(memory.DataBytes) / BytesPerMessage;
         if (message.Length / 2 <= messagesMax)
             return null;
         byte[] copy = BoundedArrayPool.Instance.Rent((int)message.Length);

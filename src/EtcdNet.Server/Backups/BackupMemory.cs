@@ -16,8 +16,8 @@ internal sealed class BackupMemory(MemoryReservation reservation)
     public static BackupMemory Unlimited { get; } = new(new MemoryReservation(MemoryBudget.Unlimited.Internal));
 
     /// <summary>The approximate maximum size of a new log file, which is in memory up to three times.</summary>
-    public int LogFileBytes =>
-        (int)Math.Clamp(reservation.Account.Budget.DataBytes / 16, LogFileBytesMin, LogFileBytesMax);
+    public int LogFileBytes => (int)Math.Clamp(
+        MemoryShares.Data.BackupLogFile.Of(reservation.Account.Budget.DataBytes), LogFileBytesMin, LogFileBytesMax);
 
     /// <summary>Waits for the given bytes and a read buffer, and holds them until the result is disposed.</summary>
     public async Task<IDisposable> HoldAsync(long bytes, CancellationToken cancellation)

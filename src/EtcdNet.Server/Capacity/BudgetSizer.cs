@@ -11,8 +11,6 @@ namespace EtcdNet.Server.Capacity;
 /// </summary>
 internal sealed class BudgetSizer : IDisposable
 {
-    // What even a small member needs: FASTER's pages and tables, the buffers of the WAL and the store, and metrics.
-    private const long FixedBytes = 48 << 20;
     private const long ConfiguredBytesMin = 8 << 20;
 
     private static readonly TimeSpan s_interval = TimeSpan.FromSeconds(1);
@@ -36,7 +34,8 @@ internal sealed class BudgetSizer : IDisposable
                 return configured < 0 ? unlimited : Math.Clamp(configured, ConfiguredBytesMin, unlimited);
             (long heap, long state) = (MemorySizing.SoftLimitOf(options), stateBytes());
             // The size of an incoming state is unknown, and it can be much larger than that of an outdated member.
-            return SizeOf(heap, snapshots.IsInProgress ? state + Math.Max(state, heap / 4) : state);
+            long incoming = Math.Max(state, MemoryShares.Heap.IncomingStateMin.Of(heap));
+            return SizeOf(heap, snapshots.IsInProgress ? state + incoming : state);
         }
     }
 
@@ -55,5 +54,6 @@ internal sealed class BudgetSizer : IDisposable
     public void Dispose() => _timer.Dispose();
 
     // The minimum lets clients delete keys from a member whose state exceeds the default quota.
-    private static long SizeOf(long heap, long state) => Math.Max(heap / 8, (heap - FixedBytes - state) / 2);
+    private static long SizeOf(long heap, long state) =>
+        Math.Max(MemoryShares.Heap.BudgetMin.Of(heap), (heap - MemoryShares.Heap.FixedBytes - state) / 2);
 }

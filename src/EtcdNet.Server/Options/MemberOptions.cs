@@ -1,3 +1,4 @@
+using EtcdNet.Memory;
 using EtcdNet.Server.Auth;
 using EtcdNet.Server.Backups;
 using EtcdNet.Server.Consensus;
@@ -212,7 +213,9 @@ public sealed record MemberOptions
     /// previous values, or a range sorted by value. The default is 1/8 of the available memory, so that several fit at
     /// once, but at least 32 MiB (about twenty of the largest values) and at most 1 GiB.
     /// </summary>
-    public long ResponseBytesMax { get; init; } = Math.Clamp(GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 8, 32L << 20, MvccStore.DefaultResponseBytesMax);
+    public long ResponseBytesMax { get; init; } = Math.Clamp(
+        MemoryShares.Heap.Response.Of(GC.GetGCMemoryInfo().TotalAvailableMemoryBytes),
+        32L << 20, MvccStore.DefaultResponseBytesMax);
 
     /// <summary>
     /// The auth token settings (<c>--auth-token</c>, <c>--auth-token-ttl</c>). Must be the same on every member.

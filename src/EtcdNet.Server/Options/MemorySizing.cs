@@ -1,3 +1,4 @@
+using EtcdNet.Memory;
 using EtcdNet.Server.Consensus;
 
 namespace EtcdNet.Server.Options;
@@ -5,22 +6,12 @@ namespace EtcdNet.Server.Options;
 /// <summary>Fits the memory quota and the buffers for log entries to the heap limit of the process.</summary>
 internal static class MemorySizing
 {
-    // The part of the heap that the default memory quota leaves for the store's buffer, log entries, connections,
-    // watchers and responses: 1/4 of the heap or 48 MiB, whichever is more, but at most half.
-    private const long ReserveBytesMin = 48L << 20;
-    private const int ReserveShare = 4;
-
-    // Entries that are kept for lagging followers may take 1/16 of the heap.
-    private const int CatchUpShare = 16;
-
-    // The WAL may grow by 1/32 of the heap between checkpoints. A restart loads all entries after the last checkpoint,
-    // and small entries take several times their WAL size in memory.
-    private const int ReplayShare = 32;
+    // The WAL may grow by a share of the heap between checkpoints. A restart loads all entries after the last
+    // checkpoint, and small entries take several times their WAL size in memory.
     private const long ReplayBytesMin = 2L << 20;
 
-    // Unapplied entries may take 1/6 of the heap, but there is room for at least four of the largest requests. From
+    // Unapplied entries may take a share of the heap, but there is room for at least four of the largest requests. From
     // 1 GiB on, etcd's own limits suffice.
-    private const int EntryShare = 6;
     private const int RequestsMin = 4;
     private const long EntryBytesMax = 1L << 30;
 
@@ -36,7 +27,9 @@ internal static class MemorySizing
         if (options.MemoryQuotaBytes != 0)
             return options.MemoryQuotaBytes;
         long heap = options.HeapLimit();
-        return heap - Math.Min(heap / 2, Math.Max(ReserveBytesMin, heap / ReserveShare));
+        // The rest is for the store's buffer, log entries, connections, watchers and responses.
+        long rest = Math.Max(MemoryShares.Heap.FixedBytes, MemoryShares.Heap.OutsideQuota.Of(heap));
+        return heap - Math.Min(heap / 2, rest);
     }
 
     /// <summary>Returns the heap size that the budget and the buffers should fit in.</summary>
@@ -46,15 +39,17 @@ internal static class MemorySizing
     public static MemberOptions Fit(MemberOptions options)
     {
         long heap = SoftLimitOf(options);
-        long entryBytes = Math.Max(heap / EntryShare, (long)RequestsMin * options.Proposals.RequestBytesMax);
+        long entryBytes = Math.Max(
+            MemoryShares.Heap.UnappliedEntries.Of(heap), (long)RequestsMin * options.Proposals.RequestBytesMax);
         return options with
         {
             Entries = options.Entries ?? (entryBytes < EntryBytesMax ? new EntryLimits(entryBytes) : EntryLimits.None),
             Store = heap < SmallHeapBytes
                 ? options.Store with { MemoryBits = options.Store.PageBits + 1 }
                 : options.Store,
-            CatchUpBytes = Math.Min(options.CatchUpBytes, heap / CatchUpShare),
-            CheckpointAfterBytes = Math.Min(options.CheckpointAfterBytes, Math.Max(ReplayBytesMin, heap / ReplayShare)),
+            CatchUpBytes = Math.Min(options.CatchUpBytes, MemoryShares.Heap.CatchUpEntries.Of(heap)),
+            CheckpointAfterBytes = Math.Min(
+                options.CheckpointAfterBytes, Math.Max(ReplayBytesMin, MemoryShares.Heap.ReplayedEntries.Of(heap))),
         };
     }
 }

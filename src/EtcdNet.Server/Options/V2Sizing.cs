@@ -1,3 +1,4 @@
+using EtcdNet.Memory;
 using EtcdNet.StateMachine.V2;
 
 namespace EtcdNet.Server.Options;
@@ -8,8 +9,6 @@ namespace EtcdNet.Server.Options;
 /// </summary>
 internal static class V2Sizing
 {
-    private const int StoreShare = 64;
-    private const int HistoryShare = 128;
     private const long FullHeapBytes = 2L << 30;
 
     // Per byte of JSON: UTF-16 text (2), the saved store, three earlier checkpoints, a new one and its manifest.
@@ -20,20 +19,22 @@ internal static class V2Sizing
     /// <param name="v3Bytes">The part of the memory quota that the v3 store uses.</param>
     public static long StoreBytes(MemberOptions options, long v3Bytes) =>
         // Only half of the free quota is available, so that v2 writes cannot raise the NOSPACE alarm.
-        (Heap(options) / StoreShare) + (Math.Max(0, MemorySizing.QuotaOf(options) - v3Bytes) / 2 / Copies);
+        GuaranteedBytes(options) + (Math.Max(0, MemorySizing.QuotaOf(options) - v3Bytes) / 2 / Copies);
 
     /// <summary>
     /// Returns the part of the memory quota that the store uses. A store that was filled with a larger heap counts no
     /// more than a full one, so that it does not raise the alarm either.
     /// </summary>
     public static long QuotaBytesOf(V2State v2, MemberOptions options) => !v2.IsUsed ? 0
-        : Copies * Math.Max(0, Math.Min(v2.Store.SizeInBytes, StoreBytes(options, 0)) - (Heap(options) / StoreShare));
+        : Copies * Math.Max(0, Math.Min(v2.Store.SizeInBytes, StoreBytes(options, 0)) - GuaranteedBytes(options));
 
     /// <summary>Returns the size in JSON of the events to keep.</summary>
-    public static long HistoryBytes(MemberOptions options) => Heap(options) / HistoryShare;
+    public static long HistoryBytes(MemberOptions options) => MemoryShares.Heap.V2History.Of(Heap(options));
 
     /// <summary>Estimates the memory of the store during a checkpoint.</summary>
     public static long MemoryOf(V2State v2) => v2.IsUsed ? Copies * v2.Store.SizeWithHistoryInBytes : 0;
+
+    private static long GuaranteedBytes(MemberOptions options) => MemoryShares.Heap.V2Store.Of(Heap(options));
 
     // Without a memory budget, only the fixed limits apply.
     private static long Heap(MemberOptions options) =>

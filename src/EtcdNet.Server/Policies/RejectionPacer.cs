@@ -17,9 +17,6 @@ internal sealed class RejectionPacer(MemoryBudget memory, TimeProvider time)
     /// <summary>The approximate memory of a small call.</summary>
     public const long CallBytes = 4 << 10;
 
-    // Delayed calls keep their reservations, so their requests may take only this fraction of the memory budget.
-    private const int BudgetDivisor = 16;
-
     private long _heldBytes;
 
     /// <summary>Waits, but ends early enough that the client receives the rejection before its deadline.</summary>
@@ -36,7 +33,8 @@ internal sealed class RejectionPacer(MemoryBudget memory, TimeProvider time)
     /// <summary>Counts a delayed request until <see cref="Release"/>. Returns false if there is no room.</summary>
     public bool TryHold(long bytes)
     {
-        if (Interlocked.Add(ref _heldBytes, bytes) <= memory.DataBytes / BudgetDivisor)
+        // Delayed calls keep their reservations, so their requests may take only a fraction of the memory budget.
+        if (Interlocked.Add(ref _heldBytes, bytes) <= MemoryShares.Data.DelayedRejections.Of(memory.DataBytes))
             return true;
         Release(bytes);
         return false;

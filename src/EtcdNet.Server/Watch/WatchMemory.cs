@@ -23,31 +23,36 @@ internal sealed class WatchMemory(MemoryBudget budget, WatchOptions options, Tim
     /// turn, so they may overdraw the budget slightly. They leave room for the largest reservation, because a stream
     /// holds its queue while it waits for one.
     /// </summary>
-    public long Room => Math.Min((budget.DataBytes / 3) - Volatile.Read(ref _live), Free + (budget.DataBytes / 16));
+    public long Room => Math.Min(
+        MemoryShares.Data.LiveEvents.Of(budget.DataBytes) - Volatile.Read(ref _live),
+        Free + MemoryShares.Data.LiveOverdraft.Of(budget.DataBytes));
 
     /// <summary>
     /// The part of <see cref="Room"/> for cached previous values. They do not count toward the limit of a queue, so
     /// a stalled stream could otherwise take all room.
     /// </summary>
-    public long RoomToGrow => Math.Min(Room, (budget.DataBytes / 8) - Volatile.Read(ref _grown));
+    public long RoomToGrow => Math.Min(Room, BufferShare - Volatile.Read(ref _grown));
 
     /// <summary>Whether there is enough memory to read ahead.</summary>
-    public bool HasSpare => Free >= budget.DataBytes / 2;
+    public bool HasSpare => Free >= MemoryShares.Data.Spare.Of(budget.DataBytes);
 
     /// <summary>The limit on the events that the applier creates at a time.</summary>
-    public long AppliedBytesMax => budget.DataBytes / 4;
+    public long AppliedBytesMax => MemoryShares.Data.AppliedEvents.Of(budget.DataBytes);
 
     /// <summary>The size of a queue or cache. A larger one would not be faster.</summary>
-    public long BufferBytes => Math.Min(budget.DataBytes / 8, 16 << 20);
+    public long BufferBytes => Math.Min(BufferShare, 16 << 20);
 
     /// <summary>The most matches between one revision's events and distinct ranges. Each takes 16 bytes.</summary>
-    public long MatchesMax => budget.DataBytes / 8 / 16;
+    public long MatchesMax => BufferShare / 16;
 
     /// <summary>The history that a stream collects before it sends a response.</summary>
-    public long GatheredBytesMax => Math.Min(budget.DataBytes / 8, 64 << 20);
+    public long GatheredBytesMax => Math.Min(BufferShare, 64 << 20);
 
     /// <summary>The limit on a history cursor, and on a revision that is read into memory as a whole.</summary>
-    public long ReadBytesMax => budget.DataBytes / 4 / (options.HistoryReadersMax + SharedHistoryCache.IdleCursorsMax);
+    public long ReadBytesMax => MemoryShares.Data.HistoryReaders.Of(budget.DataBytes)
+        / (options.HistoryReadersMax + SharedHistoryCache.IdleCursorsMax);
+
+    private long BufferShare => MemoryShares.Data.WatchBuffer.Of(budget.DataBytes);
 
     private long Free => budget.DataBytes - budget.Reserved - budget.Buffered;
 

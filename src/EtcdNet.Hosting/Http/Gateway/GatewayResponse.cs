@@ -130,7 +130,8 @@ internal sealed class GatewayResponse(GatewayExchange exchange, MemoryReservatio
         bool canSplit = exchange.Framing != BodyFraming.None;
         // Some clients, such as python-etcd3gw, parse each HTTP/1.1 chunk of a stream as one message.
         bool avoidsSplit = !canSplit || (_isStream && exchange.Framing == BodyFraming.Chunks);
-        long unsplitMax = Math.Clamp(memory.Account.Budget.DataBytes / 2, PartBytes, 1 << 30);
+        long unsplitMax =
+            Math.Clamp(MemoryShares.Data.JsonResponse.Of(memory.Account.Budget.DataBytes), PartBytes, 1 << 30);
         long bytes = Math.Min(
             Math.Max(messageBytes, json.Written.Length) * 3 / 2,
             avoidsSplit && messageBytes < unsplitMax ? unsplitMax : PartBytes);
