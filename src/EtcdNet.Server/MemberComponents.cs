@@ -87,7 +87,7 @@ internal sealed class MemberComponents : IDisposable
             simple.Remember(new TokenPersistence(kept, machine.ConsistentIndex, () => machine.Auth.View.Revision));
         machine.Auth.Observer = _tokens as IAuthObserver;
         Serving = new MemberServing(core, storage.History, machine);
-        Guard = MakeGuard(machine, core);
+        Guard = MakeGuard(machine);
         Memory.RequiresVerification = () => Guard.IsOn;
         Keys = new KeyInspector(machine, core, Guard);
         _passwords = new Passwords(options.BcryptCost);
@@ -244,11 +244,12 @@ internal sealed class MemberComponents : IDisposable
         return quota;
     }
 
-    private AuthGuard MakeGuard(StateMachine.StateMachine machine, MemberCore core) =>
+    private AuthGuard MakeGuard(StateMachine.StateMachine machine) =>
         new(machine.Auth, machine.Leases, _tokens)
         {
             IsJoining = () => Serving.IsJoining,
-            CatchUp = cancellation => Serving.IsCurrent && Guard.IsOn ? default : core.Reads.WaitAsync(cancellation),
+            MayBeOutdated = () => Serving.MayBeOutdated,
+            CatchUp = cancellation => Serving.IsCurrent && Guard.IsOn ? default : Serving.CatchUpAsync(cancellation),
         };
 
     private MemberServices MakeServices(

@@ -75,7 +75,7 @@ public sealed class RunningMember : IAsyncDisposable, ICoreOwner
         storage.WriteFailed = _threads.Fail;
         _parts = new MemberComponents(
             options, storage, _core, OnRemoved, result => Checkpointed?.Invoke(result), time, log, _stopping.Token);
-        V2 = new V2Service(storage.Machine, _core, _parts.V2StoreBytes, _stopping.Token);
+        V2 = new V2Service(storage.Machine, _core, _parts.Serving, _parts.V2StoreBytes, _stopping.Token);
         Sponsor = new JoinSponsor(_core, storage.Machine.Members, options, time, log);
     }
 

@@ -20,6 +20,9 @@ public sealed class AuthGuard(AuthStore store, LeaseStore leases, ITokenProvider
     /// <summary>Returns whether the member has never caught up, so that its auth state means nothing.</summary>
     internal Func<bool> IsJoining { get; init; } = static () => false;
 
+    /// <summary>Returns whether the member may have missed the enabling of authentication.</summary>
+    internal Func<bool> MayBeOutdated { get; init; } = static () => false;
+
     /// <summary>Catches up with the cluster, unless the member is known to have authentication enabled.</summary>
     internal Func<CancellationToken, ValueTask> CatchUp { get; init; } = static _ => default;
 
@@ -68,18 +71,8 @@ public sealed class AuthGuard(AuthStore store, LeaseStore leases, ITokenProvider
     /// </summary>
     public async ValueTask<Caller> RequireAdminForChangeAsync(CallContext call)
     {
-        while (true)
-        {
-            try
-            {
-                await CatchUp(call.Cancellation).ConfigureAwait(false);
-                return await RequireAdminAsync(call).ConfigureAwait(false);
-            }
-            catch (EtcdException error) when (error.Message == EtcdError.LeaderChanged.Message)
-            {
-                // The change itself would have waited for the new leader.
-            }
-        }
+        await CatchUp(call.Cancellation).ConfigureAwait(false);
+        return await RequireAdminAsync(call).ConfigureAwait(false);
     }
 
     /// <summary>
@@ -134,6 +127,9 @@ public sealed class AuthGuard(AuthStore store, LeaseStore leases, ITokenProvider
     /// <inheritdoc/>
     public async ValueTask StampAsync(CallContext context, InternalRaftRequest request)
     {
+        // As in etcd, members apply a grant, or the revocation of a lease without keys, for any caller.
+        if (!IsOn && MayBeOutdated())
+            await CatchUp(context.Cancellation).ConfigureAwait(false);
         if (!IsOn)
             return;
         AuthorizationResult admission = await AdmitAsync(context).ConfigureAwait(false);

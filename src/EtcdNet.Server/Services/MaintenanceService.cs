@@ -148,6 +148,8 @@ public sealed class MaintenanceService
     {
         await _guard.RequireAdminAsync(call).ConfigureAwait(false);
         await _reads.WaitAsync(call.Cancellation).ConfigureAwait(false);
+        // The entries that were applied meanwhile may have enabled authentication.
+        await _guard.RequireAdminAsync(call).ConfigureAwait(false);
         await ReserveForHashAsync(call).ConfigureAwait(false);
         // Hashing reads all keys, so do not run it on the calling thread.
         await Task.Yield();

@@ -1,5 +1,6 @@
 using EtcdNet.Protocol;
 using EtcdNet.Server.Consensus;
+using EtcdNet.Server.Consensus.Proposals;
 using EtcdNet.Server.Consensus.Stalls;
 using EtcdNet.Server.History;
 using EtcdNet.StateMachine.Errors;
@@ -18,11 +19,13 @@ public sealed class MemberServing
     private readonly MemberProgress _progress;
     private readonly MemberHistory _history;
     private readonly StateMachine.StateMachine _machine;
+    private readonly IReadIndexGate _reads;
     private readonly bool _isRestored;
 
     internal MemberServing(MemberCore core, MemberHistory history, StateMachine.StateMachine machine)
     {
         (_consensus, _progress, _history, _machine) = (core.State, core.Progress, history, machine);
+        _reads = core.Reads;
         // A restored member has the auth state of its backup, although no member has started with that data.
         _isRestored = machine.Store.CurrentRevision > 1
             && machine.Members.Members.All(static member => member.ClientUrls.Count == 0);
@@ -53,6 +56,9 @@ public sealed class MemberServing
         }
     }
 
+    /// <summary>Whether the member has a reason to believe that it has missed entries, such as an auth change.</summary>
+    public bool MayBeOutdated => !IsCurrent || (State & (ServingState.Leaderless | ServingState.Impaired)) != 0;
+
     internal bool IsCurrent => _history.IsCurrent;
 
     // A member's client URLs reach its state through the log, after every entry that preceded its first start. A
@@ -66,4 +72,25 @@ public sealed class MemberServing
         (state & ServingState.Diverged) != 0 ? Divergence.Error
         : (state & ServingState.KeptOut) != 0 ? KeptOutError
         : null;
+
+    /// <summary>
+    /// Waits until the member has all acknowledged writes. Call it before authorizing a change that is not authorized
+    /// again when it is applied.
+    /// </summary>
+    /// <exception cref="EtcdException">The request timeout has passed, or the member stops.</exception>
+    public async ValueTask CatchUpAsync(CancellationToken cancellation)
+    {
+        while (true)
+        {
+            try
+            {
+                await _reads.WaitAsync(cancellation).ConfigureAwait(false);
+                return;
+            }
+            catch (EtcdException error) when (error.Message == EtcdError.LeaderChanged.Message)
+            {
+                // The change itself would have waited for the new leader.
+            }
+        }
+    }
 }

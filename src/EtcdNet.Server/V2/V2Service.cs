@@ -5,6 +5,7 @@ using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Server.Consensus;
 using EtcdNet.Server.Consensus.Peers;
 using EtcdNet.Server.Consensus.Proposals;
+using EtcdNet.Server.Serving;
 using EtcdNet.StateMachine.Errors;
 using EtcdNet.StateMachine.V2;
 using Google.Protobuf;
@@ -21,12 +22,16 @@ public sealed class V2Service
     private long _reservedBytes;
 
     internal V2Service(
-        StateMachine.StateMachine machine, MemberCore core, Func<long> storeBytes, CancellationToken stopping)
+        StateMachine.StateMachine machine, MemberCore core, MemberServing serving, Func<long> storeBytes,
+        CancellationToken stopping)
     {
-        (_machine, _core, _storeBytes, Stopping) = (machine, core, storeBytes, stopping);
+        (_machine, _core, Serving, _storeBytes, Stopping) = (machine, core, serving, storeBytes, stopping);
         _readiness = new V2Readiness(
             core.State.MemberId, machine.V2, machine.Members, core.Proposer, core.Reads, () => core.Client);
     }
+
+    /// <summary>Tells callers whether the local users and roles are recent enough to authorize a write.</summary>
+    public MemberServing Serving { get; }
 
     /// <summary>The local store.</summary>
     public V2Store Store => _machine.V2.Store;

@@ -18,6 +18,7 @@ public sealed class UnknownAuthStateTests
         RunningMember leader = await world.LeaderAsync();
         RunningMember cut = world.Running.First(member => member != leader);
         await ClusterWorld.PutAsync(leader, "k", "v");
+        await leader.Services.Lease.LeaseGrantAsync(new LeaseGrantRequest { ID = 1, TTL = 3600 }, new CallContext());
         world.Network.Cut(cut.Status.Current.MemberId);
         await world.UntilAsync(() => cut.Status.Current.Leader == 0, "the loss of the leader");
         var anonymous = new CallContext();
@@ -35,6 +36,9 @@ public sealed class UnknownAuthStateTests
             cut.Services.Kv.CompactAsync(new CompactionRequest { Revision = 2 }, anonymous).AsTask(),
             cut.Services.Maintenance.AlarmAsync(alarm, anonymous).AsTask(),
             cut.Services.Cluster.MemberUpdateAsync(update, anonymous).AsTask(),
+            cut.Services.Maintenance.HashKvAsync(new HashKVRequest(), anonymous).AsTask(),
+            cut.Services.Lease.LeaseGrantAsync(new LeaseGrantRequest { TTL = 60 }, anonymous).AsTask(),
+            cut.Services.Lease.LeaseRevokeAsync(new LeaseRevokeRequest { ID = 1 }, anonymous).AsTask(),
         ];
         world.Network.Heal();
 

@@ -46,6 +46,8 @@ internal sealed class KeysEndpoint(
             V2Form form = await V2Form.ReadAsync(context, _bodyBytesMax).ConfigureAwait(false);
             (Request request, bool omitsNodes) =
                 KeyRequestParser.Parse(context.Request.Method, key, form, time.GetUtcNow());
+            if (request.Method is not ("GET" or "HEAD") && service.Serving.MayBeOutdated)
+                await service.Serving.CatchUpAsync(context.RequestAborted).ConfigureAwait(false);
             (V2KeyAccess access, V2User? user) =
                 await authorizer.KeyAccessAsync(context, key, request.Recursive).ConfigureAwait(false);
             using V2Admission admission = await authorizer

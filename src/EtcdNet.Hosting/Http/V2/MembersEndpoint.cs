@@ -43,7 +43,7 @@ internal sealed class MembersEndpoint(
                 return;
             }
             // A partitioned member may not know them either.
-            await member.Reads.WaitAsync(context.RequestAborted).ConfigureAwait(false);
+            await member.Serving.CatchUpAsync(context.RequestAborted).ConfigureAwait(false);
             if (await authorizer.HasRootAccessAsync(context).ConfigureAwait(false))
                 call = await credentials.AuthorizeAsync(context).ConfigureAwait(false);
             if (call is null)

@@ -114,6 +114,8 @@ internal sealed class V2AuthEndpoints
             context.Response.Headers.Allow = methods;
             return new Reply(StatusCodes.Status405MethodNotAllowed, "Method Not Allowed\n", IsText: true);
         }
+        if (context.Request.Method != "GET")
+            await _service.Serving.CatchUpAsync(context.RequestAborted).ConfigureAwait(false);
         if (!isPublic && !await _authorizer.HasRootAccessAsync(context).ConfigureAwait(false))
             throw new V2AuthException(StatusCodes.Status401Unauthorized, "Insufficient credentials");
         context.Response.Headers["X-Etcd-Cluster-Id"] = _clusterId().ToString("x");
