@@ -48,6 +48,7 @@ var daemon = new Daemon(options, log)
 {
     HeapLimit = () => heap.Bytes,
     SoftHeapLimit = () => heap.SoftBytes,
+    ProcessMemory = ProcFile.AnonymousBytes,
     ImportObserver = new ImportProgress(options, environment),
     Ready = () => ReadySummary.Print(options, log),
 };

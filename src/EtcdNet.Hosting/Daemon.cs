@@ -51,6 +51,9 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
     /// <inheritdoc cref="MemberOptions.SoftHeapLimit"/>
     public Func<long>? SoftHeapLimit { get; init; }
 
+    /// <inheritdoc cref="MemberOptions.ProcessMemory"/>
+    public Func<long?>? ProcessMemory { get; init; }
+
     /// <summary>The cause of a nonzero exit code.</summary>
     public Exception? Failure { get; private set; }
 
@@ -317,6 +320,7 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
             ImportObserver = ImportObserver,
             HeapLimit = HeapLimit ?? settings.HeapLimit,
             SoftHeapLimit = SoftHeapLimit,
+            ProcessMemory = ProcessMemory ?? settings.ProcessMemory,
             ProposalDropped = serverLog.Limits.ReportDroppedProposal,
         };
         EtcdImporter.RunIfDue(settings, FileDisk.Create, TimeProvider.System, serverLog.Logger, owner.Token);

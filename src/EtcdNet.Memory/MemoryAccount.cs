@@ -58,6 +58,9 @@ public sealed class MemoryAccount : IDisposable
 
     internal bool IsClosing { get; private set; }
 
+    /// <summary>The number of streams that have had a watcher and are still open.</summary>
+    internal int WatchStreams { get; set; }
+
     /// <summary>The reserved bytes that wait for the client.</summary>
     internal long PacedBytes { get; set; }
 
@@ -105,6 +108,16 @@ public sealed class MemoryAccount : IDisposable
         Interlocked.Decrement(ref _essentialSessions);
         AddSession(-bytes);
     }
+
+    /// <summary>
+    /// Keeps the connection from being closed for newer ones until <see cref="EndWatching"/>, because many clients
+    /// cannot resume a watch.
+    /// </summary>
+    /// <returns>False if that would leave no room for new connections.</returns>
+    public bool TryBeginWatching() => Budget.Sessions.TryBeginWatching(this);
+
+    /// <summary>Ends a <see cref="TryBeginWatching"/>.</summary>
+    public void EndWatching() => Budget.Sessions.EndWatching(this);
 
     /// <summary>Counts bytes that enter the transport's buffers or, if negative, leave them.</summary>
     public void AddBuffered(long bytes)

@@ -15,7 +15,8 @@ public enum Shortage
 
 /// <summary>
 /// Bounds the memory of all work in flight. One half is for sessions, which last as long as a client wants, and the
-/// other for data, which is released as requests finish. Sessions can therefore never block all data. Thread-safe.
+/// other for data, which is released as requests finish. Sessions can therefore never block all data. They may borrow
+/// further memory that the process does not use. Thread-safe.
 /// </summary>
 public sealed class MemoryBudget
 {
@@ -28,11 +29,14 @@ public sealed class MemoryBudget
     private readonly long[] _shortages = new long[(int)Shortage.ClosedConnection + 1];
     private ITimer? _timer;
     private long _bytes;
+    private long _dataBytes;
+    private long _sessionBytes;
 
     /// <summary>Creates a budget of the given size.</summary>
     public MemoryBudget(long bytes, TimeProvider time)
     {
-        (_bytes, Time) = (bytes, time);
+        Time = time;
+        Resize(bytes);
         Sessions = new SessionShare(this);
         Data = new DataShare(this);
         Internal = new MemoryAccount(this, connectionBytes: 0, abort: null) { IsVerified = true };
@@ -41,14 +45,14 @@ public sealed class MemoryBudget
     /// <summary>A budget that always has room, for work that must not be limited.</summary>
     public static MemoryBudget Unlimited { get; } = new(1L << 56, TimeProvider.System);
 
-    /// <summary>The size of the budget.</summary>
+    /// <summary>The size of the budget without borrowed memory.</summary>
     public long Bytes => Volatile.Read(ref _bytes);
 
     /// <summary>The part for reservations and the transports' buffers.</summary>
-    public long DataBytes => Bytes / 2;
+    public long DataBytes => Volatile.Read(ref _dataBytes);
 
     /// <summary>The part for connections, open calls and watchers.</summary>
-    public long SessionBytes => Bytes / 2;
+    public long SessionBytes => Volatile.Read(ref _sessionBytes);
 
     /// <summary>The bytes that connections, open calls and watchers use.</summary>
     public long UsedBySessions => Sessions.Used;
@@ -86,7 +90,22 @@ public sealed class MemoryBudget
     public long CountOf(Shortage shortage) => Volatile.Read(ref _shortages[(int)shortage]);
 
     /// <summary>Changes the size. Work that was already admitted continues.</summary>
-    public void Resize(long bytes) => Volatile.Write(ref _bytes, bytes);
+    /// <param name="bytes">The size of both halves.</param>
+    /// <param name="loanBytes">What sessions may use beyond their half.</param>
+    /// <param name="withheldBytes">What data must leave unused of its half.</param>
+    public void Resize(long bytes, long loanBytes = 0, long withheldBytes = 0)
+    {
+        Volatile.Write(ref _bytes, bytes);
+        Volatile.Write(ref _dataBytes, (bytes / 2) - withheldBytes);
+        Volatile.Write(ref _sessionBytes, (bytes / 2) + loanBytes);
+    }
+
+    /// <summary>Closes connections until the sessions fit their part. Only for a process that lacks memory.</summary>
+    public void ReclaimSessions()
+    {
+        lock (Gate)
+            Sessions.Reclaim();
+    }
 
     /// <summary>Admits a connection. If there is no room, it waits until other connections were closed.</summary>
     /// <param name="connectionBytes">The memory of the connection itself.</param>

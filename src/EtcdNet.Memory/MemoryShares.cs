@@ -18,6 +18,10 @@ public static class MemoryShares
 
         public static readonly Share OutsideQuota = new(1, 4);
         public static readonly Share BudgetMin = new(1, 8);
+
+        /// <summary>Sessions may borrow memory while the whole process uses less than this.</summary>
+        public static readonly Share ProcessWithLoan = new(3, 4);
+
         public static readonly Share IncomingStateMin = new(1, 4);
         public static readonly Share UnappliedEntries = new(1, 6);
         public static readonly Share CatchUpEntries = new(1, 16);
@@ -33,7 +37,7 @@ public static class MemoryShares
     public static class Sessions
     {
         public static readonly Share Connections = new(7, 8);
-        public static readonly Share OldestUsers = new(1, 2);
+        public static readonly Share OldestUsers = new(3, 4);
         public static readonly Share Newcomers = new(1, 8);
         public static readonly Share FreedAhead = new(1, 32);
     }

@@ -2,7 +2,7 @@ namespace EtcdNet.Memory;
 
 /// <summary>
 /// The part of the budget for connections, open calls and watchers. A new connection may be a health check, so it is
-/// never refused: other connections are closed to make room.
+/// never refused. Connections with watchers keep their place and leave some room, in which the others take turns.
 /// </summary>
 internal sealed class SessionShare(MemoryBudget budget)
 {
@@ -11,12 +11,20 @@ internal sealed class SessionShare(MemoryBudget budget)
 
     private readonly List<(MemoryAccount Account, TaskCompletionSource Admitted)> _waiting = [];
     private long _used;
+
+    // The memory of the connections without watchers, excluding their calls.
+    private long _unwatched;
     private volatile bool _hasRejectedUser;
 
     public long Used => Volatile.Read(ref _used);
 
     // Connections leave room for their calls.
     private long ConnectionLimit => MemoryShares.Sessions.Connections.Of(budget.SessionBytes);
+
+    private long NewcomerBytes => MemoryShares.Sessions.Newcomers.Of(budget.SessionBytes);
+
+    private long ClosingBytes =>
+        budget.Accounts.Where(static account => account.IsClosing).Sum(static account => account.SessionBytes);
 
     public void Add(long bytes) => Interlocked.Add(ref _used, bytes);
 
@@ -29,14 +37,35 @@ internal sealed class SessionShare(MemoryBudget budget)
         bool isTrusted = account.IsTrusted;
         if (account.SessionBytes - account.ConnectionBytes <= (budget.SessionBytes - Used) * (isTrusted ? 4 : 1))
             return true;
-        budget.Report(Shortage.Rejected);
-        if (isTrusted && !_hasRejectedUser)
-        {
-            _hasRejectedUser = true;
-            lock (budget.Gate)
-                budget.ScheduleTick();
-        }
+        Reject(isTrusted);
         return false;
+    }
+
+    public bool TryBeginWatching(MemoryAccount account)
+    {
+        lock (budget.Gate)
+        {
+            if (account is { WatchStreams: 0, Node.List: not null })
+            {
+                if (Used - _unwatched + account.ConnectionBytes > ConnectionLimit)
+                {
+                    Reject(account.IsTrusted);
+                    return false;
+                }
+                _unwatched -= account.ConnectionBytes;
+            }
+            account.WatchStreams++;
+            return true;
+        }
+    }
+
+    public void EndWatching(MemoryAccount account)
+    {
+        lock (budget.Gate)
+        {
+            if (--account.WatchStreams == 0 && account.Node.List is not null)
+                _unwatched += account.ConnectionBytes;
+        }
     }
 
     public Task AdmitAsync(MemoryAccount account)
@@ -66,6 +95,8 @@ internal sealed class SessionShare(MemoryBudget budget)
             }
             budget.Accounts.Remove(account.Node);
             Add(-account.ConnectionBytes);
+            if (account.WatchStreams == 0)
+                _unwatched -= account.ConnectionBytes;
             AdmitWaiting();
         }
     }
@@ -80,27 +111,53 @@ internal sealed class SessionShare(MemoryBudget budget)
             return;
         _hasRejectedUser = false;
         // Free more than one connection needs, because others are probably in the listener's backlog.
-        long excess = Used - ConnectionLimit + (_waiting.Count > 0 ? _waiting[0].Account.ConnectionBytes : 0)
-            + MemoryShares.Sessions.FreedAhead.Of(budget.SessionBytes)
-            - budget.Accounts.Where(static account => account.IsClosing).Sum(static account => account.SessionBytes);
-        foreach (MemoryAccount account in Expendable())
+        long next = _waiting.Count > 0 ? _waiting[0].Account.ConnectionBytes : 0;
+        Close(Expendable(), Used - ConnectionLimit + next + MemoryShares.Sessions.FreedAhead.Of(budget.SessionBytes));
+    }
+
+    /// <summary>Closes connections of any kind if the share has shrunk. Requires the budget's lock.</summary>
+    public void Reclaim()
+    {
+        if (Used - budget.SessionBytes - NewcomerBytes is > 0 and var excess)
+            Close([.. budget.Accounts.Where(static account => !account.IsClosing)], excess);
+    }
+
+    private void Reject(bool isTrusted)
+    {
+        budget.Report(Shortage.Rejected);
+        if (!isTrusted || _hasRejectedUser)
+            return;
+        _hasRejectedUser = true;
+        lock (budget.Gate)
+            budget.ScheduleTick();
+    }
+
+    /// <summary>Frees bytes: unauthenticated before authenticated, idle before active, and new before old.</summary>
+    private void Close(List<MemoryAccount> oldestFirst, long bytes)
+    {
+        bytes -= ClosingBytes;
+        oldestFirst.Reverse();
+        foreach (MemoryAccount account in oldestFirst.OrderBy(static one => (one.IsTrusted, one.HasSessions)))
         {
-            if (excess <= 0)
+            if (bytes <= 0)
                 break;
-            excess -= account.SessionBytes;
+            bytes -= account.SessionBytes;
             account.Close();
         }
     }
 
     /// <summary>
-    /// Returns the connections that may be closed: unauthenticated before authenticated, idle before active, and new
-    /// before old. The oldest active users keep half of the share, so a flood cannot displace them.
+    /// Returns the connections that may be closed for a new one. Users with watchers stay. So do the oldest other
+    /// active users, as long as they leave room for new connections.
     /// </summary>
-    private IEnumerable<MemoryAccount> Expendable()
+    private List<MemoryAccount> Expendable()
     {
         List<MemoryAccount> candidates = [];
-        long kept = 0, newAnonymous = 0, usersMax = MemoryShares.Sessions.OldestUsers.Of(budget.SessionBytes);
-        foreach (MemoryAccount account in budget.Accounts.Where(static account => !account.IsClosing))
+        ILookup<bool, MemoryAccount> byWatching = budget.Accounts.Where(static account => !account.IsClosing)
+            .ToLookup(static account => account is { IsTrusted: true, WatchStreams: > 0 });
+        long kept = byWatching[true].Sum(static account => account.SessionBytes);
+        long newAnonymous = 0, usersMax = MemoryShares.Sessions.OldestUsers.Of(budget.SessionBytes);
+        foreach (MemoryAccount account in byWatching[false])
         {
             if (account is { IsTrusted: true, HasSessions: true } && (_waiting.Count == 0
                 || kept + account.SessionBytes <= (kept == 0 ? ConnectionLimit : usersMax)))
@@ -111,19 +168,20 @@ internal sealed class SessionShare(MemoryBudget budget)
                 newAnonymous += account.SessionBytes;
         }
         // Unauthenticated connections replace each other once they have some room.
-        if (newAnonymous >= MemoryShares.Sessions.Newcomers.Of(budget.SessionBytes))
+        if (newAnonymous >= NewcomerBytes)
             candidates.RemoveAll(static account => account.IsTrusted);
-        candidates.Reverse();
-        return candidates.OrderBy(static account => (account.IsTrusted ? 2L : 0) + (account.HasSessions ? 1 : 0));
+        return candidates;
     }
 
     private void AdmitWaiting()
     {
         while (_waiting is [var (account, admitted), ..]
-            && (Used + account.ConnectionBytes <= ConnectionLimit || budget.Accounts.Count == 0))
+            && (Used + account.ConnectionBytes <= ConnectionLimit || _unwatched == 0
+                || _unwatched + account.ConnectionBytes <= NewcomerBytes))
         {
             _waiting.RemoveAt(0);
             Add(account.ConnectionBytes);
+            _unwatched += account.ConnectionBytes;
             account.AdmittedAt = budget.Time.GetTimestamp();
             budget.Accounts.AddLast(account.Node);
             admitted.SetResult();

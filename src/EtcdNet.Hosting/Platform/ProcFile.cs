@@ -43,6 +43,16 @@ public static class ProcFile
     public static double ResidentBytes() =>
         OperatingSystem.IsLinux() ? Stat(FieldResidentPages) * Environment.SystemPageSize : Environment.WorkingSet;
 
+    /// <summary>Resident memory without mapped files, in bytes, or null if it cannot be read.</summary>
+    public static long? AnonymousBytes()
+    {
+        if (!OperatingSystem.IsLinux())
+            return Environment.WorkingSet;
+        return Lines("/proc/self/statm").FirstOrDefault()?.Split(' ') is [_, var resident, var files, ..]
+            ? (long)(Number(resident) - Number(files)) * Environment.SystemPageSize
+            : null;
+    }
+
     /// <summary>The user and system CPU time of all threads, in seconds.</summary>
     public static double CpuSeconds() => OperatingSystem.IsLinux()
         ? (Stat(FieldUserTicks) + Stat(FieldUserTicks + 1)) / TicksPerSecond

@@ -7,7 +7,8 @@ namespace EtcdNet.Server.Capacity;
 
 /// <summary>
 /// Keeps the memory budget at half of the heap that the stored state and the member's own buffers leave free. The other
-/// half is for Raft, pools, overdrafts and garbage.
+/// half is for Raft, pools, overdrafts and garbage. While the process really uses little memory, sessions may grow to
+/// twice their part.
 /// </summary>
 internal sealed class BudgetSizer : IDisposable
 {
@@ -15,6 +16,9 @@ internal sealed class BudgetSizer : IDisposable
 
     private static readonly TimeSpan s_interval = TimeSpan.FromSeconds(1);
 
+    private readonly MemberOptions _options;
+    private readonly Func<long> _stateBytes;
+    private readonly IncomingSnapshots _snapshots;
     private readonly ITimer _timer;
 
     /// <param name="options">The heap limit, and the size that overrides it.</param>
@@ -23,20 +27,11 @@ internal sealed class BudgetSizer : IDisposable
     /// <param name="time">The clock.</param>
     public BudgetSizer(MemberOptions options, Func<long> stateBytes, IncomingSnapshots snapshots, TimeProvider time)
     {
-        Budget = new MemoryBudget(Size(), time);
-        _timer = time.CreateTimer(_ => Budget.Resize(Size()), null, s_interval, s_interval);
-        snapshots.Beginning = () => Budget.Resize(Size());
-
-        long Size()
-        {
-            long unlimited = MemoryBudget.Unlimited.Bytes;
-            if (options.MemoryBudgetBytes is not 0 and var configured)
-                return configured < 0 ? unlimited : Math.Clamp(configured, ConfiguredBytesMin, unlimited);
-            (long heap, long state) = (MemorySizing.SoftLimitOf(options), stateBytes());
-            // The size of an incoming state is unknown, and it can be much larger than that of an outdated member.
-            long incoming = Math.Max(state, MemoryShares.Heap.IncomingStateMin.Of(heap));
-            return SizeOf(heap, snapshots.IsInProgress ? state + incoming : state);
-        }
+        (_options, _stateBytes, _snapshots) = (options, stateBytes, snapshots);
+        Budget = new MemoryBudget(0, time);
+        Resize();
+        _timer = time.CreateTimer(_ => Resize(), null, s_interval, s_interval);
+        snapshots.Beginning = Resize;
     }
 
     public MemoryBudget Budget { get; }
@@ -53,7 +48,31 @@ internal sealed class BudgetSizer : IDisposable
 
     public void Dispose() => _timer.Dispose();
 
-    // The minimum lets clients delete keys from a member whose state exceeds the default quota.
-    private static long SizeOf(long heap, long state) =>
-        Math.Max(MemoryShares.Heap.BudgetMin.Of(heap), (heap - MemoryShares.Heap.FixedBytes - state) / 2);
+    private void Resize()
+    {
+        long unlimited = MemoryBudget.Unlimited.Bytes;
+        if (_options.MemoryBudgetBytes is not 0 and var configured)
+        {
+            Budget.Resize(configured < 0 ? unlimited : Math.Clamp(configured, ConfiguredBytesMin, unlimited));
+            return;
+        }
+        (long heap, long state) = (MemorySizing.SoftLimitOf(_options), _stateBytes());
+        // The size of an incoming state is unknown, and it can be much larger than that of an outdated member.
+        if (_snapshots.IsInProgress)
+            state += Math.Max(state, MemoryShares.Heap.IncomingStateMin.Of(heap));
+        // The minimum lets clients delete keys from a member whose state exceeds the default quota.
+        long min = MemoryShares.Heap.BudgetMin.Of(heap);
+        long free = (heap - MemoryShares.Heap.FixedBytes - state) / 2;
+        long bytes = Math.Max(min, free);
+
+        // The memory of TLS is outside the heap, and with a larger loan it would not fit beside a full heap.
+        long loanMax = Math.Max(0, free - (bytes / 2));
+        long borrowed = Budget.UsedBySessions - (bytes / 2);
+        long? process = _options.ProcessMemory();
+        long loan = process is { } used ? borrowed + MemoryShares.Heap.ProcessWithLoan.Of(heap) - used : 0;
+        // Data takes about twice its size with the garbage that it leaves, so it gives up half of what is borrowed.
+        Budget.Resize(bytes, Math.Clamp(loan, 0, loanMax), Math.Clamp(borrowed / 2, 0, (bytes - min) / 2));
+        if (process > heap)
+            Budget.ReclaimSessions();
+    }
 }

@@ -10,6 +10,9 @@ internal static class BudgetMetrics
     {
         registry.GaugeFrom(
             "etcdnet_memory_budget_bytes", "Memory for connections and work in flight.", () => budget.Bytes);
+        registry.GaugeFrom(
+            "etcdnet_memory_budget_session_limit_bytes", "Memory that connections, open calls and watchers may use.",
+            () => budget.SessionBytes);
         Gauge used = registry.Factory().CreateGauge(
             "etcdnet_memory_budget_used_bytes", "The used part of the memory budget.", ["use"]);
         registry.AddBeforeCollectCallback(() =>

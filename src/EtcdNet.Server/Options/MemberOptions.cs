@@ -159,6 +159,9 @@ public sealed record MemberOptions
     /// <summary>Returns a lower heap size for the budget and the buffers, but not for quotas; may be null.</summary>
     public Func<long>? SoftHeapLimit { get; init; }
 
+    /// <summary>Returns the resident memory of the process without mapped files, or null if it is unknown.</summary>
+    public Func<long?> ProcessMemory { get; init; } = static () => null;
+
     /// <summary>Called when a limit drops the proposals of another member. It must not block.</summary>
     public Action? ProposalDropped { get; init; }
 

@@ -25,6 +25,7 @@ internal sealed class StreamMemory(MemoryAccount account, bool countsSessions)
     private long _held;
     private long _reported;
     private bool _isDelayed;
+    private bool _isWatching;
 
     public MemoryAccount Account => account;
 
@@ -39,6 +40,15 @@ internal sealed class StreamMemory(MemoryAccount account, bool countsSessions)
     {
         if (!TryAddSession(bytes))
             throw new MemoryBudgetException();
+    }
+
+    /// <summary>Counts a watcher until <see cref="RemoveSession"/>. Requires the lock of the hub.</summary>
+    /// <exception cref="MemoryBudgetException">There is no room.</exception>
+    public void AddWatcher(WatchRange range)
+    {
+        if (countsSessions && !_isWatching)
+            _isWatching = account.TryBeginWatching() ? true : throw new MemoryBudgetException();
+        AddSession(SizeOf(range));
     }
 
     public bool TryAddSession(long bytes)
@@ -81,6 +91,8 @@ internal sealed class StreamMemory(MemoryAccount account, bool countsSessions)
     {
         RemoveSession(Volatile.Read(ref _sessions));
         AddHeld(-Held);
+        if (Interlocked.Exchange(ref _isWatching, false))
+            account.EndWatching();
     }
 
     private void ReportUnderLock()

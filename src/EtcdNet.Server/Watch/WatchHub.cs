@@ -188,7 +188,7 @@ public sealed partial class WatchHub : IWatchSink
             // watcher too.
             if (admission is { } by && _auth?.View is { } now && !ReferenceEquals(by.Auth, now) && WatchAuthorization.Refusal(by.Auth, now, by.Caller.Name, requested.Range) is { } refusal)
                 throw refusal;
-            stream.Memory.AddSession(StreamMemory.SizeOf(requested.Range));
+            stream.Memory.AddWatcher(requested.Range);
             stream.User = admission?.Caller.Name;
             Interlocked.Increment(ref _watchers); // before draining the inbox; see Publish
             DeliverUnderLock();

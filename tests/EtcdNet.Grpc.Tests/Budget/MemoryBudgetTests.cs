@@ -197,10 +197,64 @@ public sealed class MemoryBudgetTests
         Pass(1);
         Assert.Equal(0, Closed);
         Pass(10);
-        Assert.Equal(2, Closed);
-        await Task.WhenAll(_aborted[open[2]], _aborted[open[6]]);
+        Assert.Equal(1, Closed);
+        await _aborted[open[2]];
         open[2].Dispose();
         await next.InTimeAsync();
+    }
+
+    [Theory]
+    [InlineData(32)]
+    [InlineData(16)]
+    public async Task Connections_with_watchers_stay_while_new_ones_take_turns(int laterMebibytes)
+    {
+        MemoryAccount[] watching = [.. Enumerable.Range(0, 14).Select(_ => Open(bytes: MiB))];
+        Assert.All(watching, static account => Assert.True(account.TryBeginWatching() && account.TryAddSession(1000)));
+        _budget.Resize(laterMebibytes * MiB);
+        MemoryAccount newcomer = Open(bytes: MiB);
+        Assert.False(newcomer.TryBeginWatching());
+        Assert.True(newcomer.TryAddSession(1000));
+        Assert.True(watching[0].TryBeginWatching());
+
+        Task<MemoryAccount> next = _budget.OpenAccountAsync(2 * MiB, static () => { }, default).AsTask();
+        Pass(10);
+
+        Assert.Equal(1, Closed);
+        await _aborted[newcomer];
+        newcomer.Dispose();
+        await next.InTimeAsync();
+    }
+
+    [Fact]
+    public void A_watch_that_ends_makes_room_for_another()
+    {
+        MemoryAccount first = Open(bytes: 14 * MiB);
+        Assert.True(first.TryBeginWatching());
+        MemoryAccount second = Open(bytes: MiB);
+        Assert.False(second.TryBeginWatching());
+        first.EndWatching();
+        Assert.True(second.TryBeginWatching());
+        second.Dispose();
+        second.EndWatching();
+        Assert.True(first.TryBeginWatching());
+    }
+
+    [Fact]
+    public async Task A_process_that_lacks_memory_closes_the_newest_connections_that_have_borrowed_it()
+    {
+        _budget.Resize(32 * MiB, loanBytes: 16 * MiB);
+        MemoryAccount[] open = [.. Enumerable.Range(0, 10).Select(_ => Open(bytes: 2 * MiB))];
+        Assert.All(open, static account => Assert.True(account.TryBeginWatching()));
+        _budget.ReclaimSessions();
+        _budget.Resize(32 * MiB);
+        Pass(10);
+        Assert.Equal(0, Closed);
+
+        _budget.ReclaimSessions();
+        _budget.ReclaimSessions();
+
+        Assert.Equal(1, Closed);
+        await _aborted[open[^1]];
     }
 
     [Fact]
