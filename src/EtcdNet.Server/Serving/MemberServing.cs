@@ -56,7 +56,7 @@ public sealed class MemberServing
         }
     }
 
-    /// <summary>Whether the member has a reason to believe that it has missed entries, such as an auth change.</summary>
+    /// <summary>Whether the member is likely to have missed entries, such as an auth change.</summary>
     public bool MayBeOutdated => !IsCurrent || (State & (ServingState.Leaderless | ServingState.Impaired)) != 0;
 
     internal bool IsCurrent => _history.IsCurrent;

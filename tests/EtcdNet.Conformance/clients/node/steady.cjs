@@ -1,9 +1,13 @@
-// A client that keeps one watch and one lease. SteadyClient.cs describes its commands.
+// A client that keeps one watch and one lease: addresses, password. SteadyScript.cs describes its commands.
 const readline = require('readline');
 const { Etcd3 } = require('etcd3');
 
 (async () => {
-  const client = new Etcd3({ hosts: `http://${process.argv[2]}` });
+  const [addresses, password] = process.argv.slice(2);
+  const client = new Etcd3({
+    hosts: addresses.split(',').map((address) => `http://${address}`),
+    auth: password ? { username: 'root', password } : undefined,
+  });
   const lease = client.lease(600, { autoKeepAlive: false });
   await lease.grant();
   const watcher = await client.watch().key('idle').create();

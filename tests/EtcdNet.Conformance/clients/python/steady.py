@@ -1,23 +1,59 @@
-"""A client that keeps one watch and one lease: library, address. SteadyClient.cs describes its commands."""
+"""A client that keeps a watch and a lease: library, addresses, password. SteadyScript.cs describes its commands."""
 import sys
 import threading
 
-library, address = sys.argv[1:]
-host, port = address.split(":")
-if library == "etcd3":
-    import etcd3
-    client = etcd3.client(host=host, port=int(port), timeout=60)
-else:
-    from etcd3gw.client import Etcd3Client
-    client = Etcd3Client(host=host, port=int(port), timeout=60, api_path="/v3/")
-lease = client.lease(600)
-events, cancel = client.watch("idle")
+library, addresses, password = sys.argv[1:]
+host, port = addresses.split(",")[0].split(":")
 seen = threading.Event()
 
 
-def follow():
+def follow(events):
     for _ in events:
         seen.set()
+
+
+def calls_of(client):
+    lease = client.lease(600)
+    events, _ = client.watch("idle")
+    threading.Thread(target=follow, args=(events,), daemon=True).start()
+
+    def renew():
+        assert lease.refresh() not in (None, [], -1)
+
+    return {"put": lambda: client.put(library, "v"), "get": lambda: client.get(library), "renew": renew}
+
+
+def etcd3_calls():
+    import etcd3
+    login = {"user": "root", "password": password} if password else {}
+    return calls_of(etcd3.client(host=host, port=int(port), timeout=60, **login))
+
+
+def etcd3gw_calls():
+    from etcd3gw.client import Etcd3Client
+    client = Etcd3Client(host=host, port=int(port), timeout=60, api_path="/v3/")
+    if password:
+        login = client.post(client.get_url("/auth/authenticate"), json={"name": "root", "password": password})
+        client.session.headers["Authorization"] = login["token"]
+    return calls_of(client)
+
+
+def patroni_calls():
+    """Patroni's own access to etcd, without PostgreSQL. It replaces a lost watch."""
+    from patroni.dcs.etcd3 import Etcd3
+    login = {"username": "root", "password": password} if password else {}
+    store = Etcd3({
+        "hosts": addresses.split(","), "use_proxies": True, "scope": "steady", "name": "one",
+        "ttl": 600, "loop_wait": 1, "retry_timeout": 30, **login,
+    })
+    seen.set()
+
+    def lead():
+        store.get_cluster()
+        assert store.attempt_to_acquire_leader()
+        assert store.delete_cluster()
+
+    return {"lead": lead}
 
 
 def failures(calls):
@@ -38,10 +74,9 @@ def failures(calls):
     return " ".join(failed)
 
 
-threading.Thread(target=follow, daemon=True).start()
+calls = {"etcd3": etcd3_calls, "etcd3gw": etcd3gw_calls, "patroni": patroni_calls}[library]()
 for command in sys.stdin:
     if command.strip() == "call":
-        calls = {"put": lambda: client.put(library, "v"), "get": lambda: client.get(library), "renew": lease.refresh}
         print("failed:", failures(calls), flush=True)
     else:
         print("failed:", "" if seen.wait(30) else "watch", flush=True)

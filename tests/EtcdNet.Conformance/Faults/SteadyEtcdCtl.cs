@@ -1,0 +1,44 @@
+using EtcdNet.Testing.Processes;
+
+namespace EtcdNet.Conformance.Faults;
+
+/// <summary>The Go client, as one etcdctl that keeps watching and a new one for each call.</summary>
+internal sealed class SteadyEtcdCtl : SteadyClient
+{
+    private readonly string _program = ServerTarget.Oracle.Tool("etcdctl");
+    private readonly string[] _flags;
+    private readonly Command _watch;
+
+    public SteadyEtcdCtl(ClientAccess access)
+        : base("etcdctl")
+    {
+        _flags = ["--endpoints", string.Join(',', access.Endpoints), "--dial-timeout=60s", "--command-timeout=60s"];
+        if (access.Password is not null)
+            _flags = [.. _flags, $"--user=root:{access.Password}"];
+        _watch = Command.Start(_program, [.. _flags, "watch", "idle"]);
+    }
+
+    public override async Task<IEnumerable<string>> CallAsync()
+    {
+        string[][] calls = [["put", "etcdctl", "v"], ["get", "etcdctl"]];
+        CommandResult[] results = await Task.WhenAll(
+            calls.Select(call => Command.RunAsync(_program, [.. _flags, .. call], limit: RoundLimit)));
+        return calls.Where((_, i) => results[i].ExitCode != 0).Select(static call => call[0]);
+    }
+
+    public override async Task<IEnumerable<string>> WatchAsync()
+    {
+        try
+        {
+            while (await _watch.ReadLineAsync(EventLimit) != "PUT")
+                continue;
+            return [];
+        }
+        catch (Exception error) when (error is TimeoutException or InvalidOperationException)
+        {
+            return ["watch"];
+        }
+    }
+
+    public override ValueTask DisposeAsync() => _watch.DisposeAsync();
+}
