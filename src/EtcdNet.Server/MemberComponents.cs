@@ -238,7 +238,7 @@ internal sealed class MemberComponents : IDisposable
     {
         var quota = new MemoryQuota(() => machine.Store.Footprint, () => MemorySizing.QuotaOf(options), log)
         {
-            V2Estimate = v3BytesMin => V2Sizing.QuotaBytesOf(machine.V2, options, v3BytesMin),
+            V2Bytes = () => V2Sizing.QuotaBytesOf(machine.V2, options),
         };
         quota.WarnWhenNearlyFull();
         return quota;

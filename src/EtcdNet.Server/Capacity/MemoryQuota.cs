@@ -40,31 +40,18 @@ internal sealed class MemoryQuota(Func<StoreFootprint> footprint, Func<long> byt
 
     private readonly ILogger _log = log.ForContext<MemoryQuota>();
     private int _hasWarned;
-    private long _v3BytesMin = long.MaxValue;
 
     /// <summary>The limit in bytes; negative for no limit.</summary>
     public long Bytes => bytes();
 
     /// <summary>The estimated peak memory for the current state.</summary>
-    public long UsedBytes
-    {
-        get
-        {
-            long v3 = V3Bytes;
-            // The next call repairs a lost update.
-            if (v3 < _v3BytesMin)
-                _v3BytesMin = v3;
-            return v3 + V2Estimate(_v3BytesMin);
-        }
-    }
+    public long UsedBytes => V3Bytes + V2Bytes();
 
     /// <summary>The part of <see cref="UsedBytes"/> for keys, revisions and leases.</summary>
     public long V3Bytes => Estimate(footprint());
 
-    /// <summary>
-    /// Returns the part of <see cref="UsedBytes"/> for a large v2 store, given the lowest <see cref="V3Bytes"/> so far.
-    /// </summary>
-    public Func<long, long> V2Estimate { get; init; } = static _ => 0;
+    /// <summary>Returns the part of <see cref="UsedBytes"/> for a large v2 store.</summary>
+    public Func<long> V2Bytes { get; init; } = static () => 0;
 
     /// <summary>The used fraction of the quota, or 0 for an unlimited quota.</summary>
     public double UsedFraction => Bytes is >= 0 and var limit ? (double)UsedBytes / limit : 0;
@@ -92,6 +79,6 @@ internal sealed class MemoryQuota(Func<StoreFootprint> footprint, Func<long> byt
         StoreFootprint state = footprint();
         return $"{state.Keys} keys, {state.Revisions} revisions and {state.Leases} leases need up to "
             + $"{Estimate(state)} bytes of a memory quota of {Bytes}"
-            + (V2Estimate(_v3BytesMin) is > 0 and var v2 ? $", and the v2 store needs {v2}" : "");
+            + (V2Bytes() is > 0 and var v2 ? $", and the v2 store needs {v2}" : "");
     }
 }

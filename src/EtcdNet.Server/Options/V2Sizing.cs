@@ -25,12 +25,8 @@ internal static class V2Sizing
     /// Returns the part of the memory quota that the store uses. A store that was filled with a larger heap counts no
     /// more than a full one, so that it does not raise the alarm either.
     /// </summary>
-    /// <param name="v2">The store.</param>
-    /// <param name="options">The heap limit and the memory quota.</param>
-    /// <param name="v3BytesMin">The least that the v3 store has used since the start.</param>
-    public static long QuotaBytesOf(V2State v2, MemberOptions options, long v3BytesMin) => !v2.IsUsed ? 0
-        : Copies * Math.Max(
-            0, Math.Min(v2.Store.SizeInBytes, StoreBytes(options, v3BytesMin)) - GuaranteedBytes(options));
+    public static long QuotaBytesOf(V2State v2, MemberOptions options) => !v2.IsUsed ? 0
+        : Copies * Math.Max(0, Math.Min(v2.Store.SizeInBytes, StoreBytes(options, 0)) - GuaranteedBytes(options));
 
     /// <summary>Returns the size in JSON of the events to keep.</summary>
     public static long HistoryBytes(MemberOptions options) => MemoryShares.Heap.V2History.Of(Heap(options));
