@@ -30,6 +30,9 @@ internal sealed class ConsensusState(ulong memberId, ulong clusterId) : IConsens
 
     public ulong Leader => _leadership.Leader;
 
+    /// <summary>An object that is replaced whenever the term changes, or a leader is lost or found.</summary>
+    public object LeaderEpoch => _leadership;
+
     public ulong CommitIndex => Volatile.Read(ref _commit);
 
     public ulong AppliedIndex => Volatile.Read(ref _applied);

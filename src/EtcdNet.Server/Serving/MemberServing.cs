@@ -20,12 +20,17 @@ public sealed class MemberServing
     private readonly MemberHistory _history;
     private readonly StateMachine.StateMachine _machine;
     private readonly IReadIndexGate _reads;
+    private readonly TimeSpan _requestTimeout;
+    private readonly TimeProvider _time;
     private readonly bool _isRestored;
+    private volatile object? _caughtUpEpoch;
 
-    internal MemberServing(MemberCore core, MemberHistory history, StateMachine.StateMachine machine)
+    internal MemberServing(
+        MemberCore core, MemberHistory history, StateMachine.StateMachine machine, TimeSpan requestTimeout,
+        TimeProvider time)
     {
         (_consensus, _progress, _history, _machine) = (core.State, core.Progress, history, machine);
-        _reads = core.Reads;
+        (_reads, _requestTimeout, _time) = (core.Reads, requestTimeout, time);
         // A restored member has the auth state of its backup, although no member has started with that data.
         _isRestored = machine.Store.CurrentRevision > 1
             && machine.Members.Members.All(static member => member.ClientUrls.Count == 0);
@@ -56,8 +61,12 @@ public sealed class MemberServing
         }
     }
 
-    /// <summary>Whether the member is likely to have missed entries, such as an auth change.</summary>
-    public bool MayBeOutdated => !IsCurrent || (State & (ServingState.Leaderless | ServingState.Impaired)) != 0;
+    /// <summary>
+    /// Whether the member may have missed entries, such as an auth change: it is impaired, or
+    /// <see cref="CatchUpAsync"/> has not completed since it started or last lost its leader.
+    /// </summary>
+    public bool MayBeOutdated =>
+        _progress.Impairment != Impairment.None || !ReferenceEquals(_caughtUpEpoch, _consensus.LeaderEpoch);
 
     internal bool IsCurrent => _history.IsCurrent;
 
@@ -80,12 +89,20 @@ public sealed class MemberServing
     /// <exception cref="EtcdException">The request timeout has passed, or the member stops.</exception>
     public async ValueTask CatchUpAsync(CancellationToken cancellation)
     {
+        using var timeout = new CancellationTokenSource(_requestTimeout, _time);
+        using var either = CancellationTokenSource.CreateLinkedTokenSource(cancellation, timeout.Token);
         while (true)
         {
             try
             {
-                await _reads.WaitAsync(cancellation).ConfigureAwait(false);
+                object epoch = _consensus.LeaderEpoch;
+                await _reads.WaitAsync(either.Token).ConfigureAwait(false);
+                _caughtUpEpoch = epoch;
                 return;
+            }
+            catch (OperationCanceledException) when (!cancellation.IsCancellationRequested)
+            {
+                throw EtcdError.Timeout.ToException();
             }
             catch (EtcdException error) when (error.Message == EtcdError.LeaderChanged.Message)
             {

@@ -50,6 +50,24 @@ public sealed class UnknownAuthStateTests
     }
 
     [Fact]
+    public async Task A_follower_that_finds_its_leader_again_is_outdated_until_it_has_caught_up()
+    {
+        await using var world = new ClusterWorld(3) { RequestTimeout = TimeSpan.FromMinutes(5) };
+        await world.StartAllAsync();
+        RunningMember leader = await world.LeaderAsync();
+        RunningMember cut = world.Running.First(member => member != leader);
+        await cut.Serving.CatchUpAsync(default);
+        world.Network.Cut(cut.Status.Current.MemberId);
+        await world.UntilAsync(() => cut.Status.Current.Leader == 0, "the loss of the leader");
+        world.Network.Heal();
+        await world.UntilAsync(() => cut.Serving.State == ServingState.None, "the recovery");
+
+        Assert.True(cut.Serving.MayBeOutdated);
+        await cut.Serving.CatchUpAsync(default);
+        Assert.False(cut.Serving.MayBeOutdated);
+    }
+
+    [Fact]
     public async Task A_member_has_no_anonymous_administrators_until_it_has_caught_up_once()
     {
         await using var world = new ClusterWorld(2);
