@@ -17,6 +17,7 @@ public sealed class MemoryAccount : IDisposable
 
     private readonly Action? _abort;
     private long _sessions;
+    private long _watchers;
     private int _essentialSessions;
     private long _buffered;
     private long _shared;
@@ -42,6 +43,9 @@ public sealed class MemoryAccount : IDisposable
 
     /// <summary>What closing the connection would free in the <see cref="SessionShare"/>.</summary>
     internal long SessionBytes => ConnectionBytes + InSteps(Volatile.Read(ref _sessions));
+
+    /// <summary>The part of <see cref="SessionBytes"/> for watch streams.</summary>
+    internal long WatcherBytes => InSteps(Volatile.Read(ref _watchers));
 
     internal long Buffered => InSteps(Volatile.Read(ref _buffered));
 
@@ -77,7 +81,7 @@ public sealed class MemoryAccount : IDisposable
     /// <returns>False if there is no room. Waiting would need the same memory.</returns>
     public bool TryAddSession(long bytes)
     {
-        if (AddSession(bytes) == 0 || Budget.Sessions.Permits(this))
+        if (AddSession(bytes) == 0 || Budget.Sessions.Permits(this, isWatch: false))
             return true;
         AddSession(-bytes);
         return false;
@@ -85,6 +89,18 @@ public sealed class MemoryAccount : IDisposable
 
     /// <summary>Ends a <see cref="TryAddSession"/>.</summary>
     public void RemoveSession(long bytes) => AddSession(-bytes);
+
+    /// <summary>Like <see cref="TryAddSession"/>, for a watch stream. It cannot take the room kept for calls.</summary>
+    public bool TryAddWatch(long bytes)
+    {
+        if (AddWatch(bytes) == 0 || Budget.Sessions.Permits(this, isWatch: true))
+            return true;
+        AddWatch(-bytes);
+        return false;
+    }
+
+    /// <summary>Ends a <see cref="TryAddWatch"/>.</summary>
+    public void RemoveWatch(long bytes) => AddWatch(-bytes);
 
     /// <summary>
     /// Like <see cref="TryAddSession"/>, for lease renewals and health checks: the first few always have room.
@@ -155,6 +171,14 @@ public sealed class MemoryAccount : IDisposable
     }
 
     private static long InSteps(long bytes) => Math.Max(bytes, 0) & -StepBytes;
+
+    private long AddWatch(long bytes)
+    {
+        long total = Interlocked.Add(ref _watchers, bytes);
+        if (InSteps(total) - InSteps(total - bytes) is not 0 and var change)
+            Budget.Sessions.AddWatching(change);
+        return AddSession(bytes);
+    }
 
     /// <summary>Returns the change of the budget's total.</summary>
     private long AddSession(long bytes)

@@ -100,11 +100,11 @@ public sealed class MemoryBudget
         Volatile.Write(ref _sessionBytes, (bytes / 2) + loanBytes);
     }
 
-    /// <summary>Closes connections until the sessions fit their part. Only for a process that lacks memory.</summary>
-    public void ReclaimSessions()
+    /// <summary>Closes connections until the sessions fit in a size. Only for a process that lacks memory.</summary>
+    public void ReclaimSessions(long bytes)
     {
         lock (Gate)
-            Sessions.Reclaim();
+            Sessions.Reclaim(bytes);
     }
 
     /// <summary>Admits a connection. If there is no room, it waits until other connections were closed.</summary>

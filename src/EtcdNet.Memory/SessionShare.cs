@@ -14,12 +14,18 @@ internal sealed class SessionShare(MemoryBudget budget)
 
     // The memory of the connections without watchers, excluding their calls.
     private long _unwatched;
+
+    // The memory of the other connections and of their watchers.
+    private long _watching;
     private volatile bool _hasRejectedUser;
 
     public long Used => Volatile.Read(ref _used);
 
     // Connections leave room for their calls.
     private long ConnectionLimit => MemoryShares.Sessions.Connections.Of(budget.SessionBytes);
+
+    // Watchers stay when the share shrinks, so their excess must not count against calls.
+    private long WatchingExcess => Math.Max(0, Volatile.Read(ref _watching) - ConnectionLimit);
 
     private long NewcomerBytes => MemoryShares.Sessions.Newcomers.Of(budget.SessionBytes);
 
@@ -28,16 +34,26 @@ internal sealed class SessionShare(MemoryBudget budget)
 
     public void Add(long bytes) => Interlocked.Add(ref _used, bytes);
 
+    public void AddWatching(long bytes) => Interlocked.Add(ref _watching, bytes);
+
     /// <summary>
     /// Returns whether an account may keep a session that it has just added. Its limit is a multiple of the free space,
     /// so large accounts are rejected while small ones still have room.
     /// </summary>
-    public bool Permits(MemoryAccount account)
+    public bool Permits(MemoryAccount account, bool isWatch)
     {
         bool isTrusted = account.IsTrusted;
-        if (account.SessionBytes - account.ConnectionBytes <= (budget.SessionBytes - Used) * (isTrusted ? 4 : 1))
+        long held = account.SessionBytes - account.ConnectionBytes - (isWatch ? 0 : account.WatcherBytes);
+        long free = budget.SessionBytes - Used + (isWatch ? 0 : WatchingExcess);
+        if (held <= free * (isTrusted ? 4 : 1))
             return true;
-        Reject(isTrusted);
+        budget.Report(Shortage.Rejected);
+        if (isTrusted && !_hasRejectedUser)
+        {
+            _hasRejectedUser = true;
+            lock (budget.Gate)
+                budget.ScheduleTick();
+        }
         return false;
     }
 
@@ -49,10 +65,11 @@ internal sealed class SessionShare(MemoryBudget budget)
             {
                 if (Used - _unwatched + account.ConnectionBytes > ConnectionLimit)
                 {
-                    Reject(account.IsTrusted);
+                    budget.Report(Shortage.Rejected);
                     return false;
                 }
                 _unwatched -= account.ConnectionBytes;
+                AddWatching(account.ConnectionBytes);
             }
             account.WatchStreams++;
             return true;
@@ -63,8 +80,10 @@ internal sealed class SessionShare(MemoryBudget budget)
     {
         lock (budget.Gate)
         {
-            if (--account.WatchStreams == 0 && account.Node.List is not null)
-                _unwatched += account.ConnectionBytes;
+            if (--account.WatchStreams > 0 || account.Node.List is null)
+                return;
+            _unwatched += account.ConnectionBytes;
+            AddWatching(-account.ConnectionBytes);
         }
     }
 
@@ -97,6 +116,8 @@ internal sealed class SessionShare(MemoryBudget budget)
             Add(-account.ConnectionBytes);
             if (account.WatchStreams == 0)
                 _unwatched -= account.ConnectionBytes;
+            else
+                AddWatching(-account.ConnectionBytes);
             AdmitWaiting();
         }
     }
@@ -110,26 +131,18 @@ internal sealed class SessionShare(MemoryBudget budget)
         else if (!_hasRejectedUser)
             return;
         _hasRejectedUser = false;
+        long excess = Used - WatchingExcess - ConnectionLimit;
+        if (_waiting is [var (next, _), ..])
+            excess = Math.Min(excess, _unwatched - NewcomerBytes) + next.ConnectionBytes;
         // Free more than one connection needs, because others are probably in the listener's backlog.
-        long next = _waiting.Count > 0 ? _waiting[0].Account.ConnectionBytes : 0;
-        Close(Expendable(), Used - ConnectionLimit + next + MemoryShares.Sessions.FreedAhead.Of(budget.SessionBytes));
+        Close(Expendable(), excess + MemoryShares.Sessions.FreedAhead.Of(budget.SessionBytes));
     }
 
-    /// <summary>Closes connections of any kind if the share has shrunk. Requires the budget's lock.</summary>
-    public void Reclaim()
+    /// <summary>Closes connections of any kind until the rest fit in a size. Requires the budget's lock.</summary>
+    public void Reclaim(long bytes)
     {
-        if (Used - budget.SessionBytes - NewcomerBytes is > 0 and var excess)
+        if (Used - bytes - MemoryShares.Sessions.Newcomers.Of(bytes) is > 0 and var excess)
             Close([.. budget.Accounts.Where(static account => !account.IsClosing)], excess);
-    }
-
-    private void Reject(bool isTrusted)
-    {
-        budget.Report(Shortage.Rejected);
-        if (!isTrusted || _hasRejectedUser)
-            return;
-        _hasRejectedUser = true;
-        lock (budget.Gate)
-            budget.ScheduleTick();
     }
 
     /// <summary>Frees bytes: unauthenticated before authenticated, idle before active, and new before old.</summary>

@@ -58,11 +58,10 @@ internal sealed class BudgetSizer : IDisposable
         }
         (long heap, long state) = (MemorySizing.SoftLimitOf(_options), _stateBytes());
         // The size of an incoming state is unknown, and it can be much larger than that of an outdated member.
-        if (_snapshots.IsInProgress)
-            state += Math.Max(state, MemoryShares.Heap.IncomingStateMin.Of(heap));
+        long incoming = _snapshots.IsInProgress ? Math.Max(state, MemoryShares.Heap.IncomingStateMin.Of(heap)) : 0;
         // The minimum lets clients delete keys from a member whose state exceeds the default quota.
         long min = MemoryShares.Heap.BudgetMin.Of(heap);
-        long free = (heap - MemoryShares.Heap.FixedBytes - state) / 2;
+        long free = (heap - MemoryShares.Heap.FixedBytes - state - incoming) / 2;
         long bytes = Math.Max(min, free);
 
         // The memory of TLS is outside the heap, and with a larger loan it would not fit beside a full heap.
@@ -72,7 +71,8 @@ internal sealed class BudgetSizer : IDisposable
         long loan = process is { } used ? borrowed + MemoryShares.Heap.ProcessWithLoan.Of(heap) - used : 0;
         // Data takes about twice its size with the garbage that it leaves, so it gives up half of what is borrowed.
         Budget.Resize(bytes, Math.Clamp(loan, 0, loanMax), Math.Clamp(borrowed / 2, 0, (bytes - min) / 2));
+        // An incoming state is temporary, so it does not cost sessions their own half.
         if (process > heap)
-            Budget.ReclaimSessions();
+            Budget.ReclaimSessions(Math.Max(min, free + (incoming / 2)) / 2);
     }
 }

@@ -53,7 +53,7 @@ internal sealed class StreamMemory(MemoryAccount account, bool countsSessions)
 
     public bool TryAddSession(long bytes)
     {
-        if (countsSessions && !account.TryAddSession(bytes))
+        if (countsSessions && !account.TryAddWatch(bytes))
             return false;
         Interlocked.Add(ref _sessions, bytes);
         return true;
@@ -63,7 +63,7 @@ internal sealed class StreamMemory(MemoryAccount account, bool countsSessions)
     {
         Interlocked.Add(ref _sessions, -bytes);
         if (countsSessions)
-            account.RemoveSession(bytes);
+            account.RemoveWatch(bytes);
     }
 
     /// <summary>Changes <see cref="Held"/>. Small amounts do not reach the account.</summary>

@@ -226,6 +226,30 @@ public sealed class MemoryBudgetTests
     }
 
     [Fact]
+    public void Clients_that_watch_can_still_make_calls_when_the_loan_has_ended()
+    {
+        _budget.Resize(32 * MiB, loanBytes: 16 * MiB);
+        MemoryAccount client = Open();
+        Assert.True(client.TryBeginWatching() && client.TryAddWatch(20 * MiB));
+
+        _budget.Resize(32 * MiB);
+
+        Assert.Equal((false, true), (client.TryAddWatch(MiB), client.TryAddSession(MiB)));
+        Assert.False(client.TryAddSession(MiB));
+    }
+
+    [Fact]
+    public void A_waiting_connection_closes_only_as_many_others_as_it_needs()
+    {
+        Assert.True(Open(bytes: 14 * MiB).TryBeginWatching());
+        for (int i = 0; i < 4; i++)
+            Assert.True(Open(bytes: MiB / 2).TryAddEssentialSession(1000));
+        _ = _budget.OpenAccountAsync(MiB / 2, static () => { }, default).AsTask();
+        Pass(10);
+        Assert.Equal(2, Closed);
+    }
+
+    [Fact]
     public void A_watch_that_ends_makes_room_for_another()
     {
         MemoryAccount first = Open(bytes: 14 * MiB);
@@ -245,13 +269,12 @@ public sealed class MemoryBudgetTests
         _budget.Resize(32 * MiB, loanBytes: 16 * MiB);
         MemoryAccount[] open = [.. Enumerable.Range(0, 10).Select(_ => Open(bytes: 2 * MiB))];
         Assert.All(open, static account => Assert.True(account.TryBeginWatching()));
-        _budget.ReclaimSessions();
         _budget.Resize(32 * MiB);
         Pass(10);
         Assert.Equal(0, Closed);
 
-        _budget.ReclaimSessions();
-        _budget.ReclaimSessions();
+        _budget.ReclaimSessions(_budget.SessionBytes);
+        _budget.ReclaimSessions(_budget.SessionBytes);
 
         Assert.Equal(1, Closed);
         await _aborted[open[^1]];
