@@ -75,11 +75,7 @@ public sealed class ClientComparisonTests(ITestOutputHelper output)
     private static async Task RestartAsync(ComparedCluster side)
     {
         foreach (ClusterMember member in side.Cluster.Members)
-        {
-            await member.Server.TerminateAsync();
-            await member.StartAsync();
-            await side.Cluster.HealthyAsync();
-        }
+            await side.RestartAsync(member);
         // Whether a first call finds its connection closed depends on the client's timing.
         await side.CallAsync("after the restarts", attempts: 3);
     }

@@ -1,4 +1,3 @@
-using System.Globalization;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Testing.Clusters;
 using EtcdNet.Testing.Load;
@@ -23,10 +22,8 @@ public enum Route
 /// <summary>One side of a comparison: a cluster under compaction, its clients, and their failures.</summary>
 internal sealed class ComparedCluster(ProcessCluster cluster, ClusterMember leader) : IAsyncDisposable
 {
-    private const string WatcherMetric = "etcd_debugging_mvcc_watcher_total ";
-
     private readonly List<SteadyClient> _clients = [];
-    private readonly CancellationTokenSource _stop = new();
+    private volatile bool _isCompacting;
     private Command? _balancer;
     private Task _compacting = Task.CompletedTask;
 
@@ -54,7 +51,7 @@ internal sealed class ComparedCluster(ProcessCluster cluster, ClusterMember lead
         foreach (string module in (string[])["etcd3", "etcd3gw", "patroni"])
             _clients.Add(SteadyScript.Python(module, access));
         Assert.Empty(await AskAsync(static client => client.CallAsync()));
-        await Deadline.UntilAsync(async () => await CountWatchersAsync() >= _clients.Count, ProcessCluster.Limit);
+        await Task.WhenAll(_clients.Select(static client => client.WatchingAsync()));
         if (hasKubernetes)
         {
             var kubernetes = new SteadyKubernetes();
@@ -62,8 +59,19 @@ internal sealed class ComparedCluster(ProcessCluster cluster, ClusterMember lead
             await kubernetes.StartAsync(access);
             Assert.Empty(await kubernetes.CallAsync());
         }
-        await CompactAsync();
-        _compacting = Task.Run(KeepCompactingAsync);
+        await StartCompactingAsync();
+    }
+
+    /// <summary>Shuts a member down, starts it, and waits until the cluster is healthy.</summary>
+    public async Task RestartAsync(ClusterMember member)
+    {
+        if (member == leader)
+            await StopCompactingAsync();
+        await member.Server.TerminateAsync();
+        await member.StartAsync();
+        await cluster.HealthyAsync();
+        if (member == leader)
+            await StartCompactingAsync();
     }
 
     /// <summary>Lets all clients call at the same time, and records the failures of the last attempt.</summary>
@@ -79,20 +87,17 @@ internal sealed class ComparedCluster(ProcessCluster cluster, ClusterMember lead
     /// <summary>Writes the watched key, and records the watches that do not receive it.</summary>
     public async Task FinishAsync()
     {
-        await _stop.CancelAsync();
-        await _compacting;
+        await StopCompactingAsync();
         await leader.CallAsync<PutResponse>("KV/Put", new PutRequest { Key = ByteString.CopyFromUtf8("idle") });
         Failures.AddRange(await AskAsync(static client => client.WatchAsync()));
     }
 
     public async ValueTask DisposeAsync()
     {
-        await _stop.CancelAsync();
-        await _compacting.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await StopCompactingAsync().ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         foreach (SteadyClient client in _clients)
             await client.DisposeAsync();
         await (_balancer?.DisposeAsync() ?? ValueTask.CompletedTask);
-        _stop.Dispose();
     }
 
     private async Task<string[]> AskAsync(Func<SteadyClient, Task<IEnumerable<string>>> action)
@@ -124,23 +129,24 @@ internal sealed class ComparedCluster(ProcessCluster cluster, ClusterMember lead
         return address;
     }
 
-    private async Task<double> CountWatchersAsync()
+    private async Task StartCompactingAsync()
     {
-        using var http = new HttpClient();
-        string[] pages = await Task.WhenAll(
-            cluster.Select(server => http.GetStringAsync(new Uri(server.ClientUrl, "/metrics"))));
-        return pages.SelectMany(static page => page.Split('\n'))
-            .Where(static line => line.StartsWith(WatcherMetric, StringComparison.Ordinal))
-            .Sum(static line => double.Parse(line[WatcherMetric.Length..], CultureInfo.InvariantCulture));
+        await CompactAsync();
+        _isCompacting = true;
+        _compacting = Task.Run(async () =>
+        {
+            while (_isCompacting)
+            {
+                await CompactAsync();
+                await SimulatedDelay.PassAsync(TimeSpan.FromMilliseconds(500));
+            }
+        });
     }
 
-    private async Task KeepCompactingAsync()
+    private Task StopCompactingAsync()
     {
-        while (!_stop.IsCancellationRequested)
-        {
-            await CompactAsync();
-            await SimulatedDelay.PassAsync(TimeSpan.FromMilliseconds(500));
-        }
+        _isCompacting = false;
+        return _compacting;
     }
 
     private async Task CompactAsync()

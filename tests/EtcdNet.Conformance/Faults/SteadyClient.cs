@@ -16,6 +16,9 @@ internal abstract class SteadyClient(string name) : IAsyncDisposable
 
     public string Name => name;
 
+    /// <summary>Waits until the watch exists. A script needs no wait, because it creates its watch first.</summary>
+    public virtual Task WatchingAsync() => Task.CompletedTask;
+
     /// <summary>Writes, reads and renews its lease, if any. Returns the names of the calls that failed.</summary>
     public abstract Task<IEnumerable<string>> CallAsync();
 

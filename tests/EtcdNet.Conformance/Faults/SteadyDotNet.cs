@@ -13,6 +13,7 @@ internal sealed class SteadyDotNet : SteadyClient
 
     private readonly GrpcChannel _channel;
     private readonly string? _password;
+    private readonly TaskCompletionSource _created = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly Task<bool> _watching;
 
     public SteadyDotNet(ClientAccess access)
@@ -21,6 +22,9 @@ internal sealed class SteadyDotNet : SteadyClient
         (_channel, _password) = (GrpcChannel.ForAddress($"http://{access.Endpoints[0]}"), access.Password);
         _watching = Task.Run(FollowAsync);
     }
+
+    public override async Task WatchingAsync() =>
+        await await Task.WhenAny(_created.Task, _watching).WaitAsync(RoundLimit);
 
     public override async Task<IEnumerable<string>> CallAsync()
     {
@@ -74,6 +78,7 @@ internal sealed class SteadyDotNet : SteadyClient
         while (await call.ResponseStream.MoveNext(CancellationToken.None))
         {
             WatchResponse response = WatchResponse.Parser.ParseFrom(call.ResponseStream.Current);
+            _created.TrySetResult();
             if (response.Canceled || response.Events.Count > 0)
                 return !response.Canceled;
         }

@@ -15,8 +15,16 @@ internal sealed class SteadyEtcdCtl : SteadyClient
         _flags = ["--endpoints", string.Join(',', access.Endpoints), "--dial-timeout=60s", "--command-timeout=60s"];
         if (access.Password is not null)
             _flags = [.. _flags, $"--user=root:{access.Password}"];
-        _watch = Command.Start(_program, [.. _flags, "watch", "idle"]);
+        _watch = Command.Start(_program, [.. _flags, "watch", "--prefix", "idle"]);
     }
+
+    public override Task WatchingAsync() => Deadline.UntilAsync(
+        async () =>
+        {
+            await Command.RunAsync(_program, [.. _flags, "put", "idle-probe", "v"], limit: RoundLimit);
+            return _watch.TakeLines().Count > 0;
+        },
+        RoundLimit);
 
     public override async Task<IEnumerable<string>> CallAsync()
     {
@@ -30,7 +38,7 @@ internal sealed class SteadyEtcdCtl : SteadyClient
     {
         try
         {
-            while (await _watch.ReadLineAsync(EventLimit) != "PUT")
+            while (await _watch.ReadLineAsync(EventLimit) != "idle")
                 continue;
             return [];
         }

@@ -26,7 +26,10 @@ def calls_of(client):
 def etcd3_calls():
     import etcd3
     login = {"user": "root", "password": password} if password else {}
-    return calls_of(etcd3.client(host=host, port=int(port), timeout=60, **login))
+    client = etcd3.client(host=host, port=int(port), timeout=60, **login)
+    # gRPC rejects call credentials without TLS. The library also sends the token as metadata.
+    client.call_credentials = client.watcher._credentials = None
+    return calls_of(client)
 
 
 def etcd3gw_calls():
