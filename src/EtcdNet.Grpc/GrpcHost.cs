@@ -32,7 +32,7 @@ public sealed class GrpcHost : IAsyncDisposable
 {
     internal const string ContentType = "application/grpc";
 
-    private static readonly TimeSpan FinalResponseDelay = TimeSpan.FromMilliseconds(50);
+    private static readonly TimeSpan FinalResponseDelay = TimeSpan.FromSeconds(1);
 
     private readonly GrpcServerOptions _options;
     private readonly HostState _state;
@@ -141,9 +141,9 @@ public sealed class GrpcHost : IAsyncDisposable
         await _transport.SendGoAwayAsync().WaitAsync(grace.Token).ConfigureAwait(
             ConfigureAwaitOptions.SuppressThrowing);
         await _state.StopCallsAsync().ConfigureAwait(false);
-        // Pause before closing the connections. A .NET client loses a call's final status if it reads the status
-        // together with the end of the connection.
-        await Task.WhenAny(stopped, Task.Delay(FinalResponseDelay, CancellationToken.None)).ConfigureAwait(false);
+        // Give clients time to close their connections, as they do after GOAWAY and their last call. A .NET client
+        // loses a call's final status if it reads the status together with the end of the connection.
+        await stopped.WaitAsync(FinalResponseDelay, grace.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         await _state.CloseAsync().ConfigureAwait(false);
         await stopped.ConfigureAwait(false);
     }

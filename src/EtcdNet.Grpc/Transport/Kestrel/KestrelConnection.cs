@@ -54,11 +54,13 @@ internal sealed class KestrelConnection : IDuplexPipe, IConnectionHeartbeatFeatu
             _connection.Transport = _transport;
             _ended.SetResult();
         }
-        // During shutdown, keep the connection open until the host closes it. A .NET client loses a call's final status
-        // if it reads the status together with the end of the connection. A drained connection only pauses.
+        // During shutdown, keep the connection open until the client or the host closes it. A .NET client loses a
+        // call's final status if it reads it together with the end of the connection. A drained connection only pauses.
         if (_lifetime is { ConnectionClosedRequested.IsCancellationRequested: true })
         {
-            await Task.Delay(_state.IsDraining ? s_shutdownHeartbeat : Timeout.InfiniteTimeSpan, _host.Closing)
+            using var closed =
+                CancellationTokenSource.CreateLinkedTokenSource(_host.Closing, _connection.ConnectionClosed);
+            await Task.Delay(_state.IsDraining ? s_shutdownHeartbeat : Timeout.InfiniteTimeSpan, closed.Token)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }
