@@ -55,7 +55,8 @@ internal sealed class HttpProbe
                 Metrics = metrics;
             }
         }
-        catch (Exception error) when (error is HttpRequestException or IOException or OperationCanceledException)
+        catch (Exception error)
+            when (error is HttpRequestException or IOException or SocketException or OperationCanceledException)
         {
             // The checks that need the remaining values are skipped.
         }
@@ -79,7 +80,8 @@ internal sealed class HttpProbe
                 ? $"waiting to join a cluster: {line[Prefix.Length..]}"
                 : null;
         }
-        catch (Exception error) when (error is HttpRequestException or IOException or OperationCanceledException)
+        catch (Exception error)
+            when (error is HttpRequestException or IOException or SocketException or OperationCanceledException)
         {
             return null;
         }
@@ -102,7 +104,8 @@ internal sealed class HttpProbe
                 _ => null,
             };
         }
-        catch (Exception error) when (error is HttpRequestException or IOException or OperationCanceledException)
+        catch (Exception error)
+            when (error is HttpRequestException or IOException or SocketException or OperationCanceledException)
         {
             return null;
         }

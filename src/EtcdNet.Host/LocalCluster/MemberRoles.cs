@@ -1,3 +1,5 @@
+using System.Net.Sockets;
+
 namespace EtcdNet.Host.LocalCluster;
 
 /// <summary>Finds the Raft role of local members from their metrics, which need no credentials.</summary>
@@ -19,7 +21,8 @@ internal sealed class MemberRoles : IDisposable
                 return Leader;
             return metrics.Contains("\netcd_server_has_leader 1", StringComparison.Ordinal) ? "follower" : "no leader";
         }
-        catch (Exception error) when (error is HttpRequestException or IOException or OperationCanceledException)
+        catch (Exception error)
+            when (error is HttpRequestException or IOException or SocketException or OperationCanceledException)
         {
             return "not responding";
         }

@@ -1,4 +1,5 @@
 using System.Net;
+using System.Net.Sockets;
 using EtcdNet.Hosting.Client;
 using EtcdNet.Hosting.Configuration;
 using EtcdNet.Hosting.Configuration.Options;
@@ -55,7 +56,7 @@ internal static class V2DataProbe
             // Only a listing of keys can exceed the size limit.
             return error.HttpRequestError == HttpRequestError.ConfigurationLimitExceeded;
         }
-        catch (Exception error) when (error is IOException or OperationCanceledException)
+        catch (Exception error) when (error is IOException or SocketException or OperationCanceledException)
         {
             return false;
         }

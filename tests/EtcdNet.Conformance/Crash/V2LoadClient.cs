@@ -1,4 +1,5 @@
 using System.Net;
+using System.Net.Sockets;
 using System.Text.Json.Nodes;
 
 namespace EtcdNet.Conformance.Crash;
@@ -38,7 +39,7 @@ internal sealed class V2LoadClient(Uri server)
                 Acknowledged++;
             }
         }
-        catch (Exception e) when (e is HttpRequestException or IOException)
+        catch (Exception e) when (e is HttpRequestException or IOException or SocketException)
         {
             // The server was killed before it responded.
         }
