@@ -10,6 +10,8 @@ namespace EtcdNet.Benchmarks;
 internal static class FaultComparison
 {
     private const int Seed = 1;
+    private const string OneEndpoint = "--one-endpoint";
+    private const string EarlyRedirect = "--early-redirect";
 
     /// <summary>Runs the rows whose names contain one of the words. Returns the exit code.</summary>
     public static async Task<int> RunAsync(string[] words)
@@ -17,7 +19,7 @@ internal static class FaultComparison
         MatrixRow[] rows;
         try
         {
-            rows = MatrixRow.Matching(words);
+            rows = MatrixRow.Matching([.. words.Except([OneEndpoint, EarlyRedirect])]);
         }
         catch (ArgumentException error)
         {
@@ -36,7 +38,8 @@ internal static class FaultComparison
                     + "| Lost watches |\n|---|---|---:|---:|---:|---:|");
             foreach (MatrixRow row in table)
             {
-                MatrixResult?[] results = await Task.WhenAll(servers.Select(server => MeasureAsync(server, row)));
+                MatrixResult?[] results =
+                    await Task.WhenAll(servers.Select(server => MeasureAsync(server, row, words)));
                 isComplete &= results.All(static result => result is not null);
                 Console.WriteLine(Line(row, results));
             }
@@ -45,10 +48,14 @@ internal static class FaultComparison
         return isComplete ? 0 : 1;
     }
 
-    private static async Task<MatrixResult?> MeasureAsync(ServerTarget server, MatrixRow row)
+    private static async Task<MatrixResult?> MeasureAsync(ServerTarget server, MatrixRow row, string[] words)
     {
         // Each row gets a new cluster, because members remember earlier faults when they choose a leader.
-        await using var matrix = new FaultMatrix(server, Seed);
+        await using var matrix = new FaultMatrix(server, Seed)
+        {
+            HasOneEndpoint = words.Contains(OneEndpoint),
+            RedirectsEarly = words.Contains(EarlyRedirect),
+        };
         try
         {
             return await matrix.RunAsync(row, FaultMatrix.FullDuration);

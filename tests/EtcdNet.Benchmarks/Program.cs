@@ -57,7 +57,8 @@ switch (args is [var word, ..] ? word : "rows")
     default:
         Console.Error.WriteLine(
             $"usage: [{RowsOptions.Usage} | costs [ROW...] | start | scale [KEYS [etcdnet]] | growth [OVERWRITES [KEYS]] | logins [SECONDS [etcd]] | maintenance [KEYS [etcdnet]] | " +
-            "failover | faults [ROW...] | flood | usage [KEYS] | rejoin [MEGABYTES] | " +
+            "failover | faults [--one-endpoint] [--early-redirect] [ROW...] | " +
+            "flood | usage [KEYS] | rejoin [MEGABYTES] | " +
             $"{KubernetesOptions.Usage} | {LargeComparison.Usage} | profile FILE | raft | " +
             $"limits [all|{LimitsComparison.Words} [ROUNDS [etcdnet]]]]");
         return 2;

@@ -25,8 +25,11 @@ public sealed class FaultMatrix(ServerTarget target, int seed) : IAsyncDisposabl
     /// <summary>A length of a fault that outlasts a lease.</summary>
     public static TimeSpan FullDuration { get; } = TimeSpan.FromSeconds(15);
 
-    /// <summary>Whether EtcdNet is told that all clients know all endpoints, as those of the matrix do.</summary>
+    /// <summary>Whether EtcdNet is told that all clients know all endpoints.</summary>
     public bool RedirectsEarly { get; init; }
+
+    /// <summary>Whether each client knows only one member. The clients are spread over the members.</summary>
+    public bool HasOneEndpoint { get; init; }
 
     /// <summary>Runs while the fault lasts, and prolongs it. Its task argument completes after the duration.</summary>
     public Func<MatrixRun, Task, Task> DuringFault { get; init; } = static (_, elapsed) => elapsed;
@@ -85,7 +88,7 @@ public sealed class FaultMatrix(ServerTarget target, int seed) : IAsyncDisposabl
         int absent = row is { Verdict: Verdict.Silent, IsPause: false } ? victim : -1;
         Uri[] urls = [.. cluster.Select(static member => member.ClientUrl)];
         var endpoints = new Endpoints(urls.Where((_, member) => member != absent)) { Tls = cluster.Security.Root };
-        await using var load = new MatrixLoad(cluster, row, endpoints, log);
+        await using var load = new MatrixLoad(cluster, row, endpoints, log) { HasOneEndpoint = HasOneEndpoint };
         await load.StartAsync(++_phase, seed, _judged + 1);
         // Repeat the preparation if an election has changed the roles.
         if (await cluster.HealthyAsync() != (leader, term))

@@ -40,6 +40,9 @@ public sealed class MatrixLoad : IAsyncDisposable
     internal MatrixLoad(ProcessCluster cluster, MatrixRow row, Endpoints endpoints, CallLog log) =>
         (_cluster, _row, _endpoints, _log) = (cluster, row, endpoints, log);
 
+    /// <summary>Whether each client knows only the endpoint on which it starts.</summary>
+    internal bool HasOneEndpoint { get; init; }
+
     /// <summary>
     /// The leases that expired or that the Go client gives up. It gives up every lease in a pause that exceeds the TTL,
     /// whatever the server does, so only expiry counts then.
@@ -153,7 +156,8 @@ public sealed class MatrixLoad : IAsyncDisposable
         _streams.Add(Watch("watch").FollowAsync(Connect($"watch{turn}", turn), stop));
         _streams.Add((await LeaseAsync("lease")).KeepAsync(Connect($"lease{turn}", turn), stop));
         // etcdctl tends to use the endpoint that it connects to first.
-        IEnumerable<string> urls = _endpoints.All.Select((_, i) => _endpoints.Choose(turn + i).OriginalString);
+        Endpoints known = EndpointsOf(turn);
+        IEnumerable<string> urls = known.All.Select((_, i) => known.Choose(turn + i).OriginalString);
         string[] flags = ["--endpoints", string.Join(',', urls), "--dial-timeout=60s", .. _cluster.Security.RootFlags];
         string[] login = [.. flags, "--user", $"root:{ClusterSecurity.Password}"];
         string etcdctl = ServerTarget.Oracle.Tool("etcdctl");
@@ -181,12 +185,15 @@ public sealed class MatrixLoad : IAsyncDisposable
         }
     }
 
+    private Endpoints EndpointsOf(int turn) =>
+        HasOneEndpoint ? new Endpoints([_endpoints.Choose(turn)]) { Tls = _endpoints.Tls } : _endpoints;
+
     private GoClient Connect(string name, int turn)
     {
         // If all members are slow, only a patient client can work.
         bool isPatient = _row is { Scope: FaultScope.All, IsPause: false };
         var limit = TimeSpan.FromSeconds(isPatient ? 25 : 5);
-        _clients.Add(new GoClient(name, _endpoints, turn, _log) { CallLimit = limit });
+        _clients.Add(new GoClient(name, EndpointsOf(turn), turn, _log) { CallLimit = limit });
         return _clients[^1];
     }
 
