@@ -69,7 +69,7 @@ internal sealed class BudgetSizer : IDisposable
         long borrowed = Budget.UsedBySessions - (bytes / 2);
         long? process = _options.ProcessMemory();
         long loan = process is { } used ? borrowed + MemoryShares.Heap.ProcessWithLoan.Of(heap) - used : 0;
-        // Data takes about twice its size with the garbage that it leaves, so it gives up half of what is borrowed.
+        // With its garbage, data uses about twice its size, so the data part shrinks by half of the borrowed bytes.
         Budget.Resize(bytes, Math.Clamp(loan, 0, loanMax), Math.Clamp(borrowed / 2, 0, (bytes - min) / 2));
         // An incoming state is temporary, so it does not cost sessions their own half.
         if (process > heap)

@@ -43,7 +43,7 @@ internal sealed class StreamMemory(MemoryAccount account, bool countsSessions)
     }
 
     /// <summary>Counts a watcher until <see cref="RemoveSession"/>. Requires the lock of the hub.</summary>
-    /// <exception cref="MemoryBudgetException">There is no room.</exception>
+    /// <exception cref="MemoryBudgetException">The watcher does not fit in the memory budget.</exception>
     public void AddWatcher(WatchRange range)
     {
         if (countsSessions && !_isWatching)
