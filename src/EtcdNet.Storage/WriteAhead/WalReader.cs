@@ -59,6 +59,12 @@ internal sealed class WalReader(IDisk disk, string directory, ulong fromIndex)
         ListSegments();
         _synced = WalSyncedMark.Read(disk, directory, out string? problem);
         Problem = problem;
+        if (Segments.Count == 0)
+        {
+            throw Damaged("*" + WalSegmentHeader.Suffix, 0, "the log of this member has no files" + (_synced is { } mark
+                ? $", although segment {mark.Sequence:x16} was written to"
+                : $", and {Path.Combine(directory, WalSyncedMark.FileName)} does not identify the last one"));
+        }
         _start = Math.Max(fromIndex, Segments[0].FirstIndex);
         _last = Segments[0].FirstIndex - 1;
         Index.Reset(_last);
@@ -135,9 +141,6 @@ internal sealed class WalReader(IDisk disk, string directory, ulong fromIndex)
                 throw Damaged(name, 0, $"segment {Segments[^1].Sequence + 1:x16}, which comes before it, is missing");
             Segments.Add(new WalSegmentFile(sequence, firstIndex, name));
         }
-
-        if (Segments.Count == 0)
-            throw Damaged("*" + WalSegmentHeader.Suffix, 0, "the log of this member has no files");
     }
 
     private WalSegmentHeader ReadHeader(string name)

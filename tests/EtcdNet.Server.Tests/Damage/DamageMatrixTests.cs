@@ -56,6 +56,26 @@ public sealed partial class DamageMatrixTests(ITestOutputHelper output)
         Report("damage-matrix.txt");
     }
 
+    // How many segments a member leaves depends on the timing of its checkpoints, so the matrix rarely gets here.
+    [Fact]
+    public async Task The_loss_of_the_only_segment_is_refused_by_name()
+    {
+        foreach (LeftBehind left in await MemberYard.LiveAsync(_seed))
+        {
+            string last = MemberYard.Segments(left.Disk)[^1];
+            foreach (string[] lost in (string[][])[[last], [last, MemberYard.Mark]])
+            {
+                SimDisk disk = OnlyLastSegment(left.Disk);
+                Array.ForEach(lost, disk.Lose);
+                Judge(left, disk, lost, $"{left.Ending} without {string.Join(" and ", lost)}", "no segment");
+            }
+        }
+
+        Assert.True(_failures.Count == 0, $"seed {_seed}:\n{string.Join('\n', _failures)}");
+        Assert.Equal(6, _matrix["no segment"][(int)Outcome.Refused]);
+        Assert.Contains(_refusals, static text => text.Contains("although segment", StringComparison.Ordinal));
+    }
+
     [Fact]
     public async Task Every_cut_of_the_log_is_repaired_or_refused()
     {
@@ -153,9 +173,12 @@ public sealed partial class DamageMatrixTests(ITestOutputHelper output)
     }
 
     // A missing WAL segment is identified by its sequence number, because the rest of its name is unknown. If both
-    // manifests are missing, the error names their directory.
+    // manifests are missing, the error names their directory. So it does if no segment is left and the sync mark has
+    // no number, as after a power loss.
     private static bool Names(string message, string path) =>
         message.Contains(path, StringComparison.Ordinal)
+        || (path.EndsWith(".log", StringComparison.Ordinal)
+            && message.Contains($"has no files, and {MemberYard.Mark} does not identify", StringComparison.Ordinal))
         || (path.EndsWith(".manifest", StringComparison.Ordinal) && message.Contains($"no checkpoint in {Path.GetDirectoryName(path)}", StringComparison.Ordinal))
         || (path.EndsWith(".log", StringComparison.Ordinal) && message.Contains(Path.GetFileName(path)[..16], StringComparison.Ordinal));
 
