@@ -53,8 +53,9 @@ fi
 [ "$tier" = release ] || return 0
 barrier
 extra_job long-seeds Simulation.Tests idle \
-  ETCDNET_SIMULATION_SEEDS=10000 ETCDNET_JOIN_SEEDS=2000 ETCDNET_OPERATOR_SEEDS=1000
-extra_job long-model Model.Tests idle ETCDNET_MODEL_OPERATIONS=1000000
+  ETCDNET_SIMULATION_SEEDS=10000 ETCDNET_JOIN_SEEDS=2000 ETCDNET_OPERATOR_SEEDS=1000 \
+  SeedTests. Joining.JoiningTests. CarelessOperator.CarelessOperatorTests.
+extra_job long-model Model.Tests idle ETCDNET_MODEL_OPERATIONS=1000000 ModelTests.
 extra_job long-matrix Cluster.Tests 6 hang=40m ETCDNET_MATRIX=all Faults.FaultMatrixTests.
 extra_job long-kubernetes Containers.Tests 6 hang=40m ETCDNET_KUBERNETES=full,moves KubernetesTests.
 extra_job release-containers Containers.Tests 6 hang=25m only=tier=release
