@@ -29,9 +29,6 @@ internal sealed class CallGate(ServerMetrics metrics, RunningMember member, Time
     // Returns the traits of an empty request, for each unary method.
     private readonly Dictionary<string, Func<RpcTraits>> _traitsOf = [];
 
-    /// <summary>Returns the member's state.</summary>
-    public Func<ServingState> State { get; init; } = () => member.Serving.State;
-
     /// <summary>How long a call waits for a joining member, and the age at which a connection can drain.</summary>
     public required TimeSpan RequestTimeout { get; init; }
 
@@ -43,6 +40,8 @@ internal sealed class CallGate(ServerMetrics metrics, RunningMember member, Time
 
     /// <summary>Enforces the client limits; null without a policy file.</summary>
     public LimitGate? Limits { get; init; }
+
+    private ServingState State => member.Serving.State;
 
     /// <summary>Creates a unary method that runs these checks and the client limits before its handler.</summary>
     /// <param name="path">The method's path.</param>
@@ -73,7 +72,7 @@ internal sealed class CallGate(ServerMetrics metrics, RunningMember member, Time
             var context = new GrpcCallContext(call, CertificatesAreUsers)
             { Request = request, Traits = traits(request) };
             call.State = context;
-            return State() == ServingState.None
+            return State == ServingState.None
                 ? run(request, call, context)
                 : ServeRestrictedAsync(request, call, context, isGoClient);
         }
@@ -91,12 +90,10 @@ internal sealed class CallGate(ServerMetrics metrics, RunningMember member, Time
     public async ValueTask<CallContext> EnterStreamAsync(GrpcCall call, RpcTraits traits)
     {
         bool isGoClient = Count(call, isStream: true);
-        ServingState state = State();
+        ServingState state = State;
         bool isResumed = isGoClient && (traits & RpcTraits.Resumed) != 0;
-        // A client that reopens its stream at an impaired member may have no other one, and needs the late responses.
-        bool isRedirected = isGoClient && (RedirectsEarly
-            ? (traits & (RpcTraits.Reopened | RpcTraits.Resumed)) != 0
-            : (traits & RpcTraits.Reopened) != 0 && (state & ServingState.Impaired) == 0);
+        // A client with no other member needs the late responses, and a new stream may need a login, which is a write.
+        bool isRedirected = isGoClient && RedirectsEarly && (traits & (RpcTraits.Reopened | RpcTraits.Resumed)) != 0;
         var context = new GrpcCallContext(call, CertificatesAreUsers)
         { Traits = traits, IsReopened = isResumed, Progress = isRedirected ? member.Progress : null };
         if (Rejection(state, traits) is { } error)
@@ -120,7 +117,7 @@ internal sealed class CallGate(ServerMetrics metrics, RunningMember member, Time
     /// </summary>
     public void DrainIfRedirecting(GrpcConnection? connection)
     {
-        if ((State() & ServingState.Redirecting) != 0 && time.GetUtcNow() - connection?.OpenedAt >= RequestTimeout)
+        if ((State & ServingState.Redirecting) != 0 && time.GetUtcNow() - connection?.OpenedAt >= RequestTimeout)
             connection!.Drain();
     }
 
@@ -154,7 +151,7 @@ internal sealed class CallGate(ServerMetrics metrics, RunningMember member, Time
 
     private async ValueTask AdmitAsync(GrpcCall call, GrpcCallContext context, bool isGoClient)
     {
-        (ServingState state, RpcTraits traits) = (State(), context.Traits);
+        (ServingState state, RpcTraits traits) = (State, context.Traits);
         if (Rejection(state, traits) is { } error)
             throw Retriable(error, traits, isGoClient).ToException();
         if ((traits & RpcTraits.Local) == 0)
@@ -169,7 +166,7 @@ internal sealed class CallGate(ServerMetrics metrics, RunningMember member, Time
         {
             // The Go client makes 100 attempts. The delay makes them last for a client that has no other endpoint.
             await Task.Delay(member.Progress.StallLimit / 10, time, call.Cancellation).ConfigureAwait(false);
-            if ((State() & ServingState.Redirecting) != 0)
+            if ((State & ServingState.Redirecting) != 0)
                 throw Counted(Retriable(MemberProgress.Error, traits, isGoClient));
         }
         if (MustJoinFirst(state, traits))
@@ -184,7 +181,7 @@ internal sealed class CallGate(ServerMetrics metrics, RunningMember member, Time
             await member.History.Current.WaitAsync(RequestTimeout, time, call.Cancellation)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             call.Cancellation.ThrowIfCancellationRequested();
-            ServingState state = State();
+            ServingState state = State;
             if (Rejection(state, traits) is { } error)
                 throw error.ToException();
             if (!MustJoinFirst(state, traits))

@@ -37,8 +37,8 @@ public sealed class MemberServing
     }
 
     /// <summary>The current state.</summary>
-    public ServingState State =>
-        (_consensus.Divergence.IsFound ? ServingState.Diverged : 0)
+    public ServingState State => SimulatedState
+        ?? (_consensus.Divergence.IsFound ? ServingState.Diverged : 0)
         | (_history.LacksKnownData ? ServingState.KeptOut : 0)
         | (IsJoining ? ServingState.Joining : 0)
         | (_consensus.IsLearner ? ServingState.Learner : 0)
@@ -67,6 +67,9 @@ public sealed class MemberServing
     /// </summary>
     public bool MayBeOutdated =>
         _progress.Impairment != Impairment.None || !ReferenceEquals(_caughtUpEpoch, _consensus.LeaderEpoch);
+
+    /// <summary>Replaces <see cref="State"/>, so that a test can put a member in any state.</summary>
+    internal ServingState? SimulatedState { get; set; }
 
     internal bool IsCurrent => _history.IsCurrent;
 

@@ -1,6 +1,11 @@
 using System.Net;
 using EtcdNet.Grpc;
+using EtcdNet.Hosting.Http;
+using EtcdNet.Hosting.Http.Gateway;
+using EtcdNet.Hosting.Http.V2;
+using EtcdNet.Hosting.Http.WebConsole;
 using EtcdNet.Hosting.Inspection;
+using EtcdNet.Hosting.Observability;
 using EtcdNet.Hosting.Rpc;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Server;
@@ -15,13 +20,15 @@ using EtcdNet.Testing.Processes;
 using Google.Protobuf;
 using Grpc.Core;
 using Grpc.Net.Client;
+using Microsoft.AspNetCore.Http;
 using Serilog.Core;
+using Serilog.Events;
 using GrpcMethod = EtcdNet.Grpc.GrpcMethod;
 using Metadata = Grpc.Core.Metadata;
 
 namespace EtcdNet.Host.Tests.Rpc;
 
-/// <summary>Calls every RPC in every serving state, and compares the outcome with the lists below.</summary>
+/// <summary>Calls every RPC and route in every serving state, and compares the outcome with these lists.</summary>
 public sealed class ServingTableTests
 {
     private const string NotExecuted = "there is no connection available";
@@ -33,6 +40,11 @@ public sealed class ServingTableTests
     private const string Local = Always + Inspection + Streams + "MemberList Defragment SerializableRange ";
     private const string Repeatable =
         "Range SerializableRange LeaseGrant LeaseRevoke LeaseTimeToLive LeaseLeases MemberList Alarm ";
+    private const string Ready = "/health /readyz ";
+    private const string Data = "/health?serializable=true ";
+    private const string V2 = "/v2/keys /v2/members /v2/machines /v2/stats/self /v2/stats/store /v2/auth/enable ";
+    private const string OtherRoutes =
+        Ready + Data + V2 + "/livez /metrics /version /debug/vars /console/ " + LogLevelEndpoint.Path;
 
     private static readonly Marshaller<byte[]> s_bytes = new(static bytes => bytes, static bytes => bytes);
 
@@ -48,13 +60,16 @@ public sealed class ServingTableTests
 
     [Theory]
     [InlineData(ServingState.None, true)]
+    [InlineData(ServingState.None, false)]
     [InlineData(ServingState.Leaderless | ServingState.Impaired, true)]
+    [InlineData(ServingState.Leaderless | ServingState.Impaired, false)]
     [InlineData(ServingState.Diverged, true)]
     [InlineData(ServingState.Diverged, false)]
     [InlineData(ServingState.KeptOut, true)]
     [InlineData(ServingState.KeptOut, false)]
     [InlineData(ServingState.Joining, false)]
     [InlineData(ServingState.Learner, true)]
+    [InlineData(ServingState.Learner, false)]
     [InlineData(ServingState.Redirecting, true)]
     [InlineData(ServingState.Redirecting, false)]
     [InlineData(ServingState.Redirecting | ServingState.Leaderless, true, true)]
@@ -64,19 +79,21 @@ public sealed class ServingTableTests
         // The member is not started, so that no call has an effect. An admitted call fails or waits for its deadline.
         await using RunningMember member = Open(directory);
         var metrics = new ServerMetrics(new Prometheus.CollectorRegistry().Factory());
+        member.Serving.SimulatedState = state;
         var gate = new CallGate(metrics, member, new InstantDelays())
         {
-            State = () => state, RequestTimeout = TimeSpan.FromSeconds(7), RedirectsEarly = isEarly,
+            RequestTimeout = TimeSpan.FromSeconds(7), RedirectsEarly = isEarly,
         };
+        IReadOnlyList<GrpcMethod> etcd = new RpcTable(gate, member.Memory).Build(member.Services);
         IReadOnlyList<GrpcMethod> methods =
         [
-            .. new RpcTable(gate, member.Memory).Build(member.Services),
+            .. etcd,
             .. InspectionMethods.Of(gate, member, new(static () => throw new InvalidOperationException("admitted"))),
         ];
         methods = [.. methods, .. ReflectionMethods.Of(gate, methods)];
-        await using var host = new GrpcHost(
-            TestTransport.Options with { TranslateError = ErrorTranslation.Translate },
-            [new GrpcEndpoint { Address = new IPEndPoint(IPAddress.Loopback, 0) }], methods);
+        HttpEndpoints endpoints = EndpointsOf(member, methods);
+        endpoints.Add(new JsonGateway(etcd, Logger.None));
+        await using GrpcHost host = HostOf(methods, endpoints.HandleClientAsync);
         await host.StartAsync();
         using var channel = GrpcChannel.ForAddress($"http://{host.BoundEndPoints[0]}");
         (string Name, GrpcMethod Method, byte[] Request)[] calls =
@@ -94,6 +111,13 @@ public sealed class ServingTableTests
             $"{call.Name}: {await CallAsync(channel, call.Method, call.Request, headers, Expected(call))}"));
 
         Assert.Equal(calls.Select(call => $"{call.Name}: {Expected(call)}"), outcomes);
+        using HttpClient http = ClientOf(host);
+        var routes = isGoClient ? [] : GatewayRoutes.For(etcd).Concat(ConsoleRoutes.For(methods));
+        await Task.WhenAll(routes.Select(async route =>
+        {
+            string? expected = Expected((route.Value.Name, route.Value, []));
+            Assert.Equal($"{route.Key}: {expected}", $"{route.Key}: {await PostAsync(http, route.Key, expected)}");
+        }));
 
         string? Expected((string Name, GrpcMethod Method, byte[] Request) call)
         {
@@ -110,6 +134,113 @@ public sealed class ServingTableTests
                 ? NotExecuted
                 : rule.Error.Message;
         }
+    }
+
+    [Theory]
+    [InlineData(ServingState.None, "")]
+    [InlineData(ServingState.Impaired, Ready)]
+    [InlineData(ServingState.Impaired | ServingState.Leaderless, Ready)]
+    [InlineData(ServingState.Impaired | ServingState.Redirecting, Ready)]
+    [InlineData(ServingState.Learner, "/readyz")]
+    [InlineData(ServingState.Diverged, Ready + Data + V2)]
+    [InlineData(ServingState.KeptOut, Ready + Data + V2)]
+    [InlineData(ServingState.Joining, Ready + V2 + LogLevelEndpoint.Path)]
+    public async Task Each_state_fails_only_its_other_routes(ServingState state, string failing)
+    {
+        using var directory = new TempDirectory();
+        await using RunningMember member = Open(directory);
+        using var log = ServerLog.ToWriter(TextWriter.Null, LogEventLevel.Error);
+        var v2 = new V2Endpoints(
+            Starter.Run("--enable-v2").Options, member, limiter: null,
+            new V2HttpMetrics(new Prometheus.CollectorRegistry().Factory()), TimeProvider.System, log.Limits,
+            log.Logger, CancellationToken.None);
+        // A member that has not started is really joining.
+        if (state != ServingState.Joining)
+        {
+            await member.StartAsync(CancellationToken.None);
+            await member.History.Current.WaitAsync(TimeSpan.FromMinutes(1));
+            v2.MarkReady();
+            member.Serving.SimulatedState = state;
+        }
+        HttpEndpoints endpoints = EndpointsOf(member, []);
+        endpoints.Add(v2);
+        endpoints.Add(new DebugVars(() => member.Status.Current));
+        endpoints.Add(new LogLevelEndpoint(log.Level, member.Administration, log.Logger));
+        await using GrpcHost host = HostOf([], endpoints.HandleClientAsync);
+        await host.StartAsync();
+        using HttpClient http = ClientOf(host);
+
+        List<string> failed = [];
+        foreach (string path in OtherRoutes.Split(' '))
+        {
+            using HttpResponseMessage response = await (path == LogLevelEndpoint.Path
+                ? http.PutAsync(path, new StringContent("""{"Level":"ERROR"}"""))
+                : http.GetAsync(path));
+            if (!response.IsSuccessStatusCode)
+                failed.Add(path);
+        }
+
+        Assert.Equal(failing.TrimEnd(), string.Join(' ', failed));
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task A_stall_ends_a_keep_alive_stream_only_with_early_redirection(bool isEarly)
+    {
+        using var directory = new TempDirectory();
+        await using RunningMember member = Open(directory);
+        member.Serving.SimulatedState = ServingState.None;
+        var metrics = new ServerMetrics(new Prometheus.CollectorRegistry().Factory());
+        var gate = new CallGate(metrics, member, TimeProvider.System)
+        {
+            RequestTimeout = TimeSpan.FromSeconds(7), RedirectsEarly = isEarly,
+        };
+        CancellationToken? redirected = null;
+        GrpcMethod method = GrpcMethod.Duplex<LeaseKeepAliveRequest, LeaseKeepAliveResponse>(
+            "/etcdserverpb.Lease/LeaseKeepAlive", LeaseKeepAliveRequest.Parser,
+            async (_, call) => redirected = (await gate.EnterStreamAsync(call, RpcTraits.Reopened)).Redirected);
+        await using GrpcHost host = HostOf([method], static _ => Task.CompletedTask);
+        await host.StartAsync();
+        using var channel = GrpcChannel.ForAddress($"http://{host.BoundEndPoints[0]}");
+
+        await CallAsync(channel, method, [], new() { { "client-api-version", "3.5" } }, expected: "ends");
+
+        Assert.Equal(isEarly ? member.Progress.Impaired : CancellationToken.None, redirected);
+    }
+
+    private static HttpEndpoints EndpointsOf(RunningMember member, IReadOnlyList<GrpcMethod> methods)
+    {
+        var registry = new Prometheus.CollectorRegistry();
+        HashSet<string> any = ["*"];
+        var endpoints = new HttpEndpoints(
+            new AccessControl(any, any), registry, new ServerMetrics(registry.Factory()), new HealthProbe(member),
+            () => ClusterVersions.Of(member.Machine.Members.ClusterVersion), Logger.None);
+        endpoints.Add(new ConsoleEndpoint(methods, hostNames: null, Logger.None));
+        return endpoints;
+    }
+
+    private static GrpcHost HostOf(IReadOnlyList<GrpcMethod> methods, RequestDelegate http) => new(
+        TestTransport.Options with { TranslateError = ErrorTranslation.Translate },
+        [new GrpcEndpoint { Address = new IPEndPoint(IPAddress.Loopback, 0) }], methods, http);
+
+    private static HttpClient ClientOf(GrpcHost host) => new(new SocketsHttpHandler { UseProxy = false })
+    {
+        BaseAddress = new Uri($"http://{host.BoundEndPoints[0]}"),
+        DefaultRequestHeaders = { { ConsoleEndpoint.RequiredHeader, "1" } },
+    };
+
+    /// <summary>Like <see cref="CallAsync"/>, for a route of the JSON gateway or the console.</summary>
+    private static async Task<string?> PostAsync(HttpClient http, string path, string? expected)
+    {
+        using var request = new HttpRequestMessage(HttpMethod.Post, path) { Content = new StringContent("{}") };
+        request.Headers.Add("Grpc-Timeout", expected is null or "waits" ? "2S" : "60S");
+        using HttpResponseMessage response = await http.SendAsync(request);
+        string body = await response.Content.ReadAsStringAsync();
+        return response.StatusCode == HttpStatusCode.GatewayTimeout && expected == "waits"
+            ? expected
+            : s_rules.Values.Select(static rule => rule.Error.Message)
+                .FirstOrDefault(message => body.Contains($"\"{message}\"", StringComparison.Ordinal));
     }
 
     /// <summary>Returns the error of the gate, or null if the call reached its service.</summary>
