@@ -62,8 +62,8 @@ public sealed class MemoryAccount : IDisposable
 
     internal bool IsClosing { get; private set; }
 
-    /// <summary>The number of streams that have had a watcher and are still open.</summary>
-    internal int WatchStreams { get; set; }
+    /// <summary>The number of open calls that keep the connection from being closed for newer ones.</summary>
+    internal int Pins { get; set; }
 
     /// <summary>The reserved bytes that wait for the client.</summary>
     internal long PacedBytes { get; set; }
@@ -126,14 +126,20 @@ public sealed class MemoryAccount : IDisposable
     }
 
     /// <summary>
-    /// Keeps the connection from being closed for newer ones until <see cref="EndWatching"/>, because many clients
+    /// Keeps the connection from being closed for newer ones until <see cref="Unpin"/>, because many clients
     /// cannot resume a watch.
     /// </summary>
     /// <returns>False if that would leave no room for new connections.</returns>
-    public bool TryBeginWatching() => Budget.Sessions.TryBeginWatching(this);
+    public bool TryPin()
+    {
+        if (Budget.Sessions.TryPin(this))
+            return true;
+        Budget.Report(Shortage.Rejected);
+        return false;
+    }
 
-    /// <summary>Ends a <see cref="TryBeginWatching"/>.</summary>
-    public void EndWatching() => Budget.Sessions.EndWatching(this);
+    /// <summary>Ends a <see cref="TryPin"/>.</summary>
+    public void Unpin() => Budget.Sessions.Unpin(this);
 
     /// <summary>Counts bytes that enter the transport's buffers or, if negative, leave them.</summary>
     public void AddBuffered(long bytes)
@@ -176,7 +182,7 @@ public sealed class MemoryAccount : IDisposable
     {
         long total = Interlocked.Add(ref _watchers, bytes);
         if (InSteps(total) - InSteps(total - bytes) is not 0 and var change)
-            Budget.Sessions.AddWatching(change);
+            Budget.Sessions.AddPinned(change);
         return AddSession(bytes);
     }
 

@@ -6,6 +6,8 @@ namespace EtcdNet.Memory;
 /// </summary>
 public sealed class MemoryReservation(MemoryAccount account) : IDisposable
 {
+    private bool _isPinned;
+
     /// <summary>The account that is charged.</summary>
     public MemoryAccount Account { get; } = account;
 
@@ -98,6 +100,23 @@ public sealed class MemoryReservation(MemoryAccount account) : IDisposable
     /// <summary>Hands all bytes to another reservation in the same budget, so that no waiter can take them.</summary>
     public void MoveTo(MemoryReservation target) => Data.Move(this, target);
 
+    /// <summary>
+    /// Keeps a user's connection from being closed for newer ones until the work ends, because that would cost the
+    /// client a lease, a position in a queue or events. Without room for that, the work continues unprotected.
+    /// </summary>
+    public void PinConnection()
+    {
+        if (_isPinned || !Account.IsTrusted)
+            return;
+        lock (Account.Budget.Gate)
+            _isPinned = _isPinned || (!IsDisposed && Account.Budget.Sessions.TryPin(Account));
+    }
+
     /// <summary>Returns all bytes to the budget.</summary>
-    public void Dispose() => Data.Close(this);
+    public void Dispose()
+    {
+        Data.Close(this);
+        if (Interlocked.Exchange(ref _isPinned, false))
+            Account.Unpin();
+    }
 }

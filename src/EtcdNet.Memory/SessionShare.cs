@@ -2,7 +2,7 @@ namespace EtcdNet.Memory;
 
 /// <summary>
 /// The part of the budget for connections, open calls and watchers. A new connection may be a health check, so it is
-/// never refused. Connections with watchers keep their place and leave some room, in which the others take turns.
+/// never refused. Pinned connections keep their place and leave some room, in which the others take turns.
 /// </summary>
 internal sealed class SessionShare(MemoryBudget budget)
 {
@@ -12,11 +12,11 @@ internal sealed class SessionShare(MemoryBudget budget)
     private readonly List<(MemoryAccount Account, TaskCompletionSource Admitted)> _waiting = [];
     private long _used;
 
-    // The memory of the connections without watchers, excluding their calls.
-    private long _unwatched;
+    // The memory of the connections that are not pinned, excluding their calls.
+    private long _unpinned;
 
     // The memory of the other connections and of their watchers.
-    private long _watching;
+    private long _pinned;
     private volatile bool _hasRejectedUser;
 
     public long Used => Volatile.Read(ref _used);
@@ -25,7 +25,7 @@ internal sealed class SessionShare(MemoryBudget budget)
     private long ConnectionLimit => MemoryShares.Sessions.Connections.Of(budget.SessionBytes);
 
     // Watchers stay when the share shrinks, so their excess must not count against calls.
-    private long WatchingExcess => Math.Max(0, Volatile.Read(ref _watching) - ConnectionLimit);
+    private long PinnedExcess => Math.Max(0, Volatile.Read(ref _pinned) - ConnectionLimit);
 
     private long NewcomerBytes => MemoryShares.Sessions.Newcomers.Of(budget.SessionBytes);
 
@@ -34,7 +34,7 @@ internal sealed class SessionShare(MemoryBudget budget)
 
     public void Add(long bytes) => Interlocked.Add(ref _used, bytes);
 
-    public void AddWatching(long bytes) => Interlocked.Add(ref _watching, bytes);
+    public void AddPinned(long bytes) => Interlocked.Add(ref _pinned, bytes);
 
     /// <summary>
     /// Returns whether an account may keep a session that it has just added. Its limit is a multiple of the free space,
@@ -44,7 +44,7 @@ internal sealed class SessionShare(MemoryBudget budget)
     {
         bool isTrusted = account.IsTrusted;
         long held = account.SessionBytes - account.ConnectionBytes - (isWatch ? 0 : account.WatcherBytes);
-        long free = budget.SessionBytes - Used + (isWatch ? 0 : WatchingExcess);
+        long free = budget.SessionBytes - Used + (isWatch ? 0 : PinnedExcess);
         if (held <= free * (isTrusted ? 4 : 1))
             return true;
         budget.Report(Shortage.Rejected);
@@ -57,33 +57,30 @@ internal sealed class SessionShare(MemoryBudget budget)
         return false;
     }
 
-    public bool TryBeginWatching(MemoryAccount account)
+    public bool TryPin(MemoryAccount account)
     {
         lock (budget.Gate)
         {
-            if (account is { WatchStreams: 0, Node.List: not null })
+            if (account is { Pins: 0, Node.List: not null })
             {
-                if (Used - _unwatched + account.ConnectionBytes > ConnectionLimit)
-                {
-                    budget.Report(Shortage.Rejected);
+                if (Used - _unpinned + account.ConnectionBytes > ConnectionLimit)
                     return false;
-                }
-                _unwatched -= account.ConnectionBytes;
-                AddWatching(account.ConnectionBytes);
+                _unpinned -= account.ConnectionBytes;
+                AddPinned(account.ConnectionBytes);
             }
-            account.WatchStreams++;
+            account.Pins++;
             return true;
         }
     }
 
-    public void EndWatching(MemoryAccount account)
+    public void Unpin(MemoryAccount account)
     {
         lock (budget.Gate)
         {
-            if (--account.WatchStreams > 0 || account.Node.List is null)
+            if (--account.Pins > 0 || account.Node.List is null)
                 return;
-            _unwatched += account.ConnectionBytes;
-            AddWatching(-account.ConnectionBytes);
+            _unpinned += account.ConnectionBytes;
+            AddPinned(-account.ConnectionBytes);
         }
     }
 
@@ -114,10 +111,10 @@ internal sealed class SessionShare(MemoryBudget budget)
             }
             budget.Accounts.Remove(account.Node);
             Add(-account.ConnectionBytes);
-            if (account.WatchStreams == 0)
-                _unwatched -= account.ConnectionBytes;
+            if (account.Pins == 0)
+                _unpinned -= account.ConnectionBytes;
             else
-                AddWatching(-account.ConnectionBytes);
+                AddPinned(-account.ConnectionBytes);
             AdmitWaiting();
         }
     }
@@ -131,9 +128,9 @@ internal sealed class SessionShare(MemoryBudget budget)
         else if (!_hasRejectedUser)
             return;
         _hasRejectedUser = false;
-        long excess = Used - WatchingExcess - ConnectionLimit;
+        long excess = Used - PinnedExcess - ConnectionLimit;
         if (_waiting is [var (next, _), ..])
-            excess = Math.Min(excess, _unwatched - NewcomerBytes) + next.ConnectionBytes;
+            excess = Math.Min(excess, _unpinned - NewcomerBytes) + next.ConnectionBytes;
         // Free more than one connection needs, because others are probably in the listener's backlog.
         Close(Expendable(), excess + MemoryShares.Sessions.FreedAhead.Of(budget.SessionBytes));
     }
@@ -145,12 +142,15 @@ internal sealed class SessionShare(MemoryBudget budget)
             Close([.. budget.Accounts.Where(static account => !account.IsClosing)], excess);
     }
 
-    /// <summary>Frees bytes: unauthenticated before authenticated, idle before active, and new before old.</summary>
+    /// <summary>
+    /// Frees bytes: unauthenticated before authenticated, idle before active before pinned, and new before old.
+    /// </summary>
     private void Close(List<MemoryAccount> oldestFirst, long bytes)
     {
         bytes -= ClosingBytes;
         oldestFirst.Reverse();
-        foreach (MemoryAccount account in oldestFirst.OrderBy(static one => (one.IsTrusted, one.HasSessions)))
+        foreach (MemoryAccount account in
+            oldestFirst.OrderBy(static one => (one.IsTrusted, one.Pins > 0, one.HasSessions)))
         {
             if (bytes <= 0)
                 break;
@@ -160,17 +160,17 @@ internal sealed class SessionShare(MemoryBudget budget)
     }
 
     /// <summary>
-    /// Returns the connections that may be closed for a new one. Users with watchers stay. So do the oldest other
+    /// Returns the connections that may be closed for a new one. Pinned ones of users stay. So do the oldest other
     /// active users, as long as they leave room for new connections.
     /// </summary>
     private List<MemoryAccount> Expendable()
     {
         List<MemoryAccount> candidates = [];
-        ILookup<bool, MemoryAccount> byWatching = budget.Accounts.Where(static account => !account.IsClosing)
-            .ToLookup(static account => account is { IsTrusted: true, WatchStreams: > 0 });
-        long kept = byWatching[true].Sum(static account => account.SessionBytes);
+        ILookup<bool, MemoryAccount> byPinned = budget.Accounts.Where(static account => !account.IsClosing)
+            .ToLookup(static account => account is { IsTrusted: true, Pins: > 0 });
+        long kept = byPinned[true].Sum(static account => account.SessionBytes);
         long newAnonymous = 0, usersMax = MemoryShares.Sessions.OldestUsers.Of(budget.SessionBytes);
-        foreach (MemoryAccount account in byWatching[false])
+        foreach (MemoryAccount account in byPinned[false])
         {
             if (account is { IsTrusted: true, HasSessions: true } && (_waiting.Count == 0
                 || kept + account.SessionBytes <= (kept == 0 ? ConnectionLimit : usersMax)))
@@ -189,12 +189,12 @@ internal sealed class SessionShare(MemoryBudget budget)
     private void AdmitWaiting()
     {
         while (_waiting is [var (account, admitted), ..]
-            && (Used + account.ConnectionBytes <= ConnectionLimit || _unwatched == 0
-                || _unwatched + account.ConnectionBytes <= NewcomerBytes))
+            && (Used + account.ConnectionBytes <= ConnectionLimit || _unpinned == 0
+                || _unpinned + account.ConnectionBytes <= NewcomerBytes))
         {
             _waiting.RemoveAt(0);
             Add(account.ConnectionBytes);
-            _unwatched += account.ConnectionBytes;
+            _unpinned += account.ConnectionBytes;
             account.AdmittedAt = budget.Time.GetTimestamp();
             budget.Accounts.AddLast(account.Node);
             admitted.SetResult();

@@ -26,6 +26,7 @@ internal sealed class LocalWatch : IRequestStream<WatchRequest>, IResponseStream
     {
         // The wait has no time limit, so it must not hold data. What the call retains is part of its WaiterSession.
         call.Memory.Release(call.Memory.Bytes);
+        call.Memory.PinConnection();
         _creates = new Queue<WatchRequest>(creates.Length);
         foreach (WatchCreateRequest create in creates)
             _creates.Enqueue(new WatchRequest { CreateRequest = create });

@@ -131,6 +131,7 @@ public sealed class LeaseService(
                     answers.Add(new LeaseKeepAliveResponse { Header = header, ID = request.ID, TTL = ttl });
                 }
                 while (following.TryDequeue(out request));
+                context.Memory.PinConnection();
                 await SendAsync(answers, responses, ended.Token);
             }
         }

@@ -47,7 +47,7 @@ internal sealed class StreamMemory(MemoryAccount account, bool countsSessions)
     public void AddWatcher(WatchRange range)
     {
         if (countsSessions && !_isWatching)
-            _isWatching = account.TryBeginWatching() ? true : throw new MemoryBudgetException();
+            _isWatching = account.TryPin() ? true : throw new MemoryBudgetException();
         AddSession(SizeOf(range));
     }
 
@@ -92,7 +92,7 @@ internal sealed class StreamMemory(MemoryAccount account, bool countsSessions)
         RemoveSession(Volatile.Read(ref _sessions));
         AddHeld(-Held);
         if (Interlocked.Exchange(ref _isWatching, false))
-            account.EndWatching();
+            account.Unpin();
     }
 
     private void ReportUnderLock()

@@ -1,4 +1,5 @@
 using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Protocol.V3lockpb;
 using EtcdNet.Testing.Clients;
 using EtcdNet.Testing.Clusters;
 using EtcdNet.Testing.Processes;
@@ -47,6 +48,79 @@ public sealed class IdleWatcherTests
                 stream.Dispose();
                 client.Dispose();
             }
+        }
+    }
+
+    [Fact]
+    public async Task Renewals_and_lock_waiters_keep_their_connections_when_new_ones_do_not_fit()
+    {
+        await using ProcessCluster cluster = await ProcessCluster.StartAsync(new()
+        {
+            Target = ServerTarget.EtcdNet, HasTls = true, HasAuthentication = true,
+            Flags = [$"--etcdnet-memory-budget-bytes={8 << 20}"],
+        });
+        ClusterMember member = cluster.Members[0];
+        List<IDisposable> open = [];
+        try
+        {
+            foreach (long id in (long[])[1, 2])
+            {
+                await member.CallAsync<LeaseGrantResponse>(
+                    "Lease/LeaseGrant", new LeaseGrantRequest { ID = id, TTL = 600 });
+            }
+            using GrpcStream<LeaseKeepAliveRequest, LeaseKeepAliveResponse> renewals = Connect().KeepAlive();
+            renewals.Send(new LeaseKeepAliveRequest { ID = 2 });
+            await renewals.NextAsync(ProcessCluster.Limit);
+            await Lock(lease: 1).NextAsync(ProcessCluster.Limit);
+            GrpcStream<LockRequest, LockResponse> waiter = Lock(lease: 2);
+            EtcdClient watching = Connect();
+            Assert.True(await TryWatchAsync(watching));
+            var queued = new RangeRequest { Key = ByteString.CopyFromUtf8("idle/2") };
+            await Deadline.UntilAsync(
+                async () => (await member.CallAsync<RangeResponse>("KV/Range", queued)).Count > 0,
+                ProcessCluster.Limit);
+            while (await TryWatchAsync(Connect()))
+                Assert.InRange(open.Count, 0, 2000);
+
+            // Some of these are closed for the others, perhaps before their response.
+            Task[] newcomers = [.. Enumerable.Range(0, 30).Select(_ => Connect().StatusAsync())];
+            await Task.WhenAll(newcomers).ConfigureAwait(
+                ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
+
+            Assert.Contains(newcomers, static call => call.IsCompletedSuccessfully);
+            renewals.Send(new LeaseKeepAliveRequest { ID = 2 });
+            Assert.Equal(600, (await renewals.NextAsync(ProcessCluster.Limit)).TTL);
+            await watching.LeaseRevokeAsync(new LeaseRevokeRequest { ID = 1 });
+            Assert.Equal("idle/2", (await waiter.NextAsync(ProcessCluster.Limit)).Key.ToStringUtf8());
+        }
+        finally
+        {
+            open.Reverse();
+            open.ForEach(static one => one.Dispose());
+        }
+
+        T Keep<T>(T one)
+            where T : IDisposable
+        {
+            open.Add(one);
+            return one;
+        }
+
+        EtcdClient Connect() => Keep(new EtcdClient(member.Server.ClientUrl, cluster.Security.Root));
+
+        GrpcStream<LockRequest, LockResponse> Lock(long lease)
+        {
+            var call = Keep(Connect().Grpc.Open<LockRequest, LockResponse>("/v3lockpb.Lock/Lock"));
+            call.Send(new LockRequest { Name = s_key, Lease = lease });
+            call.CompleteRequests();
+            return call;
+        }
+
+        async Task<bool> TryWatchAsync(EtcdClient client)
+        {
+            WatchStream stream = Keep(client.Watch());
+            stream.Send(new WatchRequest { CreateRequest = new WatchCreateRequest { Key = s_key } });
+            return await stream.ReadAsync(ProcessCluster.Limit) is { Canceled: false };
         }
     }
 

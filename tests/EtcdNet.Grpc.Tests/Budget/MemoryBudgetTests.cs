@@ -209,12 +209,12 @@ public sealed class MemoryBudgetTests
     public async Task Connections_with_watchers_stay_while_new_ones_take_turns(int laterMebibytes)
     {
         MemoryAccount[] watching = [.. Enumerable.Range(0, 14).Select(_ => Open(bytes: MiB))];
-        Assert.All(watching, static account => Assert.True(account.TryBeginWatching() && account.TryAddSession(1000)));
+        Assert.All(watching, static account => Assert.True(account.TryPin() && account.TryAddSession(1000)));
         _budget.Resize(laterMebibytes * MiB);
         MemoryAccount newcomer = Open(bytes: MiB);
-        Assert.False(newcomer.TryBeginWatching());
+        Assert.False(newcomer.TryPin());
         Assert.True(newcomer.TryAddSession(1000));
-        Assert.True(watching[0].TryBeginWatching());
+        Assert.True(watching[0].TryPin());
 
         Task<MemoryAccount> next = _budget.OpenAccountAsync(2 * MiB, static () => { }, default).AsTask();
         Pass(10);
@@ -230,7 +230,7 @@ public sealed class MemoryBudgetTests
     {
         _budget.Resize(32 * MiB, loanBytes: 16 * MiB);
         MemoryAccount client = Open();
-        Assert.True(client.TryBeginWatching() && client.TryAddWatch(20 * MiB));
+        Assert.True(client.TryPin() && client.TryAddWatch(20 * MiB));
 
         _budget.Resize(32 * MiB);
 
@@ -241,7 +241,7 @@ public sealed class MemoryBudgetTests
     [Fact]
     public void A_waiting_connection_closes_only_as_many_others_as_it_needs()
     {
-        Assert.True(Open(bytes: 14 * MiB).TryBeginWatching());
+        Assert.True(Open(bytes: 14 * MiB).TryPin());
         for (int i = 0; i < 4; i++)
             Assert.True(Open(bytes: MiB / 2).TryAddEssentialSession(1000));
         _ = _budget.OpenAccountAsync(MiB / 2, static () => { }, default).AsTask();
@@ -249,18 +249,37 @@ public sealed class MemoryBudgetTests
         Assert.Equal(2, Closed);
     }
 
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void Work_pins_the_connection_of_a_user_until_it_ends(bool isVerified)
+    {
+        _budget.RequiresVerification = static () => true;
+        var work = new MemoryReservation(Open(isVerified, 7 * MiB));
+        MemoryAccount next = Open(bytes: MiB);
+        _budget.Resize(16 * MiB);
+        work.PinConnection();
+        work.PinConnection();
+        Assert.Equal(!isVerified, next.TryPin());
+
+        work.Dispose();
+        work.PinConnection();
+
+        Assert.True(next.TryPin());
+    }
+
     [Fact]
     public void A_watch_that_ends_makes_room_for_another()
     {
         MemoryAccount first = Open(bytes: 14 * MiB);
-        Assert.True(first.TryBeginWatching());
+        Assert.True(first.TryPin());
         MemoryAccount second = Open(bytes: MiB);
-        Assert.False(second.TryBeginWatching());
-        first.EndWatching();
-        Assert.True(second.TryBeginWatching());
+        Assert.False(second.TryPin());
+        first.Unpin();
+        Assert.True(second.TryPin());
         second.Dispose();
-        second.EndWatching();
-        Assert.True(first.TryBeginWatching());
+        second.Unpin();
+        Assert.True(first.TryPin());
     }
 
     [Fact]
@@ -268,7 +287,7 @@ public sealed class MemoryBudgetTests
     {
         _budget.Resize(32 * MiB, loanBytes: 16 * MiB);
         MemoryAccount[] open = [.. Enumerable.Range(0, 10).Select(_ => Open(bytes: 2 * MiB))];
-        Assert.All(open, static account => Assert.True(account.TryBeginWatching()));
+        Assert.All(open, static account => Assert.True(account.TryPin()));
         _budget.Resize(32 * MiB);
         Pass(10);
         Assert.Equal(0, Closed);
@@ -278,6 +297,18 @@ public sealed class MemoryBudgetTests
 
         Assert.Equal(1, Closed);
         await _aborted[open[^1]];
+    }
+
+    [Fact]
+    public async Task A_process_that_lacks_memory_closes_pinned_connections_last()
+    {
+        (MemoryAccount older, MemoryAccount pinned) = (Open(bytes: 4 * MiB), Open(bytes: 4 * MiB));
+        Assert.True(older.TryAddSession(1000) && pinned.TryAddSession(1000) && pinned.TryPin());
+
+        _budget.ReclaimSessions(4 * MiB);
+
+        Assert.Equal(1, Closed);
+        await _aborted[older].WaitAsync(TimeSpan.FromSeconds(30));
     }
 
     [Fact]

@@ -217,6 +217,7 @@ internal sealed class KeysEndpoint(
         }
         using var ended = CancellationTokenSource.CreateLinkedTokenSource(context.RequestAborted, stopping);
         MemoryReservation memory = context.Memory();
+        memory.PinConnection();
         using StreamBacklog? backlog = request.Stream ? new StreamBacklog(memory.Account) : null;
         watch.TryHold = backlog is null ? null : backlog.TryHold;
         SetHeaders(context.Response, watch.StartIndex);
