@@ -221,7 +221,7 @@ public sealed class ServingTableTests
     }
 
     private static GrpcHost HostOf(IReadOnlyList<GrpcMethod> methods, RequestDelegate http) => new(
-        TestTransport.Options with { TranslateError = ErrorTranslation.Translate },
+        TestTransport.Options with { TranslateError = ErrorTranslation.Translate, ShutdownGrace = TimeSpan.Zero },
         [new GrpcEndpoint { Address = new IPEndPoint(IPAddress.Loopback, 0) }], methods, http);
 
     private static HttpClient ClientOf(GrpcHost host) => new(new SocketsHttpHandler { UseProxy = false })
@@ -233,14 +233,19 @@ public sealed class ServingTableTests
     /// <summary>Like <see cref="CallAsync"/>, for a route of the JSON gateway or the console.</summary>
     private static async Task<string?> PostAsync(HttpClient http, string path, string? expected)
     {
-        using var request = new HttpRequestMessage(HttpMethod.Post, path) { Content = new StringContent("{}") };
-        request.Headers.Add("Grpc-Timeout", expected is null or "waits" ? "2S" : "60S");
-        using HttpResponseMessage response = await http.SendAsync(request);
-        string body = await response.Content.ReadAsStringAsync();
-        return response.StatusCode == HttpStatusCode.GatewayTimeout && expected == "waits"
-            ? expected
-            : s_rules.Values.Select(static rule => rule.Error.Message)
+        // The client ends the wait, because some reads notice their deadline only when the Raft loop runs.
+        using var deadline = new CancellationTokenSource(TimeSpan.FromSeconds(expected is null or "waits" ? 2 : 60));
+        try
+        {
+            using HttpResponseMessage response = await http.PostAsync(path, new StringContent("{}"), deadline.Token);
+            string body = await response.Content.ReadAsStringAsync();
+            return s_rules.Values.Select(static rule => rule.Error.Message)
                 .FirstOrDefault(message => body.Contains($"\"{message}\"", StringComparison.Ordinal));
+        }
+        catch (OperationCanceledException) when (expected is null or "waits")
+        {
+            return expected;
+        }
     }
 
     /// <summary>Returns the error of the gate, or null if the call reached its service.</summary>
