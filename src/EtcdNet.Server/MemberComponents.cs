@@ -65,9 +65,9 @@ internal sealed class MemberComponents : IDisposable
         core.Writer.ReleaseBefore(storage.Checkpointer.LowestNeededIndex);
         var size = new StoreQuota(machine, options.QuotaBytes);
         MemoryQuota memory = MakeMemoryQuota(options, machine, log);
-        V2StoreBytes = () => V2Sizing.StoreBytes(options, memory.V3Bytes);
+        V2StoreBytes = () => V2Sizing.StoreBytes(options, memory.UsedBytes);
         _budget = new BudgetSizer(
-            options, () => memory.V3Bytes + V2Sizing.MemoryOf(machine.V2), core.Loop.Incoming, time);
+            options, () => memory.UsedBytes + V2Sizing.MemoryOf(machine.V2), core.Loop.Incoming, time);
         BudgetSizer.WarnIfTooLarge(options, log);
         Headroom = new Headroom(size, memory, storage.Space);
         Quota = new QuotaGuard(size, memory, storage.Space, () => core.Pending.Bytes, alarm.Raise, time)
@@ -236,10 +236,7 @@ internal sealed class MemberComponents : IDisposable
 
     private static MemoryQuota MakeMemoryQuota(MemberOptions options, StateMachine.StateMachine machine, ILogger log)
     {
-        var quota = new MemoryQuota(() => machine.Store.Footprint, () => MemorySizing.QuotaOf(options), log)
-        {
-            V2Bytes = () => V2Sizing.QuotaBytesOf(machine.V2, options),
-        };
+        var quota = new MemoryQuota(() => machine.Store.Footprint, () => MemorySizing.QuotaOf(options), log);
         quota.WarnWhenNearlyFull();
         return quota;
     }

@@ -45,13 +45,7 @@ internal sealed class MemoryQuota(Func<StoreFootprint> footprint, Func<long> byt
     public long Bytes => bytes();
 
     /// <summary>The estimated peak memory for the current state.</summary>
-    public long UsedBytes => V3Bytes + V2Bytes();
-
-    /// <summary>The part of <see cref="UsedBytes"/> for keys, revisions and leases.</summary>
-    public long V3Bytes => Estimate(footprint());
-
-    /// <summary>Returns the part of <see cref="UsedBytes"/> for a large v2 store.</summary>
-    public Func<long> V2Bytes { get; init; } = static () => 0;
+    public long UsedBytes => Estimate(footprint());
 
     /// <summary>The used fraction of the quota, or 0 for an unlimited quota.</summary>
     public double UsedFraction => Bytes is >= 0 and var limit ? (double)UsedBytes / limit : 0;
@@ -78,7 +72,6 @@ internal sealed class MemoryQuota(Func<StoreFootprint> footprint, Func<long> byt
     {
         StoreFootprint state = footprint();
         return $"{state.Keys} keys, {state.Revisions} revisions and {state.Leases} leases need up to "
-            + $"{Estimate(state)} bytes of a memory quota of {Bytes}"
-            + (V2Bytes() is > 0 and var v2 ? $", and the v2 store needs {v2}" : "");
+            + $"{Estimate(state)} bytes of a memory quota of {Bytes}";
     }
 }

@@ -5,7 +5,8 @@ namespace EtcdNet.Server.Options;
 
 /// <summary>
 /// Fits the v2 store to the heap limit. Its guaranteed size takes about 1/5 of the heap with all copies, which is less
-/// than the default memory quota leaves free. Beyond that size, it shares the quota with the v3 store.
+/// than the default memory quota leaves free. It can grow further while the v3 store leaves part of the quota unused.
+/// It never counts toward the quota, because a store that an earlier version accepted must not raise the NOSPACE alarm.
 /// </summary>
 internal static class V2Sizing
 {
@@ -18,15 +19,8 @@ internal static class V2Sizing
     /// <param name="options">The heap limit and the memory quota.</param>
     /// <param name="v3Bytes">The part of the memory quota that the v3 store uses.</param>
     public static long StoreBytes(MemberOptions options, long v3Bytes) =>
-        // Only half of the free quota is available, so that v2 writes cannot raise the NOSPACE alarm.
+        // Only half of the free quota is available, because the v3 store may still grow to the whole quota.
         GuaranteedBytes(options) + (Math.Max(0, MemorySizing.QuotaOf(options) - v3Bytes) / 2 / Copies);
-
-    /// <summary>
-    /// Returns the part of the memory quota that the store uses. A store that was filled with a larger heap counts no
-    /// more than a full one, so that it does not raise the alarm either.
-    /// </summary>
-    public static long QuotaBytesOf(V2State v2, MemberOptions options) => !v2.IsUsed ? 0
-        : Copies * Math.Max(0, Math.Min(v2.Store.SizeInBytes, StoreBytes(options, 0)) - GuaranteedBytes(options));
 
     /// <summary>Returns the size in JSON of the events to keep.</summary>
     public static long HistoryBytes(MemberOptions options) => MemoryShares.Heap.V2History.Of(Heap(options));

@@ -80,11 +80,16 @@ public sealed class V2MemoryTests
         await ClusterWorld.PutAsync(world[1], "v3", "has room");
     }
 
-    [Fact]
-    public async Task A_store_from_a_larger_heap_does_not_block_v3_writes()
+    [Theory]
+    [InlineData(0)]
+    [InlineData(10)]
+    public async Task A_store_from_a_larger_heap_does_not_block_v3_writes(int largeKeys)
     {
         await using var world = new ClusterWorld(1);
         await world.StartAllAsync();
+        // Each of these takes 2 MB of the later quota of 32 MiB.
+        for (int i = 0; i < largeKeys; i++)
+            await ClusterWorld.PutAsync(world[1], $"{i}{new string('k', 1_000_000)}", "v");
         for (int i = 0; i < 15; i++)
             await WriteAsync(world[1], $"/1/{i}", 400_000);
         await world.StopAsync(1);
