@@ -45,7 +45,7 @@ internal sealed class ComparedCluster(ProcessCluster cluster, ClusterMember lead
         var access = new ClientAccess(
             route == Route.All ? all : [route == Route.One ? all[0] : await StartBalancerAsync(all)],
             cluster.RootPassword);
-        _clients.Add(new SteadyEtcdCtl(access));
+        _clients.Add(new SteadyEtcdCtl(access, isEtcd: !leader.Target.IsEtcdNet));
         _clients.Add(new SteadyDotNet(access));
         _clients.Add(SteadyScript.Node(access));
         foreach (string module in (string[])["etcd3", "etcd3gw", "patroni"])

@@ -7,20 +7,30 @@ internal sealed class SteadyEtcdCtl : SteadyClient
 {
     private readonly string _program = ServerTarget.Oracle.Tool("etcdctl");
     private readonly string[] _flags;
-    private readonly Command _watch;
+    private readonly bool _isEtcd;
+    private Command _watch;
 
-    public SteadyEtcdCtl(ClientAccess access)
+    public SteadyEtcdCtl(ClientAccess access, bool isEtcd)
         : base("etcdctl")
     {
         _flags = ["--endpoints", string.Join(',', access.Endpoints), "--dial-timeout=60s", "--command-timeout=60s"];
         if (access.Password is not null)
             _flags = [.. _flags, $"--user=root:{access.Password}"];
-        _watch = Command.Start(_program, [.. _flags, "watch", "--prefix", "idle"]);
+        _isEtcd = isEtcd;
+        _watch = StartWatch();
     }
 
     public override Task WatchingAsync() => Deadline.UntilAsync(
         async () =>
         {
+            if (_watch.HasExited)
+            {
+                // An etcd member can reject a token that another member has just issued. EtcdNet must accept it.
+                string error = (await _watch.FinishAsync(RoundLimit)).Error;
+                Assert.True(_isEtcd && error.Contains("invalid auth token", StringComparison.Ordinal), error);
+                await _watch.DisposeAsync();
+                _watch = StartWatch();
+            }
             await Command.RunAsync(_program, [.. _flags, "put", "idle-probe", "v"], limit: RoundLimit);
             return _watch.TakeLines().Count > 0;
         },
@@ -49,4 +59,6 @@ internal sealed class SteadyEtcdCtl : SteadyClient
     }
 
     public override ValueTask DisposeAsync() => _watch.DisposeAsync();
+
+    private Command StartWatch() => Command.Start(_program, [.. _flags, "watch", "--prefix", "idle"]);
 }

@@ -28,6 +28,9 @@ public sealed class Command : IAsyncDisposable
     /// <summary>The id of the process.</summary>
     public int Id => _process.Id;
 
+    /// <summary>Whether the program has ended.</summary>
+    public bool HasExited => _process.HasExited;
+
     /// <summary>The standard input of the program.</summary>
     public StreamWriter Input => _process.StandardInput;
 
