@@ -45,7 +45,7 @@ internal sealed class HistoryReplay(ClientConnection connection, ByteString star
             Key = start, RangeEnd = end, WatchId = ReplayId, StartRevision = table.CompactRevision + 1,
             PrevKv = table.CompactRevision > 0, Fragment = true,
         };
-        await call.RequestStream.WriteAsync(new() { CreateRequest = create }, cancellation).ConfigureAwait(false);
+        await call.SendAsync(new() { CreateRequest = create }, cancellation).ConfigureAwait(false);
         while (true)
         {
             Task<bool> next = call.ResponseStream.MoveNext(cancellation);
@@ -53,7 +53,7 @@ internal sealed class HistoryReplay(ClientConnection connection, ByteString star
             {
                 cancellation.ThrowIfCancellationRequested();
                 foreach (WatchRequest request in NextRound())
-                    await call.RequestStream.WriteAsync(request, cancellation).ConfigureAwait(false);
+                    await call.SendAsync(request, cancellation).ConfigureAwait(false);
             }
             if (!await next.ConfigureAwait(false))
                 throw new IOException("the server closed the watch that reads the history");

@@ -95,7 +95,7 @@ internal sealed class ClusterLock(Func<CancellationToken, Task<ClientConnection>
         var options = new CallOptions(connection.Headers, DateTime.UtcNow + s_renewalInterval, cancellation);
         using AsyncDuplexStreamingCall<LeaseKeepAliveRequest, LeaseKeepAliveResponse> call =
             connection.Calls.AsyncDuplexStreamingCall(s_renew, null, options);
-        await call.RequestStream.WriteAsync(new LeaseKeepAliveRequest { ID = id }, cancellation).ConfigureAwait(false);
+        await call.SendAsync(new LeaseKeepAliveRequest { ID = id }, cancellation).ConfigureAwait(false);
         return await call.ResponseStream.MoveNext(cancellation).ConfigureAwait(false)
             ? call.ResponseStream.Current.TTL
             : 0;

@@ -38,14 +38,7 @@ internal sealed class DiscoveryClient(EtcdUrl endpoint, DiscoveryOptions options
         foreach (Metadata.Entry header in _connection.Headers)
             headers.Add(header);
         using AsyncDuplexStreamingCall<WatchRequest, WatchResponse> call = _connection.Calls.AsyncDuplexStreamingCall(s_watch, null, new CallOptions(headers, cancellationToken: cancellation));
-        try
-        {
-            await call.RequestStream.WriteAsync(new WatchRequest { CreateRequest = request }, cancellation).ConfigureAwait(false);
-        }
-        catch (InvalidOperationException)
-        {
-            // The call has already ended. The read below reports its status.
-        }
+        await call.SendAsync(new WatchRequest { CreateRequest = request }, cancellation).ConfigureAwait(false);
         while (await call.ResponseStream.MoveNext(cancellation).ConfigureAwait(false))
         {
             WatchResponse answer = call.ResponseStream.Current;
