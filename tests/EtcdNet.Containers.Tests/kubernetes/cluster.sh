@@ -92,7 +92,8 @@ start_cluster() {
   eventually curl -fsS --cacert $pki/ca.crt https://10.244.0.1:6443/readyz
   start controllers kube-controller-manager "${common[@]}" --service-account-private-key-file $pki/sa.key \
     --controllers $controllers,persistentvolume-binder,pvc-protection --pvclaimbinder-sync-period 2s
-  start scheduler kube-scheduler "${common[@]}"
+  # The scheduler can miss that a claim was bound, and by default retries such a pod only after five minutes.
+  start scheduler kube-scheduler "${common[@]}" --pod-max-in-unschedulable-pods-duration 5s
   start node python3 "$here/node.py" "$state"
   eventually kubectl label namespace default pod-security.kubernetes.io/{enforce,warn}=restricted
   eventually kubectl get serviceaccount/default node/node
