@@ -8,6 +8,19 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "member {{ $labels.instance }} does not answer"
+      - alert: EtcdMemberMissing
+        # A pod that is pending or evicted is not a scrape target, so only its peers can report it.
+        expr: max by (Remote) (etcd_network_active_peers{job="etcd"} and etcd_network_known_peers{job="etcd"} > 0) == 0
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: "no member is connected to member {{ $labels.Remote }}: run etcdnet doctor"
+      - alert: EtcdClusterMissing
+        expr: count(last_over_time(up{job="etcd"}[1d])) unless count(up{job="etcd"})
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: "Prometheus no longer finds any member of the cluster"
       - alert: EtcdQuorumAtRisk
         # A cluster of one or two members never has a spare member, so alert only if a member is down.
         expr: sum(up{job="etcd"}) < count(up{job="etcd"}) and sum(up{job="etcd"}) <= floor(count(up{job="etcd"}) / 2) + 1

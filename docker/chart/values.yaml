@@ -32,7 +32,7 @@ flags:
 # Additional environment variables, as in a container's "env".
 extraEnv: []
 
-# TLS for clients and peers. Set existingSecret or issuerRef, and do so at installation.
+# TLS for clients and peers. Set existingSecret or issuerRef. Adding it later needs the manual's procedure.
 tls:
   # A Secret with tls.crt, tls.key and ca.crt.
   existingSecret: ""

@@ -11,9 +11,6 @@ namespace EtcdNet.Grpc;
 public sealed class GrpcStreamReader<T>
     where T : class
 {
-    /// <summary>The maximum number of messages that are parsed ahead before the handler sees any of them.</summary>
-    private const int FollowingMax = 256;
-
     private readonly GrpcCall _call;
     private readonly IAsyncStreamReader<object> _messages;
     private Task<bool>? _pending;
@@ -28,14 +25,15 @@ public sealed class GrpcStreamReader<T>
     /// </summary>
     /// <exception cref="RpcException">The client sent an invalid message.</exception>
     /// <exception cref="OperationCanceledException">The token was cancelled, or the host is stopping.</exception>
-    public ValueTask<T?> ReadAsync(CancellationToken cancellation) => ReadAsync(following: null, cancellation);
+    public ValueTask<T?> ReadAsync(CancellationToken cancellation) =>
+        ReadAsync(following: null, static _ => false, cancellation);
 
     /// <summary>
     /// Like <see cref="ReadAsync(CancellationToken)"/>, and adds further messages that have already arrived to
-    /// <paramref name="following"/>.
+    /// <paramref name="following"/>, as long as <paramref name="hasRoom"/> accepts the number that it has added.
     /// </summary>
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
-    public async ValueTask<T?> ReadAsync(Queue<T>? following, CancellationToken cancellation)
+    public async ValueTask<T?> ReadAsync(Queue<T>? following, Func<int, bool> hasRoom, CancellationToken cancellation)
     {
         ObjectDisposedException.ThrowIf(_isClosed, this);
         if (cancellation.IsCancellationRequested)
@@ -52,7 +50,7 @@ public sealed class GrpcStreamReader<T>
             return Failed(reading.Exception?.InnerException);
         T? message = reading.Result ? (T)_messages.Current : null;
         if (message is not null)
-            _call.MessagesRead(following is null ? 1 : 1 + ReadAhead(following));
+            _call.MessagesRead(following is null ? 1 : 1 + ReadAhead(following, hasRoom));
         return message;
     }
 
@@ -86,9 +84,10 @@ public sealed class GrpcStreamReader<T>
     /// has reached the end of the stream, and keeps that read for the next <c>ReadAsync</c>.
     /// </summary>
     /// <returns>The number of messages that were queued.</returns>
-    private int ReadAhead(Queue<T> following)
+    private int ReadAhead(Queue<T> following, Func<int, bool> hasRoom)
     {
-        for (int count = 0; count < FollowingMax; count++)
+        int count = 0;
+        for (; hasRoom(count); count++)
         {
             _pending = _messages.MoveNext(CancellationToken.None);
             if (_pending is not { IsCompletedSuccessfully: true, Result: true })
@@ -96,7 +95,7 @@ public sealed class GrpcStreamReader<T>
             _pending = null;
             following.Enqueue((T)_messages.Current);
         }
-        return FollowingMax;
+        return count;
     }
 
     /// <param name="error">Null if the transport aborted the read.</param>

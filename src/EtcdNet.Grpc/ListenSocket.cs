@@ -22,15 +22,16 @@ public sealed class ListenSocket : IDisposable
 
     /// <summary>
     /// Binds an address. See <see cref="GrpcEndpoint.Address"/> and <see cref="GrpcServerOptions.ReusePort"/> for the
-    /// parameters.
+    /// parameters. With <c>isDualStack</c>, the address 0.0.0.0 also accepts IPv6 connections if that is possible.
     /// </summary>
     /// <exception cref="GrpcBindException">The address cannot be bound.</exception>
-    public static ListenSocket Bind(EndPoint address, bool reusePort = false)
+    public static ListenSocket Bind(EndPoint address, bool reusePort = false, bool isDualStack = false)
     {
         try
         {
             StaleSocketFile.Remove(address);
-            var taken = new ListenSocket(address, reusePort, Open(address, reusePort));
+            Socket socket = (isDualStack ? TryOpenDualStack(address, reusePort) : null) ?? Open(address, reusePort);
+            var taken = new ListenSocket(address, reusePort, socket);
             // Listen on a unix socket at once. If it refused connections, another process would consider its file stale
             // and remove it.
             if (address is UnixDomainSocketEndPoint)
@@ -42,6 +43,9 @@ public sealed class ListenSocket : IDisposable
             throw Refused(address, error);
         }
     }
+
+    /// <summary>Sets socket options. Call it before a host takes over the socket.</summary>
+    public void Configure(Action<Socket> configure) => configure(_socket!);
 
     /// <summary>
     /// Starts listening, which keeps other processes from taking the address. Until then, a process that binds with
@@ -87,6 +91,24 @@ public sealed class ListenSocket : IDisposable
     /// <summary>Hands the socket to the host that serves it.</summary>
     internal Socket Take() =>
         Interlocked.Exchange(ref _socket, null) ?? throw new InvalidOperationException($"{SharedListener.Describe(Address)} was released or is already served");
+
+    private static Socket? TryOpenDualStack(EndPoint address, bool reusePort)
+    {
+        if (address is not IPEndPoint wildcard || !wildcard.Address.Equals(IPAddress.Any))
+            return null;
+        // Outside Linux, a dual-stack socket can be bound while another process serves its port on IPv4.
+        if (!OperatingSystem.IsLinux())
+            Open(address, reusePort).Dispose();
+        try
+        {
+            return Open(new IPEndPoint(IPAddress.IPv6Any, wildcard.Port), reusePort);
+        }
+        catch (SocketException)
+        {
+            // The host has no IPv6, or another process serves this port on it.
+            return null;
+        }
+    }
 
     private static GrpcBindException Refused(EndPoint address, SocketException error) => new(
         SharedListener.Describe(address), error.SocketErrorCode == SocketError.AddressAlreadyInUse ? "address already in use" : error.Message, error);

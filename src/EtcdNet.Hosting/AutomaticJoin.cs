@@ -26,13 +26,23 @@ internal sealed class AutomaticJoin(EtcdOptions options, MemberTls tls, TimeProv
     private readonly MemberLocation _location = new(options.DataDir, options.WalDir);
     private JoinedMember? _last;
 
-    /// <summary>Whether the last member stopped because it had lost its membership.</summary>
-    public bool HasLeft => _last is { HasLeft: true };
+    /// <summary>Whether the process continues, because the last member lost its membership or must wait.</summary>
+    public bool Continues => _last is { HasLeft: true } || Identity.HasFailed;
+
+    /// <summary>Checks each opened member before it starts.</summary>
+    public IdentityCheck Identity => field ??= new IdentityCheck(_session);
 
     /// <summary>Waits until the member can start, and returns the options to open it with.</summary>
     public async Task<MemberOptions> PrepareAsync(IMemberHost owner, ProgressMeter progress)
     {
         FileDisk disk = FileDisk.Create();
+        if (Identity.HasFailed)
+        {
+            WaitReporter reporter = NewReporter(owner);
+            await ServeWhileAsync(
+                owner, reporter, Identity.HandleAsync, () => Identity.WaitAsync(reporter, owner.Token))
+                .ConfigureAwait(false);
+        }
         if (_last is { IsConfirmed: false })
             await ConfirmRemovalAsync(_last, owner).ConfigureAwait(false);
         if (_last is { IsObsolete: true })

@@ -136,7 +136,7 @@ internal sealed class Bootstrap(EtcdOptions options, ILogger log, Func<SslClient
         if (clusters.SelectMany(static cluster => cluster.Members).Any(member => member.Id == self && HasStarted(member)))
             throw Fatal($"member {self:x} has already been bootstrapped; its data is not in {options.DataDir}: "
                 + "remove the member from the cluster and add it again (etcdnet member remove, member add)"
-                + ", then start it with --initial-cluster-state=existing");
+                + ", then start it with --initial-cluster-state=existing. " + RecoveryHints.WithoutQuorum);
     }
 
     /// <summary>

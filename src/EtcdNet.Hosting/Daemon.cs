@@ -155,7 +155,7 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
             try
             {
                 int code = await RunMemberAsync(owner, tls, bootstrap, join).ConfigureAwait(false);
-                if (join is not { HasLeft: true } || _fatal.Task.IsCompleted)
+                if (join is not { Continues: true } || _fatal.Task.IsCompleted)
                     return code;
             }
             catch (DataDirectoryException error) when (error.IsRemovedMember && join is not null)
@@ -183,6 +183,8 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
         bool hasFailed = false;
         try
         {
+            if (join is not null && !await join.Identity.PassesAsync(member, owner.Token).ConfigureAwait(false))
+                return 0;
             MemberMetrics.Bind(registry, metrics, member);
             options.FeatureGates.PublishTo(metrics.Consensus.FeatureEnabled);
             await using var listeners = new Listeners(

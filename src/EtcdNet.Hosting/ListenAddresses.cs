@@ -3,6 +3,8 @@ using System.Net.Sockets;
 using EtcdNet.Grpc;
 using EtcdNet.Hosting.Configuration.Options;
 using EtcdNet.Hosting.Tls;
+using EtcdNet.Hosting.Tls.Validation;
+using EtcdNet.Peer.Transport;
 using EtcdNet.Storage.Disk;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 
@@ -17,7 +19,18 @@ internal sealed class ListenAddresses : IDisposable
     private readonly List<ListenSocket> _sockets = [];
     private readonly bool _reusePort;
 
-    private ListenAddresses(bool reusePort) => _reusePort = reusePort;
+    // On these ports, a dual-stack wildcard would conflict with the listener of another URL.
+    private readonly int[] _portsWithIPv6;
+
+    private ListenAddresses(EtcdOptions options)
+    {
+        _reusePort = options.SocketReusePort;
+        _portsWithIPv6 = [.. options.ListenPeerUrls
+            .Concat([.. options.ListenClientUrls, .. options.ListenClientHttpUrls, .. options.ListenMetricsUrls])
+            .Where(static url =>
+                url.Address is { AddressFamily: AddressFamily.InterNetworkV6, IsIPv4MappedToIPv6: false })
+            .Select(static url => url.Port)];
+    }
 
     /// <summary>The client endpoints. Each serves gRPC and HTTP, unless HTTP has its own URLs.</summary>
     public IReadOnlyList<GrpcEndpoint> Clients { get; private set; } = [];
@@ -35,7 +48,7 @@ internal sealed class ListenAddresses : IDisposable
     /// <exception cref="GrpcBindException">An address cannot be bound.</exception>
     public static ListenAddresses Bind(EtcdOptions options, MemberTls tls, bool servesGrpc = true)
     {
-        var addresses = new ListenAddresses(options.SocketReusePort);
+        var addresses = new ListenAddresses(options);
         try
         {
             addresses.Peers = addresses.Take(options.ListenPeerUrls, GrpcEndpointServes.Http, tls.Peers);
@@ -82,8 +95,10 @@ internal sealed class ListenAddresses : IDisposable
 
     private GrpcEndpoint[] Take(IReadOnlyList<EtcdUrl> urls, GrpcEndpointServes serves, Action<ListenOptions> secure) => [.. urls.Select(url =>
     {
-        ListenSocket socket = ListenSocket.Bind(AddressOf(url), _reusePort);
+        ListenSocket socket = ListenSocket.Bind(AddressOf(url), _reusePort, !_portsWithIPv6.Contains(url.Port));
         _sockets.Add(socket);
+        if (!url.IsUnix)
+            socket.Configure(TcpKeepAlive.Enable);
         return new GrpcEndpoint { Address = socket.Address, Socket = socket, Serves = serves, Secure = url.IsTls ? secure : null };
     })];
 
@@ -91,7 +106,7 @@ internal sealed class ListenAddresses : IDisposable
     private static EndPoint AddressOf(EtcdUrl url)
     {
         if (!url.IsUnix)
-            return new IPEndPoint(url.Address ?? IPAddress.Loopback, url.Port);
+            return new IPEndPoint(HostName.Normalize(url.Address ?? IPAddress.Loopback), url.Port);
         // .NET would report a misleading "cannot assign requested address".
         if (WriteAccess.IsParentMissing(url.UnixPath))
             throw new GrpcBindException($"unix {url.UnixPath}", "no such file or directory");

@@ -33,6 +33,9 @@ internal sealed class PeerNetwork : IAsyncDisposable
         {
             MemberId = self.MemberId,
             ClusterId = self.ClusterId,
+            // A sole member may be a recovered copy, whose former peers still run.
+            FormerMembers =
+                options.Join is not null && member.StoredMembers is { Members: [_] } alone ? alone.Removed : [],
             History = member.History,
             ElectionTimeout = options.ElectionTimeout,
             ReadTimeout = options.RaftReadTimeout,

@@ -107,6 +107,10 @@ internal sealed class PeerReceiver(
         TrustedLeases().RenewHereAsync(id, cancellation);
 
     /// <inheritdoc/>
+    public ValueTask<long[]> RenewLeasesAsync(long[] ids, CancellationToken cancellation) =>
+        TrustedLeases().RenewHereAsync(ids, cancellation);
+
+    /// <inheritdoc/>
     public ValueTask<LeaseTimeToLiveResponse?> LeaseTimeToLiveAsync(LeaseTimeToLiveRequest request, CancellationToken cancellation) =>
         TrustedLeases().TimeToLiveHereAsync(request, cancellation);
 

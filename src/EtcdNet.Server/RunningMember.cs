@@ -53,6 +53,7 @@ public sealed class RunningMember : IAsyncDisposable, ICoreOwner
     private readonly TaskCompletionSource _leaderKnown = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private BackupListing? _backupListing;
     private IHistoryChannel? _historyChannel;
+    private bool _hasThreads;
     private Task _historyAgreed = Task.CompletedTask;
     private Task _started = Task.CompletedTask;
     private Task _monitored = Task.CompletedTask;
@@ -77,6 +78,8 @@ public sealed class RunningMember : IAsyncDisposable, ICoreOwner
             options, storage, _core, OnRemoved, result => Checkpointed?.Invoke(result), time, log, _stopping.Token);
         V2 = new V2Service(storage.Machine, _core, _parts.Serving, _parts.V2StoreBytes, _stopping.Token);
         Sponsor = new JoinSponsor(_core, storage.Machine.Members, options, time, log);
+        storage.History.HasLeader = () => _core.State.Leader != 0 && _core.State.AppliedConfiguration.Voters
+            .Contains(storage.MemberId);
     }
 
     /// <summary>The services that implement the client API.</summary>
@@ -93,6 +96,9 @@ public sealed class RunningMember : IAsyncDisposable, ICoreOwner
 
     /// <summary>This member's view of the consensus state.</summary>
     public IConsensusStatus Status => _core.State;
+
+    /// <summary>The members after the committed part of the recovered log. They are never updated.</summary>
+    public StateMachine.Cluster.MembershipStore StoredMembers => _storage.StoredMembers;
 
     /// <summary>The history that this member belongs to.</summary>
     public MemberHistory History => _storage.History;
@@ -314,6 +320,7 @@ public sealed class RunningMember : IAsyncDisposable, ICoreOwner
         if (_options.InitialCorruptCheck)
             await _parts.Integrity.Corruption.BeforeServingAsync(cancellation).ConfigureAwait(false);
         _threads.Start();
+        _hasThreads = true;
         if (_historyChannel is { } channel)
             _historyAgreed = MonitorAsync(end => History.RunAsync(channel, _options.BootstrapNeedsAllMembers, end));
         _scrub = MonitorAsync(new StoreScrub(_storage, _time, _log).RunAsync);
@@ -376,7 +383,7 @@ public sealed class RunningMember : IAsyncDisposable, ICoreOwner
         }
         _parts.StopTokens();
         _core.Dispose();
-        if (!Divergence.IsFound)
+        if (_hasThreads && !Divergence.IsFound)
             await _parts.Backups.FinishAsync().ConfigureAwait(false);
         _storage.Dispose();
         _parts.Dispose();

@@ -9,6 +9,10 @@ public static class RecoveryHints
     /// <summary>Follows any advice that adds a member by hand.</summary>
     public const string WithJoin = "With --etcdnet-join, skip the member commands: an empty member adds itself";
 
+    /// <summary>What to do before the member commands, which need a quorum.</summary>
+    public const string WithoutQuorum = "If the cluster has no quorum, start its other members first, or stop a "
+        + "member that has the data and run 'etcdnet recover' there";
+
     /// <summary>How to replace a member of a cluster.</summary>
     public const string ReplaceMember =
         "run 'etcdnet member remove' and 'etcdnet member add' for this member, then start it with "

@@ -38,6 +38,9 @@ switch (args is [var word, ..] ? word : "rows")
     case "failover":
         await FailoverComparison.RunAsync();
         return 0;
+    case "distance":
+        await DistanceComparison.RunAsync(args[1..]);
+        return 0;
     case "faults":
         return await FaultComparison.RunAsync(args[1..]);
     case "flood":
@@ -57,7 +60,7 @@ switch (args is [var word, ..] ? word : "rows")
     default:
         Console.Error.WriteLine(
             $"usage: [{RowsOptions.Usage} | costs [ROW...] | start | scale [KEYS [etcdnet]] | growth [OVERWRITES [KEYS]] | logins [SECONDS [etcd]] | maintenance [KEYS [etcdnet]] | " +
-            "failover | faults [--one-endpoint] [--early-redirect] [ROW...] | " +
+            "distance [MILLISECONDS [LEASES]] | failover | faults [--one-endpoint] [--early-redirect] [ROW...] | " +
             "flood | usage [KEYS] | rejoin [MEGABYTES] | " +
             $"{KubernetesOptions.Usage} | {LargeComparison.Usage} | profile FILE | raft | " +
             $"limits [all|{LimitsComparison.Words} [ROUNDS [etcdnet]]]]");

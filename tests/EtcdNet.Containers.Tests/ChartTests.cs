@@ -52,6 +52,12 @@ public sealed class ChartTests
     }
 
     [Theory]
+    [InlineData("/var/lib/etcd/wal")]
+    [InlineData("wal")]
+    public async Task The_WAL_may_be_anywhere_on_the_volume(string path) =>
+        Assert.Contains($"\"--wal-dir={path}\"", await Helm.RenderAsync($"--set=flags.wal-dir={path}"));
+
+    [Theory]
     [InlineData("replicaCount=3", "replicaCount")]
     [InlineData("replicas=-1", "replicas")]
     [InlineData("replicas=null", "replicas")]
@@ -69,6 +75,10 @@ public sealed class ChartTests
     [InlineData("image.repository=registry.example.com/etcdnet:0.2.0", "repository")]
     [InlineData("flags.data-dir=/data", "flags.data-dir conflicts")]
     [InlineData("flags.force-new-cluster=true", "flags.force-new-cluster conflicts")]
+    [InlineData("flags.wal-dir=/tmp/wal", "flags.wal-dir must be under /var/lib/etcd")]
+    [InlineData("flags.wal-dir=/var/lib/etcd-wal", "must be under")]
+    [InlineData("flags.wal-dir=../../../tmp", "must be under")]
+    [InlineData("extraEnv[0].name=ETCD_WAL_DIR,extraEnv[0].value=/tmp", "ETCD_WAL_DIR in extraEnv must be under")]
     public async Task Mistakes_are_rejected(string values, string error)
     {
         CommandResult result = await Helm.TryRenderAsync("--set", values);

@@ -17,6 +17,7 @@ public sealed class KubernetesTests(DockerEngine engine, ITestOutputHelper outpu
             "validate_options", "install_with_defaults", "lose_volume", "restart_all", "scale_up 4",
             "scale_down_to_three",
         ],
+        ["ipv6"] = ["install_with_defaults", "has_no_ipv4", "clone", "add_tls"],
         ["full"] =
         [
             "install_one_secure_member", "scale_up 3", "scale_up 5", "scale_down_to_three", "scale_up 5",
@@ -28,7 +29,7 @@ public sealed class KubernetesTests(DockerEngine engine, ITestOutputHelper outpu
     };
 
     public static TheoryData<string> Scenarios =>
-        [.. (Environment.GetEnvironmentVariable("ETCDNET_KUBERNETES") ?? "short").Split(',')];
+        [.. (Environment.GetEnvironmentVariable("ETCDNET_KUBERNETES") ?? "short,ipv6").Split(',')];
 
     [Theory]
     [MemberData(nameof(Scenarios))]
@@ -40,7 +41,8 @@ public sealed class KubernetesTests(DockerEngine engine, ITestOutputHelper outpu
         await using Shell shell = await Shell.OpenAsync(engine);
         try
         {
-            foreach (string step in s_scenarios[scenario].Prepend("start_cluster"))
+            await RunAsync(shell, scenario == "ipv6" ? "start_cluster ipv6" : "start_cluster");
+            foreach (string step in s_scenarios[scenario])
                 await RunAsync(shell, step);
         }
         finally

@@ -133,6 +133,20 @@ ETCD_BACKUP_S3_{{ upper $key }}: {{ quote $value }}
 {{- fail "a restore needs backup.existingClaim or backup.s3.bucket" }}
 {{- end }}
 {{- end }}
+{{- $directories := dict "flags.wal-dir" (get (default (dict) .Values.flags) "wal-dir") }}
+{{- range .Values.extraEnv }}
+{{- if has .name (list "ETCD_WAL_DIR" "ETCD_DATA_DIR") }}
+{{- $_ := set $directories (print .name " in extraEnv") .value }}
+{{- end }}
+{{- end }}
+{{- $volumes := printf "^/(var/lib/etcd%s)(/|$)" (empty .Values.backup.existingClaim | ternary "" "|backups") }}
+{{- range $setting, $value := $directories }}
+{{- /* A relative path starts in the image's working directory. */}}
+{{- $path := default "" $value | toString | replace "$(ETCD_DATA_DIR)" "/var/lib/etcd/data" }}
+{{- if not (regexMatch $volumes (isAbs $path | ternary $path (print "/var/lib/etcd/" $path) | clean)) }}
+{{- fail (printf "%s must be under /var/lib/etcd, or its content is lost with the pod" $setting) }}
+{{- end }}
+{{- end }}
 {{- $environment := include "etcdnet.environment" . | fromYaml }}
 {{- $reserved := "^(name|config-file|force-new-cluster|initial-cluster(-state)?|etcdnet-join.*|discovery.*)$" }}
 {{- range $flag, $_ := .Values.flags }}

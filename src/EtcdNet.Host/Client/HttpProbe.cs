@@ -127,9 +127,8 @@ internal sealed class HttpProbe
         };
         try
         {
-            using var client = new TcpClient();
-            await client.ConnectAsync(url.IdnHost, url.Port, cancellation).ConfigureAwait(false);
-            using var stream = new SslStream(client.GetStream());
+            using var stream = new SslStream(await new BoundDialer(null)
+                .ConnectHostAsync(new DnsEndPoint(url.IdnHost, url.Port), cancellation).ConfigureAwait(false));
             await stream.AuthenticateAsClientAsync(tls, cancellation).ConfigureAwait(false);
         }
         catch (Exception error) when (error is AuthenticationException or IOException or SocketException
@@ -150,9 +149,8 @@ internal sealed class HttpProbe
             UseCookies = false,
             AllowAutoRedirect = false,
             ActivityHeadersPropagator = null,
+            ConnectCallback = BoundDialer.CallbackFor(endpoint),
         };
-        if (endpoint.IsUnix)
-            handler.ConnectCallback = (_, token) => BoundDialer.ConnectSocketAsync(endpoint.UnixPath, token);
         return new HttpClient(handler)
         {
             BaseAddress = EndpointAddress.Of(endpoint),

@@ -70,5 +70,6 @@ internal static class RecoverCommand
                 $"The last {member.Unconfirmed} entries are not known to be committed. They are kept, though clients "
                 + "may have been told that they failed.");
         output.WriteLine("Stop the other members first and never start them on their old data again. Keep a copy of this data directory.");
+        output.WriteLine("If this directory is a copy for a clone, leave the original running and use other URLs.");
     }
 }

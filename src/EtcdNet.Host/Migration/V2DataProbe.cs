@@ -34,9 +34,8 @@ internal static class V2DataProbe
             SslOptions = ClientTls.Load(options),
             UseProxy = false,
             AllowAutoRedirect = false,
+            ConnectCallback = BoundDialer.CallbackFor(url),
         };
-        if (url.IsUnix)
-            handler.ConnectCallback = (_, token) => BoundDialer.ConnectSocketAsync(url.UnixPath, token);
         using var http = new HttpClient(handler)
         {
             BaseAddress = EndpointAddress.Of(url),

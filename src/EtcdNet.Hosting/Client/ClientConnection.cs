@@ -32,9 +32,13 @@ internal sealed class ClientConnection : IDisposable
     {
         _options = options;
         Endpoint = endpoint;
+        TimeSpan? dialTimeout = options.DialTimeout > TimeSpan.Zero && options.DialTimeout < s_connectTimeoutMax
+            ? options.DialTimeout
+            : null;
         var handler = new SocketsHttpHandler
         {
-            ConnectTimeout = options.DialTimeout > TimeSpan.Zero && options.DialTimeout < s_connectTimeoutMax ? options.DialTimeout : Timeout.InfiniteTimeSpan,
+            // This limits the TLS handshake. The dialer's limit comes first, because gRPC reports this one as canceled.
+            ConnectTimeout = (dialTimeout + TimeSpan.FromMilliseconds(500)) ?? Timeout.InfiniteTimeSpan,
             KeepAlivePingDelay = options.KeepAliveTime > TimeSpan.Zero ? Max(s_keepAliveTimeMin, options.KeepAliveTime) : Timeout.InfiniteTimeSpan,
             KeepAlivePingTimeout = Max(s_keepAliveTimeoutMin, options.KeepAliveTimeout),
             KeepAlivePingPolicy = HttpKeepAlivePingPolicy.WithActiveRequests,
@@ -42,9 +46,8 @@ internal sealed class ClientConnection : IDisposable
             UseProxy = false,
             UseCookies = false,
             ActivityHeadersPropagator = null,
+            ConnectCallback = BoundDialer.CallbackFor(endpoint, dialTimeout),
         };
-        if (endpoint.IsUnix)
-            handler.ConnectCallback = (_, cancellation) => BoundDialer.ConnectSocketAsync(endpoint.UnixPath, cancellation);
         Uri address = EndpointAddress.Of(endpoint) ?? throw new ConfigurationException($"invalid host in {endpoint}");
         _channel = GrpcChannel.ForAddress(address, new GrpcChannelOptions
         {

@@ -57,8 +57,6 @@ internal sealed class ClientReader(FlagValues values, string prefix)
             url = $"{(WantsTls ? "https" : "http")}://{url}";
         if (EtcdUrl.TryParseList(url, out IReadOnlyList<EtcdUrl> parsed) is { } error)
             throw new ConfigurationException($"--{prefix}endpoints: {error}");
-        if (parsed[0].Host.Length == 0 && !parsed[0].IsUnix)
-            throw new ConfigurationException($"--{prefix}endpoints: \"{text}\" has no host");
         return EndpointAddress.Of(parsed[0]) is null ? throw new ConfigurationException(
             $"--{prefix}endpoints: invalid host in {text}") : parsed[0];
     }

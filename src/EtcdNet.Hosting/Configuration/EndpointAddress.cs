@@ -16,6 +16,9 @@ internal static class EndpointAddress
             : endpoint.Text[(endpoint.Text.IndexOf("://", StringComparison.Ordinal) + 3)..];
         if (endpoint.IsUnix && (Uri.CheckHostName(host) == UriHostNameType.Unknown || !Ascii.IsValid(host)))
             host = "localhost";
+        // As in Go, an endpoint without a host is on this machine.
+        if (host.StartsWith(':'))
+            host = "localhost" + host;
         // Decode the host, because the endpoint's text has its non-ASCII characters percent-encoded.
         if (!host.StartsWith('['))
             host = Uri.UnescapeDataString(host);

@@ -51,7 +51,9 @@ internal static class QuorumChecks
         MemberReport[] down = [.. voters.Where(static member => !member.Responds())];
         bool isStopped = down.Length == 0 || down.Any(static member => !member.IsWaiting);
         return [Finding.Problem("majority-down", Finding.Error, measured + Causes(down), NoQuorum,
-            (isStopped ? "Start the stopped members on their hosts." : "Waiting members cannot join without a quorum.")
+            (isStopped
+                ? "Start the stopped members on their hosts."
+                : "Waiting members cannot join without a quorum. First check that each has its own volume and URLs.")
             + " If a majority is permanently lost, 'etcdnet recover' (in etcd, "
             + "--force-new-cluster) lets one survivor continue, but loses the writes that only the others had.",
             isStopped ? ShellCommand.Service("start", responding[0]) : "etcdnet recover --help")];

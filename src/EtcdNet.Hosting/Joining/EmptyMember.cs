@@ -37,7 +37,7 @@ internal sealed class EmptyMember(JoinSession session, WaitReporter reporter, Pr
         return session.Channel.HandleAsync(context, (sender, _) =>
         {
             session.Rules.Notice(sender);
-            return Task.FromResult(Card());
+            return Task.FromResult<JoinCard?>(Card());
         });
     }
 
@@ -70,7 +70,7 @@ internal sealed class EmptyMember(JoinSession session, WaitReporter reporter, Pr
             target.Dispose();
     }
 
-    private static ulong NewId() => (BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(8)) >> 1) | (1UL << 60);
+    public static ulong NewId() => (BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(8)) >> 1) | (1UL << 60);
 
     private JoinCard Card()
     {

@@ -1,4 +1,5 @@
 using System.Net.Security;
+using System.Security.Cryptography.X509Certificates;
 using EtcdNet.Hosting.Common;
 using EtcdNet.Hosting.Configuration;
 using EtcdNet.Hosting.Configuration.Options;
@@ -14,12 +15,13 @@ namespace EtcdNet.Hosting.Joining;
 /// <summary>What a process with <c>--etcdnet-join</c> keeps while it waits, runs a member and waits again.</summary>
 internal sealed class JoinSession : IDisposable
 {
+    private readonly Func<SslClientAuthenticationOptions> _tls;
     private volatile string? _token;
     private volatile bool _isTokenUnreadable;
 
     public JoinSession(EtcdOptions options, Func<SslClientAuthenticationOptions> tls, TimeProvider time, ILogger log)
     {
-        (Options, Time, Log) = (options, time, log.ForContext<JoinSession>());
+        (Options, _tls, Time, Log) = (options, tls, time, log.ForContext<JoinSession>());
         _token = JoinReader.ReadToken(Settings);
         var timeouts = new ConnectTimeouts(options.ElectionTimeout, TimeProvider.System);
         // The leader connects back to the candidate before it responds.
@@ -39,6 +41,9 @@ internal sealed class JoinSession : IDisposable
     public JoinChannel Channel { get; }
 
     public JoinRules Rules { get; } = new();
+
+    /// <summary>The certificate that this member presents to its peers, or null.</summary>
+    public X509Certificate2? OwnCertificate => _tls().ClientCertificateContext?.TargetCertificate;
 
     /// <summary>Returns a card with the configuration.</summary>
     public JoinCard NewCard() => new()

@@ -1,9 +1,12 @@
+using System.Security.Cryptography.X509Certificates;
 using EtcdNet.Hosting.Logging;
 using EtcdNet.Protocol.Etcdnetpb;
+using EtcdNet.Raft;
 using EtcdNet.Server;
 using EtcdNet.Server.Joining;
 using EtcdNet.Server.Metrics;
 using EtcdNet.StateMachine.Cluster;
+using EtcdNet.StateMachine.Errors;
 using Microsoft.AspNetCore.Http;
 using Prometheus;
 
@@ -20,13 +23,19 @@ internal sealed class JoinedMember : IAsyncDisposable
     private readonly JoinSession _session;
     private readonly RunningMember _member;
     private readonly CancellationTokenSource _stopping = new();
-    private readonly HashSet<string> _separate = [];
+    private readonly SeparatePeers _separate;
     private Task _watching = Task.CompletedTask;
     private JoinCard? _judged;
 
+    // The advertised URLs of a sole member that was copied or moved, until they are stored.
+    private volatile string[]? _movesTo;
+
     public JoinedMember(JoinSession session, RunningMember member, CollectorRegistry registry)
     {
-        (_session, _member) = (session, member);
+        (_session, _member, _separate) = (session, member, new SeparatePeers(session.Time, session.Log));
+        JoinCard own = Card();
+        if (new IdentityRules(own, member.StoredMembers.Members).MovesAlone)
+            _movesTo = [.. own.PeerUrls];
         registry.GaugeFrom("etcdnet_join_enabled", "1 if the member runs with --etcdnet-join.", static () => 1);
         registry.GaugeFrom(
             "etcdnet_join_unlisted_voters", "The number of voters that this member's --etcdnet-join does not list.",
@@ -46,10 +55,14 @@ internal sealed class JoinedMember : IAsyncDisposable
     public bool IsObsolete => IsConfirmed && _judged?.Member.Record is { } record
         && (record.IsAdmitted || record.Equals(_member.History.Record));
 
-    private IReadOnlyList<Member> Members => _member.Machine.Members.Members;
+    // The log of a recovered copy names the original's members, which no empty member may learn of.
+    private IEnumerable<Member> Members => _movesTo is { } urls
+        ? [_member.StoredMembers.Members[0] with { PeerUrls = urls }]
+        : _member.Machine.Members.Members;
 
     /// <summary>Handles a join card on the peer port.</summary>
-    public Task HandleAsync(HttpContext context) => _session.Channel.HandleAsync(context, RespondAsync);
+    public Task HandleAsync(HttpContext context) => _session.Channel.HandleAsync(
+        context, (sender, cancellation) => RespondAsync(sender, context.Connection.ClientCertificate, cancellation));
 
     /// <summary>Completes when the member has lost its membership. Call it once.</summary>
     /// <param name="started">Completes when the member has caught up with its cluster.</param>
@@ -78,8 +91,11 @@ internal sealed class JoinedMember : IAsyncDisposable
         var announcements = new Dictionary<string, Task<JoinResponse[]>>();
         while (true)
         {
+            if (_movesTo is { } urls && started.IsCompletedSuccessfully)
+                await MoveAsync(urls, cancellation).ConfigureAwait(false);
             JoinCard own = Card();
             Announce(own, announcements, cancellation);
+            await _separate.ReportAsync(_member.History, cancellation).ConfigureAwait(false);
             if (!started.IsCompleted || _member.Removed.IsCompleted || _member.Status.Current.Leader == 0)
             {
                 // A removed member must stop serving at once, however slow its peers are.
@@ -98,6 +114,23 @@ internal sealed class JoinedMember : IAsyncDisposable
         }
     }
 
+    private async Task MoveAsync(string[] urls, CancellationToken cancellation)
+    {
+        var self = new Member { Id = _member.History.Record.MemberId, PeerUrls = urls };
+        ConfChange change =
+            new() { Type = ConfChangeType.UpdateNode, NodeId = self.Id, Context = MemberJson.WriteContext(self) };
+        try
+        {
+            await _member.ChangeMemberAsync(change, cancellation).ConfigureAwait(false);
+            _movesTo = null;
+            _session.Log.With(("peer-urls", urls)).Warning("updated the peer URLs of the cluster's only member");
+        }
+        catch (EtcdException error)
+        {
+            _session.Log.With(("error", error.Message)).Warning("cannot update this member's peer URLs; retrying");
+        }
+    }
+
     private Task<JoinResponse[]> AskAsync(JoinCard own, CancellationToken cancellation) =>
         _session.Channel.ExchangeAsync(_session.Rules.UrlsToAsk(own), own, cancellation);
 
@@ -107,12 +140,8 @@ internal sealed class JoinedMember : IAsyncDisposable
         foreach ((string url, Task<JoinResponse[]> done) in sent.Where(static one => one.Value.IsCompleted).ToArray())
         {
             sent.Remove(url);
-            if (done is { IsCompletedSuccessfully: true, Result: [{ Card: { } card }] } && JoinRules.HasData(card)
-                && JoinRules.HasData(own) && !JoinRules.ShareHistory(own, card) && _separate.Add(url))
-            {
-                _session.Log.With(("peer-url", url)).Error("a peer has the data of another cluster or history; decide "
-                    + "which data to keep, and restart the members that have the other with empty data directories");
-            }
+            if (done is { IsCompletedSuccessfully: true, Result: [{ Card: { } card }] })
+                _separate.Notice(own, card);
         }
         IEnumerable<string> connected = IsListed(own.PeerUrls)
             ? Members.Where(_member.Sponsor.IsActive).SelectMany(static one => one.PeerUrls)
@@ -123,14 +152,20 @@ internal sealed class JoinedMember : IAsyncDisposable
             sent[url] = _session.Channel.ExchangeAsync([url], own, cancellation);
     }
 
-    private async Task<JoinCard> RespondAsync(JoinCard sender, CancellationToken cancellation)
+    private async Task<JoinCard?> RespondAsync(
+        JoinCard sender, X509Certificate2? certificate, CancellationToken cancellation)
     {
         _session.Rules.Notice(sender);
         JoinStep.Wait? wait = sender is { AsksToJoin: true, CandidateId: > 0 and <= long.MaxValue }
-            ? await _member.Sponsor.AddAsync(sender, () => CallBackAsync(sender, cancellation), cancellation)
-                .ConfigureAwait(false)
+            ? await _member.Sponsor.AddAsync(
+                sender, () => CallBackAsync(sender, cancellation),
+                () => _movesTo is null
+                    ? JoinAuthorization.Check(_session, _member, sender, certificate)
+                    : new JoinStep.Wait("turn", "the leader is updating its own peer URLs"),
+                cancellation).ConfigureAwait(false)
             : null;
         JoinCard own = Card();
+        _separate.Notice(own, sender);
         own.Wait = wait is null ? null : new JoinWait { Kind = wait.Kind, Text = wait.Text };
         return own;
     }
@@ -152,7 +187,7 @@ internal sealed class JoinedMember : IAsyncDisposable
     private JoinCard Card()
     {
         JoinCard card = _session.NewCard();
-        (card.Member, card.IsLeader) = (_member.History.OwnCard(), _member.Status.Current.IsLeader);
+        (card.Member, card.IsLeader) = (_member.History.OwnCard(Members), _member.Status.Current.IsLeader);
         card.RemovedMembers.Add(_member.Machine.Members.Removed);
         return card;
     }

@@ -6,6 +6,7 @@ using System.Net.Http.Headers;
 using System.Net.Sockets;
 using EtcdNet.Grpc;
 using EtcdNet.Hosting.Logging;
+using EtcdNet.Peer.Transport;
 using EtcdNet.Protocol.Otlp;
 using Google.Protobuf;
 using Serilog;
@@ -28,6 +29,7 @@ internal sealed class OtlpClient(string address, ILogger log) : IDisposable
     private readonly HttpClient _http = new(new SocketsHttpHandler
     {
         ConnectTimeout = s_connectTimeout,
+        ConnectCallback = BoundDialer.CallbackFor(),
         UseProxy = false,
         UseCookies = false,
         // Do not propagate trace context to the collector.

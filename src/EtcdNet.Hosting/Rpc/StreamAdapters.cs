@@ -11,7 +11,8 @@ internal sealed class RequestStream<T>(GrpcStreamReader<T> requests) : IRequestS
 {
     public ValueTask<T?> ReadAsync(CancellationToken cancellation) => requests.ReadAsync(cancellation);
 
-    public ValueTask<T?> ReadAsync(Queue<T> following, CancellationToken cancellation) => requests.ReadAsync(following, cancellation);
+    public ValueTask<T?> ReadAsync(Queue<T> following, Func<int, bool> hasRoom, CancellationToken cancellation) =>
+        requests.ReadAsync(following, hasRoom, cancellation);
 }
 
 /// <summary>Adapts the outgoing side of a gRPC stream to the services' interface.</summary>

@@ -1,4 +1,5 @@
 using System.Net;
+using System.Net.Sockets;
 using System.Security.Cryptography;
 using System.Text;
 using EtcdNet.Peer.Endpoints;
@@ -50,12 +51,16 @@ public sealed class JoinChannel : IDisposable
             {
                 cancellation.ThrowIfCancellationRequested();
                 return new JoinResponse(
-                    url, null, error is OperationCanceledException ? "request timed out" : PeerLink.Root(error));
+                    url, null, error is OperationCanceledException ? "request timed out" : PeerLink.Root(error))
+                {
+                    IsUnreachable = error.InnerException
+                        is TimeoutException or SocketException { SocketErrorCode: not SocketError.ConnectionRefused },
+                };
             }
         }));
 
-    /// <summary>Authenticates a request for <see cref="Path"/>, and responds with this member's card.</summary>
-    public async Task HandleAsync(HttpContext context, Func<JoinCard, CancellationToken, Task<JoinCard>> respond)
+    /// <summary>Authenticates a request for <see cref="Path"/>, and responds with this member's card, if any.</summary>
+    public async Task HandleAsync(HttpContext context, Func<JoinCard, CancellationToken, Task<JoinCard?>> respond)
     {
         HttpRequest request = context.Request;
         string nonce = request.Headers[PeerHeaders.Nonce].ToString();
@@ -73,7 +78,12 @@ public sealed class JoinChannel : IDisposable
                 await PlainText.WriteAsync(context, StatusCodes.Status403Forbidden, Unproven).ConfigureAwait(false);
                 return;
             }
-            body = (await respond(Parse(body), context.RequestAborted).ConfigureAwait(false)).ToByteArray();
+            if (await respond(Parse(body), context.RequestAborted).ConfigureAwait(false) is not { } own)
+            {
+                context.Response.StatusCode = StatusCodes.Status503ServiceUnavailable;
+                return;
+            }
+            body = own.ToByteArray();
             context.Response.Headers[ProofHeader] = Prove(token, "response " + proof, body);
             (context.Response.ContentType, context.Response.ContentLength) = ("application/protobuf", body.Length);
             await context.Response.Body.WriteAsync(body, context.RequestAborted).ConfigureAwait(false);
@@ -103,7 +113,7 @@ public sealed class JoinChannel : IDisposable
         if (response.StatusCode == HttpStatusCode.NotFound)
             throw new IOException("this is not the peer URL of a member with --etcdnet-join");
         if (response.StatusCode == HttpStatusCode.ServiceUnavailable)
-            throw new IOException("the member there is starting or was removed, or this is its client URL");
+            throw new IOException("the member there is starting, waiting or removed, or this is its client URL");
         if (response.StatusCode is not (HttpStatusCode.OK or HttpStatusCode.Forbidden))
             throw new IOException($"HTTP status {(int)response.StatusCode}");
         body = await response.Content.ReadAsByteArrayAsync(cancellation).ConfigureAwait(false);

@@ -25,6 +25,7 @@ internal sealed class PeerApiEndpoints(IPeerReceiver receiver, ulong memberId, P
     public Task? TryHandleAsync(HttpContext context) => context.Request.Path.Value switch
     {
         "/leases" => IfAllowed(context, "POST", RenewAsync),
+        RenewalCodec.Path => IfAllowed(context, "POST", RenewBatchAsync),
         "/leases/internal" => IfAllowed(context, "POST", TimeToLiveAsync),
         "/members/hashkv" => IfAllowed(context, "GET", HashKvAsync),
         SummariesJson.Path => IfAllowed(context, "GET", SummariesAsync),
@@ -64,6 +65,17 @@ internal sealed class PeerApiEndpoints(IPeerReceiver receiver, ulong memberId, P
             await PlainText.WriteAsync(context, StatusCodes.Status404NotFound, "lease not found").ConfigureAwait(false);
         else
             await WriteAsync(context, new LeaseKeepAliveResponse { ID = request.ID, TTL = ttl }).ConfigureAwait(false);
+    }
+
+    private async Task RenewBatchAsync(HttpContext context)
+    {
+        // The leader of another cluster would report all of these leases as expired.
+        if (context.Request.Headers[PeerHeaders.ClusterId] != PeerHeaders.Hex(receiver.ClusterId))
+            throw EtcdError.NotLeader.ToException();
+        long[] ids = RenewalCodec.Read(await ReadAsync(context).ConfigureAwait(false));
+        long[] ttls = await receiver.RenewLeasesAsync(ids, context.RequestAborted).ConfigureAwait(false);
+        context.Response.ContentLength = ttls.Length * sizeof(long);
+        await context.Response.Body.WriteAsync(RenewalCodec.Write(ttls)).ConfigureAwait(false);
     }
 
     private async Task TimeToLiveAsync(HttpContext context)

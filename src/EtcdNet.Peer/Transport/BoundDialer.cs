@@ -1,11 +1,12 @@
 using System.Net;
 using System.Net.Security;
 using System.Net.Sockets;
+using EtcdNet.Server.Membership;
 
 namespace EtcdNet.Peer.Transport;
 
 /// <summary>
-/// Opens TCP or unix socket connections to peers. It can bind them to a local address, so that firewalls and
+/// Opens all outgoing TCP and unix socket connections. It can bind them to a local address, so that firewalls and
 /// certificate checks see the member's advertised address (etcd's feature gate SetMemberLocalAddr). Host names are then
 /// resolved only in that address family. TLS settings are created per connection, because certificates may be reloaded.
 /// </summary>
@@ -38,8 +39,40 @@ public sealed class BoundDialer(
         Bind(socket, local);
     }
 
-    /// <summary>Connects to the unix socket at a path.</summary>
-    public static ValueTask<Stream> ConnectSocketAsync(string path, CancellationToken cancellation) => new BoundDialer(null).ConnectPathAsync(path, cancellation);
+    /// <summary>Returns a <see cref="SocketsHttpHandler.ConnectCallback"/> for a handler that runs TLS.</summary>
+    /// <param name="endpoint">The handler's only endpoint, which may be a unix socket; null for any TCP host.</param>
+    /// <param name="timeout">Fails a TCP dial with a <see cref="TimeoutException"/>; null for no limit.</param>
+    public static Func<SocketsHttpConnectionContext, CancellationToken, ValueTask<Stream>> CallbackFor(
+        EtcdUrl? endpoint = null, TimeSpan? timeout = null) => (context, cancellation) =>
+    {
+        var dialer = new BoundDialer(null);
+        if (endpoint is { IsUnix: true })
+            return dialer.ConnectPathAsync(endpoint.UnixPath, cancellation);
+        // The request's URL has lost the zone of an IPv6 address.
+        DnsEndPoint to = endpoint is not null && IPAddress.IsValid(endpoint.Host)
+            ? new DnsEndPoint(endpoint.Host, endpoint.Port)
+            : context.DnsEndPoint;
+        return new(dialer.LimitAsync("dial", timeout, token => dialer.ConnectHostAsync(to, token), cancellation));
+    };
+
+    /// <summary>Opens a TCP connection to one of a host's addresses.</summary>
+    public async Task<Stream> ConnectHostAsync(DnsEndPoint to, CancellationToken cancellation)
+    {
+        IPAddress[] addresses = await HostAddresses.ResolveAsync(to.Host, cancellation).ConfigureAwait(false);
+        if (local is not null)
+        {
+            addresses = Array.FindAll(addresses, address => address.AddressFamily == local.AddressFamily);
+            if (addresses.Length == 0)
+            {
+                throw new SocketException(
+                    (int)SocketError.AddressFamilyNotSupported,
+                    $"{to.Host} has no address that can be reached from {local}");
+            }
+        }
+        return await HostAddresses.ConnectAsync(
+            addresses, (address, token) => ConnectAsync(new IPEndPoint(address, to.Port), token),
+            TimeProvider.System, cancellation).ConfigureAwait(false);
+    }
 
     private async ValueTask<Stream> ConnectPathAsync(string path, CancellationToken cancellation)
     {
@@ -75,12 +108,11 @@ public sealed class BoundDialer(
         // localhost for unixs://localhost:2380.
         string host = socket is null ? to.Host : Path.GetFileName(socket).Split(':')[0];
         return await LimitAsync(
-            "TLS handshake", ConnectTimeouts.Handshake, token => SecureAsync(stream, host, tls(), token), cancellation)
-            .ConfigureAwait(false);
+            "TLS handshake", timeouts is null ? null : ConnectTimeouts.Handshake,
+            token => SecureAsync(stream, host, tls(), token), cancellation).ConfigureAwait(false);
 
         Task<Stream> DialAsync(CancellationToken token) => socket is not null ? ConnectPathAsync(socket, token).AsTask()
-            : local is null ? ConnectAsync(to, null, token)
-            : ConnectFromAsync(local, to, token);
+            : ConnectHostAsync(to, token);
     }
 
     /// <summary>Runs one step of connecting within its time limit.</summary>
@@ -88,9 +120,9 @@ public sealed class BoundDialer(
     private async Task<Stream> LimitAsync(
         string step, TimeSpan? limit, Func<CancellationToken, Task<Stream>> run, CancellationToken cancellation)
     {
-        if (timeouts is null || limit is not { } timeout)
+        if (limit is not { } timeout)
             return await run(cancellation).ConfigureAwait(false);
-        using var timer = new CancellationTokenSource(timeout, timeouts.Time);
+        using var timer = new CancellationTokenSource(timeout, timeouts?.Time ?? TimeProvider.System);
         using var either = CancellationTokenSource.CreateLinkedTokenSource(timer.Token, cancellation);
         try
         {
@@ -120,31 +152,12 @@ public sealed class BoundDialer(
         }
     }
 
-    private async Task<Stream> ConnectFromAsync(IPAddress local, DnsEndPoint to, CancellationToken cancellation)
+    private async Task<Stream> ConnectAsync(IPEndPoint to, CancellationToken cancellation)
     {
-        IPAddress[] addresses = await Dns.GetHostAddressesAsync(to.Host, local.AddressFamily, cancellation).ConfigureAwait(false);
-        for (int i = 0; i < addresses.Length; i++)
-        {
-            try
-            {
-                return await ConnectAsync(new IPEndPoint(addresses[i], to.Port), local, cancellation).ConfigureAwait(false);
-            }
-            catch (SocketException) when (i + 1 < addresses.Length)
-            {
-                // Try the next address.
-            }
-        }
-
-        throw new SocketException((int)SocketError.AddressFamilyNotSupported, $"{to.Host} has no address that can be reached from {local}");
-    }
-
-    // Each attempt needs a new socket, because a failed connect loses the local binding.
-    private async Task<Stream> ConnectAsync(EndPoint to, IPAddress? local, CancellationToken cancellation)
-    {
-        Socket socket = local is null ? new Socket(SocketType.Stream, ProtocolType.Tcp) : new Socket(local.AddressFamily, SocketType.Stream, ProtocolType.Tcp);
-        socket.NoDelay = true;
+        var socket = new Socket(to.AddressFamily, SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
         try
         {
+            TcpKeepAlive.Enable(socket);
             if (local is not null)
                 Bind(socket, local);
             await ConnectAsync(socket, to, cancellation).ConfigureAwait(false);

@@ -10,6 +10,7 @@ using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.Leasepb;
 using EtcdNet.Server.Consensus.Entries;
 using EtcdNet.Server.Consensus.Peers;
+using EtcdNet.Server.Leases;
 using EtcdNet.StateMachine;
 using EtcdNet.StateMachine.Cluster;
 using EtcdNet.StateMachine.Errors;
@@ -27,6 +28,12 @@ namespace EtcdNet.Peer.Transport;
 [SuppressMessage("Design", "CA1001", Justification = "A SemaphoreSlim without a wait handle holds nothing.")]
 public sealed class PeerClient(PeerTransport transport, long? heapLimit = null) : IPeerClient
 {
+    // The renewals that one stream sends at a time to a leader without batches. Each may need a TLS handshake.
+    private const int SingleRenewalsMax = 64;
+
+    // How long a finished renewal waits for later ones. Clients count a TTL from the moment of the response.
+    private static readonly TimeSpan s_renewalDelayMax = TimeSpan.FromMilliseconds(500);
+
     private static readonly MediaTypeHeaderValue Protobuf = new("application/protobuf");
     private static readonly TimeSpan ConditionTimeout = TimeSpan.FromSeconds(2);
 
@@ -79,10 +86,21 @@ public sealed class PeerClient(PeerTransport transport, long? heapLimit = null) 
     }
 
     /// <inheritdoc/>
-    public async ValueTask<long> RenewLeaseAsync(ulong leader, long id, CancellationToken cancellation)
+    public async ValueTask<long[]> RenewLeasesAsync(ulong leader, long[] ids, CancellationToken cancellation)
     {
-        var (status, body) = await PostAsync(leader, "/leases", new LeaseKeepAliveRequest { ID = id }, cancellation).ConfigureAwait(false);
-        return status == HttpStatusCode.NotFound ? 0 : Parse(LeaseKeepAliveResponse.Parser, status, body).TTL;
+        RemotePeer peer = transport.FindMember(leader) ?? throw EtcdError.NotLeader.ToException();
+        long[] ttls = await peer.Renewals.RenewAsync(ids, cancellation).ConfigureAwait(false);
+        if (!ttls.Contains(RenewalBatch.Deferred))
+            return ttls;
+        // Half of the free slots stay available to other streams.
+        int width = Math.Clamp(_renewals.CurrentCount / 2, 1, SingleRenewalsMax);
+        Task[] singles = [.. Enumerable.Range(0, ids.Length).Where(i => ttls[i] == RenewalBatch.Deferred).Take(width)
+            .Select(async i => ttls[i] = await RenewLeaseAsync(leader, ids[i], cancellation).ConfigureAwait(false))];
+        if (ttls[0] == RenewalBatch.Deferred)
+            await singles[0].ConfigureAwait(false);
+        await Task.WhenAll(singles).WaitAsync(s_renewalDelayMax, transport.Options.Time, cancellation)
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        return [.. ttls.TakeWhile(static ttl => ttl != RenewalBatch.Deferred)];
     }
 
     /// <inheritdoc/>
@@ -90,7 +108,9 @@ public sealed class PeerClient(PeerTransport transport, long? heapLimit = null) 
     {
         var question = new LeaseInternalRequest { LeaseTimeToLiveRequest = request };
         var (status, body) = await PostAsync(leader, "/leases/internal", question, cancellation).ConfigureAwait(false);
-        return status == HttpStatusCode.NotFound ? null : Parse(LeaseInternalResponse.Parser, status, body).LeaseTimeToLiveResponse;
+        return IsLeaseMissing(status, body)
+            ? null
+            : Parse(LeaseInternalResponse.Parser, status, body).LeaseTimeToLiveResponse;
     }
 
     /// <inheritdoc/>
@@ -117,6 +137,17 @@ public sealed class PeerClient(PeerTransport transport, long? heapLimit = null) 
                 throw Failure(status);
         }
     }
+
+    private async Task<long> RenewLeaseAsync(ulong leader, long id, CancellationToken cancellation)
+    {
+        var (status, body) = await PostAsync(leader, "/leases", new LeaseKeepAliveRequest { ID = id }, cancellation)
+            .ConfigureAwait(false);
+        return IsLeaseMissing(status, body) ? 0 : Math.Max(0, Parse(LeaseKeepAliveResponse.Parser, status, body).TTL);
+    }
+
+    // Any other HTTP server at the leader's former address would respond with 404 too.
+    private static bool IsLeaseMissing(HttpStatusCode status, byte[] body) =>
+        status == HttpStatusCode.NotFound && body.AsSpan().IndexOf("lease not found"u8) >= 0;
 
     private static SemaphoreSlim Slots(long? heapLimit, int heapBytesEach) =>
         new((int)Math.Clamp((heapLimit ?? BoundedArrayPool.HeapLimit) / heapBytesEach, 4, int.MaxValue));
@@ -152,7 +183,7 @@ public sealed class PeerClient(PeerTransport transport, long? heapLimit = null) 
     /// <summary>
     /// Maps a failure status. 408 means that the leader timed out, and any other that it is no longer the leader.
     /// </summary>
-    private static EtcdException Failure(HttpStatusCode status) =>
+    internal static EtcdException Failure(HttpStatusCode status) =>
         (status == HttpStatusCode.RequestTimeout ? EtcdError.Timeout : EtcdError.NotLeader).ToException();
 
     private async Task<(HttpStatusCode Status, byte[] Body)> PostAsync(

@@ -16,6 +16,9 @@ internal sealed class PeerLink
     /// </summary>
     private static readonly TimeSpan _startLimit = TimeSpan.FromSeconds(30);
 
+    /// <summary>The time after which the pool has closed a connection that no request has used.</summary>
+    private static readonly TimeSpan s_poolDrainTime = TimeSpan.FromSeconds(7);
+
     private readonly PeerMetrics _metrics;
     private readonly Gauge.Child _active;
     private readonly Lock _gate = new();
@@ -25,6 +28,7 @@ internal sealed class PeerLink
     private long? _firstActive;
     private long _activeSince;
     private long _lastNoted;
+    private long? _lastRefused;
     private string? _dialResult;
 
     public PeerLink(ulong id, IReadOnlyList<Uri> urls, PeerTransportOptions options, IPeerReceiver receiver, PeerMetrics metrics, HttpClient http, HttpClient streams, ILogger log)
@@ -142,13 +146,18 @@ internal sealed class PeerLink
         Receiver.ReportUnreachable(Id);
     }
 
-    /// <summary>Logs that the peer was unreachable or rejected a request.</summary>
+    /// <summary>Records and logs that the peer was unreachable or rejected a request.</summary>
     /// <param name="url">The URL that was tried.</param>
     /// <param name="purpose">What the connection was for.</param>
     /// <param name="began">The timestamp of the start of the attempt.</param>
     /// <param name="error">The failure.</param>
     public void NoteFailure(Uri url, string purpose, long began, Exception error)
     {
+        if (error is PeerRefusedException)
+        {
+            lock (_gate)
+                _lastRefused = Options.Time.GetTimestamp();
+        }
         var shown = PeerUri.Text(url);
         if (MayHaveBeenStarting(began) && error is PeerRefusedException { IsUnknown: true } or { InnerException: SocketException { SocketErrorCode: SocketError.ConnectionRefused or SocketError.HostNotFound } })
             Note(log => log.Information("waiting for peer {PeerUrl} to start: {Reason}", shown, Root(error)));
@@ -191,6 +200,13 @@ internal sealed class PeerLink
         request.Headers.TryAddWithoutValidation(PeerHeaders.PeerUrls, string.Join(',', Options.AdvertisedUrls));
         if (Options.History is { } history)
             request.Headers.TryAddWithoutValidation(PeerHeaders.History, PeerHeaders.Hex(history.Identity.Id));
+        // A rejection may come from another process that has the peer's former address. Closing each pooled connection
+        // after its next request makes the following one resolve the name again.
+        lock (_gate)
+        {
+            if (_lastRefused is { } refused && Options.Time.GetElapsedTime(refused) < s_poolDrainTime)
+                request.Headers.ConnectionClose = true;
+        }
         return request;
     }
 

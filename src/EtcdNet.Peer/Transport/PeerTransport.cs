@@ -85,7 +85,8 @@ public sealed class PeerTransport : IPeerTransport, IAsyncDisposable
     public void MembersChanged(IReadOnlyList<Member> members, IReadOnlyList<ulong> removed)
     {
         ArgumentNullException.ThrowIfNull(members);
-        var wanted = members.Where(m => m.Id != Options.MemberId).ToDictionary(m => m.Id, m => Parse(m.PeerUrls));
+        var wanted = members.Where(m => m.Id != Options.MemberId && !Options.FormerMembers.Contains(m.Id))
+            .ToDictionary(m => m.Id, m => Parse(m.PeerUrls));
         foreach (var (id, _) in wanted.Where(w => w.Value.Count == 0).ToList())
         {
             // The unusable URL is in every member's Raft log, so throwing would stop all members. Skip the peer.
@@ -213,7 +214,7 @@ public sealed class PeerTransport : IPeerTransport, IAsyncDisposable
         var link = new PeerLink(id, urls, Options, _receiver, Metrics, _http, _streams, _log);
         var peer = new RemotePeer(link, Metrics, _unpooled, isRemote);
         peers[id] = peer;
-        Metrics.KnownPeers.WithLabels(PeerHeaders.Hex(Options.MemberId), link.Name).Set(1);
+        Metrics.KnownPeers.WithLabels(PeerHeaders.Hex(Options.MemberId), link.Name).Set(isRemote ? 0 : 1);
         string[] shown = [.. urls.Select(PeerUri.Text)];
         if (isRemote)
             _log.Information("added remote peer {RemotePeerId:x}, which is not a member yet, at {RemotePeerUrls}", id, shown);

@@ -28,6 +28,9 @@ public sealed class PeerTransportOptions
     /// <summary>The URLs at which other members find this one.</summary>
     public required IReadOnlyList<string> AdvertisedUrls { get; init; }
 
+    /// <summary>Members that must not be dialled while the log, which will remove them, is replayed.</summary>
+    public IReadOnlyList<ulong> FormerMembers { get; init; } = [];
+
     /// <summary>The server version that is reported to peers.</summary>
     public string ServerVersion { get; init; } = EtcdVersion.Server;
 

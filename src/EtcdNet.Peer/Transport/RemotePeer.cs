@@ -38,9 +38,12 @@ internal sealed class RemotePeer : IAsyncDisposable
         _incomingMessages = new IncomingStream(link, StreamKind.Message, _messages);
         _incomingAppends = new IncomingStream(link, StreamKind.Append, _appends);
         _prober = new Prober(link, metrics, unpooled);
+        Renewals = new RenewalForwarder(link);
     }
 
     public PeerLink Link { get; }
+
+    public RenewalForwarder Renewals { get; }
 
     public ulong Id => Link.Id;
 

@@ -114,9 +114,11 @@ public interface IRequestStream<T>
     ValueTask<T?> ReadAsync(CancellationToken cancellation);
 
     /// <summary>
-    /// Reads the next message, and may add later messages that have already arrived to <paramref name="following"/>.
+    /// Reads the next message, and may add later messages that have already arrived to <paramref name="following"/>,
+    /// as long as <paramref name="hasRoom"/> accepts the number that it has added.
     /// </summary>
-    ValueTask<T?> ReadAsync(Queue<T> following, CancellationToken cancellation) => ReadAsync(cancellation);
+    ValueTask<T?> ReadAsync(Queue<T> following, Func<int, bool> hasRoom, CancellationToken cancellation) =>
+        ReadAsync(cancellation);
 }
 
 /// <summary>

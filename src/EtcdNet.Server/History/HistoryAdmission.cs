@@ -50,6 +50,42 @@ internal static class HistoryAdmission
             RememberPeersWithData(next, peers);
     }
 
+    /// <summary>
+    /// Returns the reachable members of a history that has a quorum only with this new voter, if none of them knows
+    /// that its ID has run. Otherwise the result is empty.
+    /// </summary>
+    public static HistoryCard[] FindMembersInNeed(PeerCards peers)
+    {
+        ulong self = peers.Own.Record.MemberId;
+        // A restored member ignores the history that the restore leaves behind.
+        HistoryCard[] history = [.. peers.InCluster.Where(card => card.Record.IsAdmitted
+            && (!peers.Own.Record.IsRestored() || card.Record.HistoryId == 0
+                || card.Record.Origin == peers.Own.Record.Origin))];
+        if (!history.Any(HistoryCards.IsEstablished) || !history.All(Accepts)
+            || history.Select(static card => card.Record.HistoryId).Where(static id => id != 0).Distinct().Count() > 1)
+            return [];
+        ulong[] voters = Newest(self, history).Voters();
+        int admitted = history.Count(IsVoter);
+        int waiting = 1 + peers.Compatible.Count(card => !card.Record.IsAdmitted && IsVoter(card));
+        bool hasTriedAll = voters.All(voter => voter == self || peers.Latest.ContainsKey(voter));
+        return voters.Contains(self) && hasTriedAll && admitted > 0 && admitted <= voters.Length / 2
+            && admitted + waiting > voters.Length / 2 ? history : [];
+
+        bool IsVoter(HistoryCard card) => voters.Contains(card.Record.MemberId);
+
+        bool Accepts(HistoryCard card) => !card.HasLeader
+            && (card.IsLegacy() || card.Record.Instances.ContainsKey(self))
+            && HistoryConflicts.Between(peers.Own, card) is HistoryConflict.None or HistoryConflict.StartRepeated;
+    }
+
+    /// <summary>Admits a member to the history from <see cref="FindMembersInNeed"/>.</summary>
+    public static void AdmitUnconfirmed(HistoryRecord next, HistoryCard[] history)
+    {
+        Enter(next, history.MaxBy(static card => card.Record.HistoryId)!.Record);
+        foreach (HistoryCard witness in history)
+            Inherit(next, witness.Record);
+    }
+
     /// <summary>Makes the member part of the history that a peer's record describes.</summary>
     public static void Enter(HistoryRecord next, HistoryRecord source)
     {
@@ -69,9 +105,7 @@ internal static class HistoryAdmission
     /// </summary>
     private static bool HasWitnesses(HistoryRecord self, HistoryCard[] history)
     {
-        HistoryCard newest = history.MaxBy(card =>
-            (card.AppliedIndex, card.Members.Any(member => member.Id == self.MemberId), card.Members.Count))!;
-        ulong[] others = [.. newest.Voters().Where(voter => voter != self.MemberId)];
+        ulong[] others = [.. Newest(self.MemberId, history).Voters().Where(voter => voter != self.MemberId)];
         int witnesses = history.Count(card => others.Contains(card.Record.MemberId)
             && (card.IsLegacy()
                 ? card.Members.Any(member => member.Id == self.MemberId)
@@ -91,6 +125,9 @@ internal static class HistoryAdmission
             && voters.Contains(self.MemberId)
             && 1 + peers.Compatible.Count(card => voters.Contains(card.Record.MemberId)) > voters.Length / 2;
     }
+
+    private static HistoryCard Newest(ulong self, HistoryCard[] history) => history.MaxBy(card =>
+        (card.AppliedIndex, card.Members.Any(member => member.Id == self), card.Members.Count))!;
 
     private static void Inherit(HistoryRecord next, HistoryRecord witness)
     {

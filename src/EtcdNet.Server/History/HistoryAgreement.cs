@@ -20,10 +20,16 @@ internal sealed class HistoryAgreement(
     // Two waiting members exchange this many cards in 5 to 10 seconds.
     private const int SuccessorCardsIgnored = 50;
 
+    /// <summary>How long a new member waits for silent voters before it completes a quorum without them.</summary>
+    public static readonly TimeSpan SilenceMax = TimeSpan.FromSeconds(10);
+
+    // The histories in which a peer has known this ID with other data. The objection outlasts that peer's silence.
+    private readonly HashSet<ulong> _objections = [];
     private readonly Dictionary<ulong, HistoryCard?> _latest = [];
     private readonly Dictionary<ulong, (HistoryConflict Kind, bool IsConfirmed)> _conflicts = [];
     private volatile HistoryRecord _record = record;
     private int _successorCards;
+    private TimeSpan? _neededSince;
 
     // The record of a member that is older than the file says nothing that its next start could not infer again.
     private bool _needsStoring = !isStored && record is not { IsAdmitted: true, HistoryId: 0 };
@@ -50,6 +56,23 @@ internal sealed class HistoryAgreement(
         _record.Pledge is { } pledge && _latest.TryGetValue(pledge.Proposer, out HistoryCard? card) && card is null
             ? pledge.Proposer
             : null;
+
+    /// <summary>Whether the member was admitted in this run because its cluster had no quorum without it.</summary>
+    public bool WasAdmittedUnconfirmed { get; private set; }
+
+    /// <summary>Whether a reachable peer is in a history that has begun.</summary>
+    public bool SeesHistory => _latest.Values.Any(static card => card?.IsEstablished() == true);
+
+    /// <summary>Records that a peer is about to respond, which restarts <see cref="SilenceMax"/>.</summary>
+    public void NoteStartingPeer() => _neededSince = null;
+
+    /// <summary>Replaces the record with what a function makes of a copy, if the disk accepts it.</summary>
+    public void Change(Func<HistoryRecord, HistoryRecord> change)
+    {
+        HistoryRecord next = change(_record.Clone());
+        if (!next.Equals(_record))
+            Commit(next);
+    }
 
     /// <summary>Stores the record if that is still due.</summary>
     public void Flush() => _needsStoring = _needsStoring && !store(_record);
@@ -78,6 +101,8 @@ internal sealed class HistoryAgreement(
         }
         _latest[peer] = card;
         HistoryConflict kind = card is null ? HistoryConflict.None : HistoryConflicts.Between(own, card);
+        if (kind == HistoryConflict.OwnDataReplaced && _objections.Count < PeersMax)
+            _objections.Add(card!.Record.HistoryId);
         if (kind == HistoryConflict.None)
             _conflicts.Remove(peer);
         else
@@ -88,7 +113,8 @@ internal sealed class HistoryAgreement(
     /// <param name="members">This member's member list.</param>
     /// <param name="removed">The IDs of the removed members.</param>
     /// <param name="isCurrent">Whether the member has caught up with its cluster since it started.</param>
-    public void Advance(IReadOnlyList<Member> members, IReadOnlyList<ulong> removed, bool isCurrent)
+    /// <param name="now">The reading of a monotonic clock.</param>
+    public void Advance(IReadOnlyList<Member> members, IReadOnlyList<ulong> removed, bool isCurrent, TimeSpan now)
     {
         foreach (ulong gone in removed)
             Forget(gone);
@@ -107,11 +133,25 @@ internal sealed class HistoryAgreement(
                 HistoryAdmission.Witness(next, peers, removed);
             else
                 HistoryAdmission.TryAdmit(next, peers);
+            bool isUnconfirmed = !next.IsAdmitted && TryAdmitUnconfirmed(next, peers, now);
             if (next.HistoryId == 0 && next.Equals(_record))
                 HistoryProposals.Advance(next, peers, isCurrent, newId);
             if (next.Equals(_record) || !Commit(next))
                 return;
+            WasAdmittedUnconfirmed |= isUnconfirmed;
         }
+    }
+
+    private bool TryAdmitUnconfirmed(HistoryRecord next, PeerCards peers, TimeSpan now)
+    {
+        HistoryCard[] history = HistoryAdmission.FindMembersInNeed(peers);
+        bool isNeeded = history.Length > 0 && !_objections.Contains(0)
+            && !history.Any(card => _objections.Contains(card.Record.HistoryId));
+        _neededSince = isNeeded ? _neededSince ?? now : null;
+        if (_neededSince is not { } since || now - since < SilenceMax)
+            return false;
+        HistoryAdmission.AdmitUnconfirmed(next, history);
+        return true;
     }
 
     private bool Commit(HistoryRecord next)

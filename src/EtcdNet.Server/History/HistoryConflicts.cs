@@ -1,4 +1,5 @@
 using EtcdNet.Protocol.Etcdnetpb;
+using Google.Protobuf.Collections;
 
 namespace EtcdNet.Server.History;
 
@@ -21,6 +22,9 @@ internal enum HistoryConflict
 
     /// <summary>This member's history has known the peer's ID with another data directory.</summary>
     PeerDataReplaced,
+
+    /// <summary>The new member's ID was known with another data directory, which never finished starting.</summary>
+    StartRepeated,
 }
 
 /// <summary>Decides from two members' cards whether they may belong to one history.</summary>
@@ -33,13 +37,15 @@ internal static class HistoryConflicts
             return !self.IsAdmitted && peer.IsEstablished() ? HistoryConflict.OtherCluster : HistoryConflict.None;
         if (self.IsAdmitted && other.IsAdmitted)
             return MayShareHistory(own, peer) ? HistoryConflict.None : HistoryConflict.OtherHistory;
-        if (other.IsAdmitted && KnowsAnotherInstance(peer, self))
+        if (other.IsAdmitted && KnowsAsRun(peer, self))
             return HistoryConflict.OwnDataReplaced;
         // The peer's card may be from just before its admission, so an instance that is already known is accepted.
-        if (self.IsAdmitted && !self.Instances.Names(other) && KnowsAnotherInstance(own, other))
+        if (self.IsAdmitted && !self.Instances.Names(other) && KnowsAsRun(own, other))
             return HistoryConflict.PeerDataReplaced;
-        return self.HasOrigin && other.HasOrigin && self.Origin != other.Origin
-            ? HistoryConflict.OtherOrigin
+        if (self.HasOrigin && other.HasOrigin && self.Origin != other.Origin)
+            return HistoryConflict.OtherOrigin;
+        return NamesAnother(other.Instances, self) || NamesAnother(self.Instances, other)
+            ? HistoryConflict.StartRepeated
             : HistoryConflict.None;
     }
 
@@ -49,9 +55,11 @@ internal static class HistoryConflicts
     public static bool MayReplicate(HistoryRecord own, ulong? peer) =>
         own.IsAdmitted && (peer is null || peer == own.HistoryId);
 
-    private static bool KnowsAnotherInstance(HistoryCard witness, HistoryRecord newcomer) =>
-        witness.ListsAsStarted(newcomer.MemberId)
-        || (witness.Record.Instances.ContainsKey(newcomer.MemberId) && !witness.Record.Instances.Names(newcomer));
+    private static bool KnowsAsRun(HistoryCard witness, HistoryRecord newcomer) =>
+        witness.ListsAsStarted(newcomer.MemberId) || NamesAnother(witness.Record.Participants, newcomer);
+
+    private static bool NamesAnother(MapField<ulong, ulong> instances, HistoryRecord newcomer) =>
+        instances.ContainsKey(newcomer.MemberId) && !instances.Names(newcomer);
 
     private static bool MayShareHistory(HistoryCard own, HistoryCard peer) =>
         peer.IsLegacy() || (own.Record.HistoryId, peer.Record.HistoryId) switch

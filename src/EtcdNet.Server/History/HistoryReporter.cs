@@ -9,7 +9,7 @@ internal sealed class HistoryReporter(TimeProvider time, ILogger log)
 {
     private const string Replace =
         "run 'etcdnet member remove', move its data directory away, run 'etcdnet member add', and start it with "
-        + "--initial-cluster-state=existing. " + RecoveryHints.WithJoin;
+        + "--initial-cluster-state=existing. " + RecoveryHints.WithJoin + ". " + RecoveryHints.WithoutQuorum;
 
     private static readonly TimeSpan s_interval = TimeSpan.FromSeconds(30);
     private static readonly TimeSpan s_patience = TimeSpan.FromSeconds(5);
@@ -20,6 +20,10 @@ internal sealed class HistoryReporter(TimeProvider time, ILogger log)
 
     public void ReportIdentity(HistoryRecord record) =>
         _log.Information("this member belongs to history {HistoryId:x}", record.HistoryId);
+
+    public void ReportUnconfirmed() => _log.Warning(
+        "admitted this new member without confirmation, because the cluster has no quorum without it; if it has run "
+        + "before and lost its data, writes that no running member has are lost");
 
     /// <summary>Logs each problem when it appears, and repeats it twice a minute.</summary>
     public void Report(HistoryAgreement agreement)
@@ -37,7 +41,7 @@ internal sealed class HistoryReporter(TimeProvider time, ILogger log)
             line.Error("not replicating with a peer: {Reason:l}", Describe(kind, own));
         }
         if (!agreement.Conflicts.Any() && !own.IsAdmitted && time.GetElapsedTime(_started) >= s_patience)
-            ReportWaiting(own, agreement.MissingProposer);
+            ReportWaiting(own, agreement.SeesHistory, agreement.MissingProposer);
     }
 
     private static string Describe(HistoryConflict kind, HistoryRecord own) => kind switch
@@ -65,24 +69,30 @@ internal sealed class HistoryReporter(TimeProvider time, ILogger log)
         HistoryConflict.OwnDataReplaced =>
             $"member {own.MemberId:x} has already been bootstrapped, but this data directory is new. Mount the "
             + $"member's volume again, or replace the member: {Replace}",
+        HistoryConflict.StartRepeated =>
+            $"{(own.IsAdmitted ? "the peer" : "this member")} began its first start with another data directory. It "
+            + "is admitted after a few seconds if the cluster has a quorum only with it. Otherwise mount that "
+            + $"directory again, or replace the member: {Replace}",
         _ =>
             "the peer has run before, but now has an empty or restored data directory, so it must not vote. Mount "
             + $"its volume again, finish restoring all members, or replace it: {Replace}",
     };
 
-    private void ReportWaiting(HistoryRecord own, ulong? missingProposer)
+    private void ReportWaiting(HistoryRecord own, bool seesHistory, ulong? missingProposer)
     {
-        if (own.PeersWithData.Count > 0 && IsDue(0, HistoryConflict.None))
+        if ((own.PeersWithData.Count > 0 || seesHistory) && IsDue(0, HistoryConflict.None))
         {
             _log.ForContext("peers-with-data", own.PeersWithData.Select(static id => $"{id:x}").ToArray()).Warning(
                 "this new member waits for a majority of the other members to confirm that it has not run before; "
-                + "start all other members. If too many are permanently lost, run 'etcdnet recover' on a member with "
-                + "data, and add this member again");
+                + "start all other members. It continues without them after a few seconds if it completes a quorum. "
+                + "If too many are permanently lost, run 'etcdnet recover' on a member with data, and add this "
+                + "member again");
         }
         else if (missingProposer is { } proposer && IsDue(0, HistoryConflict.None))
         {
             _log.ForContext("remote-peer-id", $"{proposer:x}").Warning(
-                "this new member waits for the peer that began to bootstrap the cluster with it; start that peer");
+                "this new member waits for the peer that began to bootstrap the cluster with it; start that peer. "
+                + "If it is lost and the cluster has never served, empty or restore the waiting members again");
         }
     }
 

@@ -1,6 +1,7 @@
 using System.Threading.Channels;
 using EtcdNet.Protocol.Etcdnetpb;
 using EtcdNet.Raft;
+using EtcdNet.StateMachine.Cluster;
 using EtcdNet.Storage.WriteAhead;
 using Serilog;
 
@@ -12,6 +13,8 @@ namespace EtcdNet.Server.History;
 /// </summary>
 public sealed class MemberHistory
 {
+    private const int ConcurrentHistoriesMax = 64;
+
     // A peer sends its card whenever it starts or changes, so polling matters mainly for legacy peers.
     private static readonly TimeSpan s_pauseWhileWaiting = TimeSpan.FromMilliseconds(200);
     private static readonly TimeSpan s_pause = TimeSpan.FromSeconds(2);
@@ -29,6 +32,7 @@ public sealed class MemberHistory
     private readonly Channel<bool> _wake = Channel.CreateBounded<bool>(1);
     private readonly Dictionary<ulong, long> _lastRequests = [];
     private volatile bool _isRunning;
+    private bool _hasStartingPeer;
     private volatile int _conflicts;
 
     private MemberHistory(
@@ -60,7 +64,13 @@ public sealed class MemberHistory
     public Task Admitted => _admitted.Task;
 
     /// <summary>The number of peers with which the member must not replicate.</summary>
-    public int Conflicts => _conflicts;
+    public int Conflicts => Math.Max(_conflicts, JoinConflicts);
+
+    /// <summary>The number of such peers that automatic joining has found. They need not be members.</summary>
+    public int JoinConflicts { get; set; }
+
+    /// <summary>Returns whether the member is a voter and knows a leader.</summary>
+    internal Func<bool> HasLeader { get; set; } = static () => false;
 
     /// <summary>Whether this new member knows of data that it does not have, and so must not serve its own.</summary>
     public bool LacksKnownData =>
@@ -91,7 +101,44 @@ public sealed class MemberHistory
     }
 
     /// <summary>Describes this member. The member list is incomplete until the log is applied.</summary>
-    public HistoryCard OwnCard() => HistoryCards.Of(Record, _machine.Members.Members, _machine.AppliedIndex);
+    public HistoryCard OwnCard(IEnumerable<Member>? members = null)
+    {
+        HistoryCard card = HistoryCards.Of(Record, members ?? _machine.Members.Members, _machine.AppliedIndex);
+        card.HasLeader = HasLeader();
+        return card;
+    }
+
+    /// <summary>Stores <see cref="HistoryRecord.RivalUrls"/>. Call it before the member starts.</summary>
+    public void SetRivals(IEnumerable<string> urls) => _agreement.Change(next =>
+    {
+        next.RivalUrls.Clear();
+        next.RivalUrls.Add(urls);
+        return next;
+    });
+
+    /// <summary>Begins a new history, because a sole member may be a copy. Call it before the member starts.</summary>
+    public void BeginAnew()
+    {
+        _agreement.Change(static old => HistoryRecords.Alone(new(old.MemberId, old.ClusterId), HistoryRecords.NewId));
+        _reporter.ReportIdentity(Record);
+    }
+
+    /// <summary>Adds to <see cref="HistoryRecord.ConcurrentHistories"/>, of which it keeps the latest.</summary>
+    public Task AddConcurrentAsync(ulong history, CancellationToken cancellation) => InTurnAsync(
+        () =>
+        {
+            if (!_isRunning || Record.ConcurrentHistories.Contains(history))
+                return false;
+            _agreement.Change(next =>
+            {
+                if (next.ConcurrentHistories.Count >= ConcurrentHistoriesMax)
+                    next.ConcurrentHistories.RemoveAt(0);
+                next.ConcurrentHistories.Add(history);
+                return next;
+            });
+            return true;
+        },
+        cancellation);
 
     /// <inheritdoc cref="HistoryConflicts.MayReplicate"/>
     public bool MayReplicate(ulong? peer) => HistoryConflicts.MayReplicate(_agreement.Record, peer);
@@ -186,6 +233,7 @@ public sealed class MemberHistory
         catch (Exception error) when (error is PeerNotReadyException || cancellation.IsCancellationRequested)
         {
             // The next round asks again, unless the member is stopping.
+            _hasStartingPeer = true;
         }
     }
 
@@ -204,12 +252,16 @@ public sealed class MemberHistory
     private void Advance()
     {
         HistoryRecord before = _agreement.Record;
-        _agreement.Advance(_machine.Members.Members, _machine.Members.Removed, IsCurrent);
+        if (Interlocked.Exchange(ref _hasStartingPeer, false))
+            _agreement.NoteStartingPeer();
+        _agreement.Advance(_machine.Members.Members, _machine.Members.Removed, IsCurrent, _time.GetElapsedTime(0));
         HistoryRecord record = _agreement.Record;
         _conflicts = _agreement.Conflicts.Count();
         _reporter.Report(_agreement);
         if (ReferenceEquals(before, record))
             return;
+        if (!before.IsAdmitted && _agreement.WasAdmittedUnconfirmed)
+            _reporter.ReportUnconfirmed();
         if (record.HistoryId != before.HistoryId)
             _reporter.ReportIdentity(record);
         if (record.IsAdmitted)

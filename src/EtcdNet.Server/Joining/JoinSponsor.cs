@@ -35,9 +35,11 @@ public sealed class JoinSponsor
     /// <summary>Adds a candidate as a learner. Returns null if it is a member, or else why it is not.</summary>
     /// <param name="candidate">The authenticated request.</param>
     /// <param name="verify">Returns null if the candidate responds at its peer URLs.</param>
+    /// <param name="authorize">Returns null if the candidate may join. The state is current when it runs.</param>
     /// <param name="cancellation">Ends the wait. A change that was proposed may still take effect.</param>
     public async Task<JoinStep.Wait?> AddAsync(
-        JoinCard candidate, Func<Task<JoinStep.Wait?>> verify, CancellationToken cancellation)
+        JoinCard candidate, Func<Task<JoinStep.Wait?>> verify, Func<JoinStep.Wait?> authorize,
+        CancellationToken cancellation)
     {
         // The call comes first, so that an unreachable candidate does not hold up the others.
         JoinStep.Wait? unverified = await verify().ConfigureAwait(false);
@@ -49,6 +51,8 @@ public sealed class JoinSponsor
             if (!status.IsLeader)
                 throw EtcdError.NotLeader.ToException();
             await _core.Reads.WaitAsync(cancellation).ConfigureAwait(false);
+            if (authorize() is { } rejection)
+                return rejection;
             while (SponsorRules.Decide(candidate, _members.Members, _options.MaxLearners, IsActive, IsAbandoned)
                 is { } step)
             {

@@ -148,37 +148,38 @@ public sealed partial class LeaseExpirer : ILeaseObserver, IDisposable
     {
         while (true)
         {
-            Task wait;
-            bool renewed = false;
-            lock (_gate)
-            {
-                if (_leading is null)
-                    throw EtcdError.NotLeader.ToException();
-                if (!_leases.TryGetValue(id, out TimedLease? lease))
-                    return null;
-                long now = _clock.Now;
-                if (lease.Expiry > now && !lease.Revoking)
-                {
-                    _timers.Set(lease, _clock.After(now, lease.Lease.Ttl));
-                    lease.NextCheckpoint = _clock.After(now, _options.CheckpointInterval);
-                    RenewedTotal++;
-                    if (lease.Checkpointing is null && lease.Lease.RemainingTtl == 0)
-                        return lease.Lease.Ttl;
-                    wait = lease.Checkpointing ?? Task.CompletedTask;
-                    renewed = true;
-                }
-                else
-                {
-                    lease.Gone ??= new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
-                    wait = lease.Gone.Task;
-                }
-            }
+            (long? ttl, Task? wait) = BeginRenewal(id);
+            if (wait is null)
+                return ttl;
             await wait.WaitAsync(cancellation);
-            if (!renewed)
+            if (ttl is null)
                 continue;
             // Clear the checkpointed remaining TTL, so that a later leader does not shorten the renewed lease to it.
             await ProposeCheckpointsAsync([new LeaseCheckpoint { ID = id, RemainingTTL = 0 }], _status.Current.Term, cancellation);
             return Store.TryGet(id, out Lease? lived) ? lived.Ttl : null;
+        }
+    }
+
+    /// <summary>Like <see cref="RenewAsync"/>, but returns what the renewal would wait for, if anything.</summary>
+    internal (long? Ttl, Task? Wait) BeginRenewal(long id)
+    {
+        lock (_gate)
+        {
+            if (_leading is null)
+                throw EtcdError.NotLeader.ToException();
+            if (!_leases.TryGetValue(id, out TimedLease? lease))
+                return (null, null);
+            long now = _clock.Now;
+            if (lease.Expiry <= now || lease.Revoking)
+            {
+                lease.Gone ??= new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+                return (null, lease.Gone.Task);
+            }
+            _timers.Set(lease, _clock.After(now, lease.Lease.Ttl));
+            lease.NextCheckpoint = _clock.After(now, _options.CheckpointInterval);
+            RenewedTotal++;
+            Task? checkpoint = lease.Checkpointing ?? (lease.Lease.RemainingTtl == 0 ? null : Task.CompletedTask);
+            return (lease.Lease.Ttl, checkpoint);
         }
     }
 

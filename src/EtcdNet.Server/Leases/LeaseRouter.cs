@@ -47,6 +47,17 @@ public sealed class LeaseRouter(
     public async ValueTask<long> RenewHereAsync(long id, CancellationToken cancellation) =>
         await RenewConfirmedAsync(id, await ConfirmAsync(cancellation), cancellation);
 
+    /// <summary>Renews a forwarded batch. A lease that must wait is <see cref="RenewalBatch.Deferred"/>.</summary>
+    /// <exception cref="EtcdException">NotLeader, or a linearizable read error.</exception>
+    public async ValueTask<long[]> RenewHereAsync(long[] ids, CancellationToken cancellation)
+    {
+        Confirmation confirmed = await ConfirmAsync(cancellation);
+        long[] ttls = Array.ConvertAll(
+            ids, id => expirer.BeginRenewal(id) is (var ttl, null) ? ttl ?? 0 : RenewalBatch.Deferred);
+        await ReconfirmAsync(confirmed, cancellation);
+        return ttls;
+    }
+
     /// <summary>Like <see cref="TimeToLiveAsync"/>, but never forwards the request.</summary>
     /// <exception cref="EtcdException">NotLeader, or a linearizable read error.</exception>
     public async ValueTask<LeaseTimeToLiveResponse?> TimeToLiveHereAsync(LeaseTimeToLiveRequest request, CancellationToken cancellation)
@@ -80,10 +91,14 @@ public sealed class LeaseRouter(
     private async ValueTask<long> RenewConfirmedAsync(long id, Confirmation confirmed, CancellationToken cancellation)
     {
         long ttl = await expirer.RenewAsync(id, cancellation) ?? 0;
-        if (IsRecent(confirmed))
-            return ttl;
-        Confirmation again = await ConfirmAsync(cancellation);
-        return again.Term == confirmed.Term ? ttl : throw EtcdError.NotLeader.ToException();
+        await ReconfirmAsync(confirmed, cancellation);
+        return ttl;
+    }
+
+    private async ValueTask ReconfirmAsync(Confirmation confirmed, CancellationToken cancellation)
+    {
+        if (!IsRecent(confirmed) && (await ConfirmAsync(cancellation)).Term != confirmed.Term)
+            throw EtcdError.NotLeader.ToException();
     }
 
     private bool IsRecent(Confirmation confirmed) => time.GetElapsedTime(confirmed.AskedAt) < options.ElectionTimeout;
@@ -183,21 +198,41 @@ public sealed class LeaseRouter(
 
     private readonly record struct Renewal(LeaseRouter Router, long Id, RenewalBatch Batch) : ILeaderRequest<long>
     {
+        private const int RetrySize = 64;
+
         public async ValueTask<long> AskHereAsync(ulong term, CancellationToken cancellation)
         {
             if (Batch.Confirmed is not { } confirmed || confirmed.Term != term || !Router.IsRecent(confirmed))
                 Batch.Confirmed = confirmed = await Router.ConfirmAsync(cancellation);
-            await CheckAsync();
+            await CheckAsync(Id);
             return await Router.RenewConfirmedAsync(Id, confirmed, cancellation);
         }
 
         public async ValueTask<long> AskLeaderAsync(IPeerClient link, ulong leader, CancellationToken cancellation)
         {
-            await CheckAsync();
-            return await link.RenewLeaseAsync(leader, Id, cancellation);
+            await CheckAsync(Id);
+            List<long> ids = [Id];
+            try
+            {
+                foreach (LeaseKeepAliveRequest next in Batch.Following.Take(Batch.ForwardedMax))
+                {
+                    await CheckAsync(next.ID);
+                    ids.Add(next.ID);
+                }
+            }
+            catch (EtcdException)
+            {
+                // That request fails in its turn, after the earlier ones have their responses.
+            }
+            Batch.ForwardedMax = RetrySize;
+            long[] ttls = await link.RenewLeasesAsync(leader, [.. ids], cancellation);
+            Batch.ForwardedMax += 2 * ttls.Length;
+            Batch.Forwarded = new ArraySegment<long>(ttls)[1..];
+            return ttls[0];
         }
 
-        private ValueTask CheckAsync() => Batch.Guard is not { } guard ? ValueTask.CompletedTask : guard.CheckAsync(Batch.Context, LeaseAccess.Write, Router.KeysOf(Id));
+        private ValueTask CheckAsync(long id) =>
+            Batch.Guard?.CheckAsync(Batch.Context, LeaseAccess.Write, Router.KeysOf(id)) ?? ValueTask.CompletedTask;
     }
 
     private readonly record struct TimeToLiveRequest(LeaseRouter Router, LeaseTimeToLiveRequest Request) : ILeaderRequest<LeaseTimeToLiveResponse?>

@@ -1,20 +1,36 @@
+using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Server.Auth;
 using EtcdNet.Server.Calls;
 
 namespace EtcdNet.Server.Leases;
 
 /// <summary>
-/// Renewals on one stream that all arrived before the first was processed, so that one leadership confirmation covers
-/// them all.
+/// Renewals on one stream that all arrived before the first was processed, so that one leadership confirmation or one
+/// forwarded request covers them all.
 /// </summary>
 /// <param name="Guard">
 /// Authorizes the caller: on the leader against up-to-date state, on a follower against its local state. Null allows
 /// every caller.
 /// </param>
 /// <param name="Context">The caller.</param>
-public sealed record RenewalBatch(ILeaseGuard? Guard, CallContext Context)
+/// <param name="Following">The requests after the one that is being processed.</param>
+public sealed record RenewalBatch(ILeaseGuard? Guard, CallContext Context, Queue<LeaseKeepAliveRequest> Following)
 {
+    /// <summary>The most renewals in a batch.</summary>
+    public const int SizeMax = 4096;
+
+    /// <summary>Replaces the TTL of a forwarded renewal that must wait for a revocation or a checkpoint.</summary>
+    public const long Deferred = -1;
+
     internal Confirmation? Confirmed { get; set; }
+
+    /// <summary>
+    /// How many of <see cref="Following"/> to authorize and forward next. It shrinks if the leader handles only a few.
+    /// </summary>
+    internal int ForwardedMax { get; set; } = SizeMax;
+
+    /// <summary>The TTLs of the first of <see cref="Following"/>, if they were forwarded with that request.</summary>
+    internal ArraySegment<long> Forwarded { get; set; } = ArraySegment<long>.Empty;
 }
 
 /// <summary>

@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using EtcdNet.Raft;
 using EtcdNet.Server.Auth;
+using EtcdNet.Server.Consensus.Apply;
 using EtcdNet.Server.Consensus.Entries;
 using EtcdNet.Server.Consensus.Loop;
 using EtcdNet.Server.Consensus.Snapshots;
@@ -46,11 +47,13 @@ internal sealed class MemberStorage : IStateStore, IDisposable
         UnappliedBytes = store.Contents.Entries.Where(entry => entry.Index > machine.ConsistentIndex).Sum(entry => (long)entry.Data.Length);
         Space = space;
         Configuration = ConfStateCodec.Decode(machine.ConfState);
+        ulong committed = CommittedIndex(store, machine, Configuration);
         if (options.Progress is { } progress)
-        {
-            ulong committed = CommittedIndex(store, machine, Configuration);
             WalReplayProgress.Begin(progress, store.Contents.Entries, committed, () => machine.AppliedIndex);
-        }
+        ulong last = Math.Min(committed, entries.LastIndex);
+        StoredMembers = machine.Members.After(last <= machine.ConsistentIndex ? [] : entries
+            .Entries(machine.ConsistentIndex + 1, last + 1, ulong.MaxValue)
+            .Where(static entry => entry.Type != EntryType.Normal).Select(ConfChangeSplitter.Of));
         store.ForgetContents();
     }
 
@@ -93,6 +96,9 @@ internal sealed class MemberStorage : IStateStore, IDisposable
 
     /// <summary>The history that the member belongs to.</summary>
     public required MemberHistory History { get; init; }
+
+    /// <summary>The members after the committed part of the recovered log.</summary>
+    public StateMachine.Cluster.MembershipStore StoredMembers { get; }
 
     /// <summary>The Raft configuration at the recovered applied index.</summary>
     public ConfState Configuration { get; }

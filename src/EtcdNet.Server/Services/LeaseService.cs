@@ -29,6 +29,10 @@ public sealed class LeaseService(
     IHeaderSource headers, LeaderMonitor leader, ILeaseGuard? guard, CancellationToken stopping)
 {
     private const int RedirectedWaitMs = 500;
+    private const int BatchStep = 256;
+
+    // The requests, the responses and their encoding.
+    private const long BatchStepBytes = BatchStep * 256;
 
     /// <summary>Called before a grant is proposed. Throws NoSpace if a quota is exhausted.</summary>
     internal Func<CallContext, ValueTask> CheckQuota { get; init; } = static _ => ValueTask.CompletedTask;
@@ -115,9 +119,11 @@ public sealed class LeaseService(
             var inner = new InnerCall(context, ended.Token);
             Queue<LeaseKeepAliveRequest> following = [];
             List<LeaseKeepAliveResponse> answers = [];
-            while (await requests.ReadAsync(following, ended.Token) is { } request)
+            long reserved = 0;
+            Func<int, bool> hasRoom = queued => TryExtendBatch(1 + queued, context, ref reserved);
+            while (await requests.ReadAsync(following, hasRoom, ended.Token) is { } request)
             {
-                var batch = new RenewalBatch(guard, inner);
+                var batch = new RenewalBatch(guard, inner, following);
                 do
                 {
                     // Read the header's revision before renewing. Otherwise the response could report a live lease at a
@@ -129,10 +135,18 @@ public sealed class LeaseService(
                         await SendAsync(answers, responses, ended.Token);
                     long ttl = await UnlessRedirectedAsync(renewal, ended, context);
                     answers.Add(new LeaseKeepAliveResponse { Header = header, ID = request.ID, TTL = ttl });
+                    foreach (long forwarded in batch.Forwarded)
+                        answers.Add(new() { Header = header, ID = following.Dequeue().ID, TTL = forwarded });
+                    batch.Forwarded = ArraySegment<long>.Empty;
                 }
                 while (following.TryDequeue(out request));
                 context.Memory.PinConnection();
                 await SendAsync(answers, responses, ended.Token);
+                if (reserved > 0)
+                {
+                    context.Memory.Release(reserved);
+                    (reserved, following, answers) = (0, [], []);
+                }
             }
         }
         catch (OperationCanceledException) when (stopping.IsCancellationRequested)
@@ -188,6 +202,17 @@ public sealed class LeaseService(
         var answer = new LeaseLeasesResponse { Header = headers.Header(history.CurrentRevision) };
         answer.Leases.AddRange(ids.Select(static id => new LeaseStatus { ID = id }));
         return answer;
+    }
+
+    /// <summary>Returns whether a batch may grow. Beyond its first step, it needs spare memory.</summary>
+    private static bool TryExtendBatch(int size, CallContext context, ref long reserved)
+    {
+        if (size % BatchStep != 0)
+            return true;
+        if (size >= RenewalBatch.SizeMax || !context.Memory.TryReserveSpare(BatchStepBytes))
+            return false;
+        reserved += BatchStepBytes;
+        return true;
     }
 
     /// <summary>

@@ -72,6 +72,19 @@ public sealed class MembershipStore(int maxLearners = MembershipStore.DefaultMax
         return null;
     }
 
+    /// <summary>Returns a copy to which the valid ones of several groups of changes are applied.</summary>
+    public MembershipStore After(IEnumerable<IReadOnlyList<ConfChange>> groups)
+    {
+        var copy = new MembershipStore(maxLearners);
+        copy.Adopt(this);
+        foreach (IReadOnlyList<ConfChange> group in groups)
+        {
+            foreach (ConfChange change in copy.Validate(group) is null ? group : [])
+                copy.Apply(change);
+        }
+        return copy;
+    }
+
     /// <summary>Applies a change that has passed validation.</summary>
     internal void Apply(ConfChange change)
     {

@@ -17,6 +17,7 @@ public sealed class ClusterTests
     /// <summary>The member metrics that the alert rules use.</summary>
     public static IReadOnlyList<string> SeriesOfAlerts { get; } =
     [
+        "etcd_network_active_peers", "etcd_network_known_peers",
         "etcd_disk_backend_commit_duration_seconds_bucket", "etcd_disk_wal_fsync_duration_seconds_bucket", "etcd_mvcc_db_total_size_in_bytes",
         "etcd_network_peer_round_trip_time_seconds_bucket",
         "etcd_server_has_leader", "etcd_server_leader_changes_seen_total", "etcd_server_proposals_failed_total", "etcd_server_quota_backend_bytes",

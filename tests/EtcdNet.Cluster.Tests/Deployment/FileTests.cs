@@ -204,6 +204,20 @@ public sealed partial class FileTests
         AssertFiringAsync(firing, ("etcdnet_join_waiting{job=\"etcd\",reason=\"peers\"}", earlier),
             ("etcdnet_join_waiting{job=\"etcd\",reason=\"leader\"}", "_x64 1x5"));
 
+    [Theory]
+    [InlineData("0x70", "1x70", "EtcdMemberMissing")]
+    [InlineData("1x62 0x7", "1x70", "")]
+    [InlineData("0x70", "0x70", "")]
+    public Task A_missing_member_raises_an_alert_unless_it_was_removed(string active, string known, string firing) =>
+        AssertFiringAsync(firing, ("etcd_network_active_peers{job=\"etcd\",Remote=\"a\"}", active),
+            ("etcd_network_known_peers{job=\"etcd\",Remote=\"a\"}", known));
+
+    [Theory]
+    [InlineData("1x30 stale", "EtcdClusterMissing")]
+    [InlineData("1x70", "")]
+    public Task The_loss_of_the_last_target_raises_an_alert(string up, string firing) =>
+        AssertFiringAsync(firing, ("up{job=\"etcd\"}", up));
+
     [Fact]
     public void Alerts_use_series_that_a_member_has()
     {

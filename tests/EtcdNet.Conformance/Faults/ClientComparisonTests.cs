@@ -41,6 +41,24 @@ public sealed class ClientComparisonTests(ITestOutputHelper output)
     public Task No_client_does_worse_in_any_scenario(string scenario, Route route, bool hasLogin) =>
         CompareAsync(scenario, route, hasLogin, hasKubernetes: !hasLogin);
 
+    [Theory]
+    [InlineData("replacement-during-failure")]
+    [InlineData("repeated-join")]
+    public Task A_running_majority_serves_as_on_etcd(string situation) =>
+        CompareAsync(server => Situations.RunAsync(situation, server));
+
+    [Theory]
+    [Trait("tier", "release")]
+    [InlineData("late-third-member")]
+    [InlineData("four-of-five")]
+    [InlineData("ipv6")]
+    [InlineData("dead-ipv6")]
+    [InlineData("swapped-addresses")]
+    [InlineData("nat")]
+    [InlineData("distance")]
+    public Task A_running_majority_serves_in_every_situation(string situation) =>
+        CompareAsync(server => Situations.RunAsync(situation, server));
+
     private static Task PlayAsync(string scenario, ComparedCluster side) => scenario switch
     {
         "lossy-link" => BreakLinkAsync(side, () => side.Cluster.Network.LoseAsync(side.Faulty.Number)),
@@ -98,15 +116,20 @@ public sealed class ClientComparisonTests(ITestOutputHelper output)
             side.Leader.CallAsync<DeleteRangeResponse>("KV/DeleteRange", all), side.CallAsync("during the deletion"));
     }
 
-    private async Task CompareAsync(string scenario, Route route, bool hasLogin, bool hasKubernetes)
+    private async Task CompareAsync(Func<ServerTarget, Task<List<string>>> run)
     {
         ServerTarget.RequireEtcdNet();
         ServerTarget[] servers = [ServerTarget.Oracle, ServerTarget.UnderTest];
 
-        List<string>[] failures = await Task.WhenAll(servers.Select(RunAsync));
+        List<string>[] failures = await Task.WhenAll(servers.Select(run));
 
         output.WriteLine($"etcd: {string.Join(", ", failures[0])}\nEtcdNet: {string.Join(", ", failures[1])}");
         Assert.Empty(failures[1].Except(failures[0]));
+    }
+
+    private Task CompareAsync(string scenario, Route route, bool hasLogin, bool hasKubernetes)
+    {
+        return CompareAsync(RunAsync);
 
         async Task<List<string>> RunAsync(ServerTarget server)
         {

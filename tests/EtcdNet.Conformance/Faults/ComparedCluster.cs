@@ -33,7 +33,8 @@ internal sealed class ComparedCluster(ProcessCluster cluster, ClusterMember lead
     public ClusterMember Leader => leader;
 
     /// <summary>The follower that has the fault.</summary>
-    public ClusterMember Faulty { get; } = cluster.Members[(leader.Number + 1) % cluster.Count];
+    public ClusterMember Faulty { get; } =
+        cluster.Members.Concat(cluster.Members).Skip(leader.Number + 1).First(static member => member.IsRunning);
 
     /// <summary>The failures so far, each with the client, the call and the moment.</summary>
     public List<string> Failures { get; } = [];

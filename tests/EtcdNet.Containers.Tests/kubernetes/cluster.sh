@@ -72,17 +72,25 @@ END
   eventually curl -fsS http://127.0.0.1:2381/{livez,readyz}
 }
 
+# Usage: start_cluster [ipv6]        the argument gives pods and Services only IPv6 addresses
 start_cluster() {
+  local gateway=10.244.0.1 services=10.96.0.0/16
   local pki=/etc/kubernetes/pki common=(--kubeconfig "$KUBECONFIG" --leader-elect=false --secure-port=0)
   local controllers=statefulset,endpointslice,disruption,serviceaccount,serviceaccount-token,garbagecollector
   mkdir -p "$state" /etc/kubernetes
   mount -t tmpfs tmpfs /etc/kubernetes
   docker build -q -f docker/Dockerfile -t "etcdnet:$version" -t "registry.example.com/etcdnet:$version" .
   docker build -q -f docker/Dockerfile -t "registry.example.com/etcdnet/etcd:$version-drop-in" --target drop-in .
-  docker network create --subnet 10.244.0.0/16 --gateway 10.244.0.1 pods
+  if [ "${1:-}" = ipv6 ]; then
+    docker network create --subnet 10.244.0.0/16 --gateway $gateway control-plane
+    gateway=fd00:244::1 services=fd00:96::/112
+    docker network create --ipv4=false --ipv6 --subnet fd00:244::/64 --gateway $gateway pods
+  else
+    docker network create --subnet 10.244.0.0/16 --gateway $gateway pods
+  fi
   start_store
   echo node,node,1,system:masters > "$state/tokens.csv"
-  start apiserver kube-apiserver --advertise-address 10.244.0.1 --service-cluster-ip-range 10.96.0.0/16 \
+  start apiserver kube-apiserver --advertise-address $gateway --service-cluster-ip-range $services \
     --etcd-servers https://127.0.0.1:2379 --etcd-cafile $pki/etcd/ca.crt \
     --etcd-certfile $pki/apiserver-etcd-client.crt --etcd-keyfile $pki/apiserver-etcd-client.key \
     --tls-cert-file $pki/apiserver.crt --tls-private-key-file $pki/apiserver.key --client-ca-file $pki/ca.crt \
@@ -94,7 +102,7 @@ start_cluster() {
     --controllers $controllers,persistentvolume-binder,pvc-protection --pvclaimbinder-sync-period 2s
   # The scheduler can miss that a claim was bound, and by default retries such a pod only after five minutes.
   start scheduler kube-scheduler "${common[@]}" --pod-max-in-unschedulable-pods-duration 5s
-  start node python3 "$here/node.py" "$state"
+  start node env POD_GATEWAY=$gateway python3 "$here/node.py" "$state"
   eventually kubectl label namespace default pod-security.kubernetes.io/{enforce,warn}=restricted
   eventually kubectl get serviceaccount/default node/node
 }

@@ -20,7 +20,9 @@ import time
 from pathlib import Path
 
 ROOT = Path(sys.argv[1])
-GATEWAY = "10.244.0.1"
+API_SERVER = "10.244.0.1"
+GATEWAY = os.environ.get("POD_GATEWAY", API_SERVER)
+IPV6 = ":" in GATEWAY
 TICK_SECONDS = 0.5
 connections = threading.local()
 names = {}
@@ -29,7 +31,7 @@ names = {}
 def api(path, method="GET", body=None):
     if not hasattr(connections, "api"):
         context = ssl.create_default_context(cafile="/etc/kubernetes/pki/ca.crt")
-        connections.api = http.client.HTTPSConnection(GATEWAY, 6443, context=context, timeout=60)
+        connections.api = http.client.HTTPSConnection(API_SERVER, 6443, context=context, timeout=60)
     kind = "strategic-merge-patch+json" if method == "PATCH" else "json"
     headers = {"Authorization": "Bearer node", "Content-Type": f"application/{kind}"}
     try:
@@ -146,7 +148,7 @@ class Pod:
             yield "--network=host"
         else:
             domain = f"{self.metadata['namespace']}.svc.cluster.local"
-            yield from ["--network=pods", f"--ip={self.address}", f"--hostname={self.name}"]
+            yield from ["--network=pods", "--ip6" if IPV6 else "--ip", self.address, f"--hostname={self.name}"]
             yield from [f"--dns={GATEWAY}", f"--dns-search={domain}", "--dns-option=ndots:5"]
             if "subdomain" in self.spec:
                 yield f"--add-host={self.name}.{self.spec['subdomain']}.{domain}:{self.address}"
@@ -224,6 +226,9 @@ def provision(claim):
     metadata, spec = claim["metadata"], claim["spec"]
     path = ROOT / "volumes" / metadata["uid"]
     (path / "lost+found").mkdir(parents=True, exist_ok=True)
+    if source := spec.get("dataSource"):
+        original = api(f"/api/v1/namespaces/{metadata['namespace']}/persistentvolumeclaims/{source['name']}")
+        subprocess.run(["cp", "-aT", ROOT / "volumes" / original["spec"]["volumeName"], path], check=True)
     api("/api/v1/persistentvolumes", "POST", {"metadata": {"name": metadata["uid"]}, "spec": {
         "accessModes": spec["accessModes"], "capacity": spec["resources"]["requests"], "hostPath": {"path": str(path)},
         "claimRef": {key: metadata[key] for key in ("namespace", "name", "uid")}}})
@@ -244,7 +249,8 @@ def read_names():
 
 
 def serve_dns():
-    with socket.socket(type=socket.SOCK_DGRAM) as server:
+    kind, size = (28, 16) if IPV6 else (1, 4)  # AAAA or A
+    with socket.socket(socket.AF_INET6 if IPV6 else socket.AF_INET, socket.SOCK_DGRAM) as server:
         server.bind(("", 53))
         while True:
             query, client = server.recvfrom(4096)
@@ -253,9 +259,10 @@ def serve_dns():
                 labels.append(query[end + 1:end + 1 + length].decode())
                 end += length + 1
             addresses = names.get(".".join(labels), [])
-            answers = addresses if query[end + 1:end + 3] == b"\0\1" else []  # only type A
+            answers = addresses if query[end + 1:end + 3] == bytes([0, kind]) else []
             header = struct.pack("!5H", 0x8580 if addresses else 0x8583, 1, len(answers), 0, 0)  # or NXDOMAIN
-            records = (struct.pack("!3HIH", 0xC00C, 1, 1, 0, 4) + socket.inet_aton(answer) for answer in answers)
+            records = (struct.pack("!3HIH", 0xC00C, kind, 1, 0, size) + ipaddress.ip_address(answer).packed
+                       for answer in answers)
             server.sendto(query[:2] + header + query[12:end + 5] + b"".join(records), client)
 
 

@@ -83,13 +83,46 @@ issue() {
     -addext basicConstraints=CA:FALSE -addext "subjectAltName=critical,$2" 2> /dev/null
 }
 
-install_one_secure_member() {
-  export PASSWORD=secret
+create_secrets() {
   openssl req -x509 -newkey rsa -days 90 -nodes -keyout ca.key -out ca.crt -subj /CN=ca \
     -addext keyUsage=keyCertSign 2> /dev/null
   issue tls 'DNS:*.etcdnet-members.default.svc.cluster.local,DNS:etcdnet.default.svc.cluster.local'
   issue client DNS:client.test
-  follow 'TLS and authentication'
+  PASSWORD=secret follow 'TLS and authentication'
+}
+
+has_no_ipv4() {
+  says '^fd00:244::' kubectl get pod etcdnet-0 -o 'jsonpath={.status.podIP}'
+  [ "$(kubectl exec etcdnet-0 -- cat /proc/net/route | wc -l)" -le 1 ] || fail "the pod has an IPv4 route"
+}
+
+add_tls() {
+  local before
+  before=$(eventually members | cut -d, -f1)
+  create_secrets
+  follow 'Add TLS'
+  verify 3
+  [ "$(eventually members | grep -v http:// | cut -d, -f1)" = "$before" ] || fail "members were replaced or skipped"
+}
+
+clone() {
+  # The stand-in's copy is not atomic.
+  stop writer
+  eventually kubectl exec etcdnet-0 -- etcdnet put owner original
+  follow 'Clone a cluster' 1
+  eventually says Bound kubectl get pvc data-clone-0
+  start_writer
+  follow 'Clone a cluster' 2
+  eventually says '^original$' kubectl exec clone-2 -- etcdnet get owner
+  eventually kubectl exec clone-1 -- etcdnet put owner clone
+  eventually says '^original$' kubectl exec etcdnet-0 -- etcdnet get owner
+  helm uninstall clone
+  verify 3
+}
+
+install_one_secure_member() {
+  export PASSWORD=secret
+  create_secrets
   kubectl apply -f - <<END
 apiVersion: v1
 kind: PersistentVolumeClaim

@@ -1,6 +1,6 @@
 """Writes new keys through the chart's Service, and appends each acknowledged one to a file. Usage: writer.py FILE
 
-With PASSWORD, it logs in as root and uses the certificates in the working directory.
+It uses TLS once the working directory has certificates. With PASSWORD, it also logs in as root.
 """
 import base64
 import http.client
@@ -24,11 +24,13 @@ def call(connection, headers, path, **body):
 
 
 def connect():
-    if "PASSWORD" not in os.environ:
+    if not os.path.exists("client.crt"):
         return http.client.HTTPConnection(SERVICE, timeout=5), {}
     context = ssl.create_default_context(cafile="ca.crt")
     context.load_cert_chain("client.crt", "client.key")
     connection = http.client.HTTPSConnection(SERVICE, timeout=5, context=context)
+    if "PASSWORD" not in os.environ:
+        return connection, {}
     login = call(connection, {}, "/v3/auth/authenticate", name="root", password=os.environ["PASSWORD"])
     return connection, {"Authorization": login["token"]}
 

@@ -220,7 +220,7 @@ public sealed class StreamEndTests
         await using GrpcHost host = await StartAsync(async (requests, call) =>
         {
             Queue<WatchRequest> following = [];
-            while (await requests.ReadAsync(following, call.Cancellation) is { } first)
+            while (await requests.ReadAsync(following, static count => count < 256, call.Cancellation) is { } first)
             {
                 IMessage[] answers = [.. following.Prepend(first).Select(static request => new WatchResponse { WatchId = request.CreateRequest.WatchId })];
                 following.Clear();

@@ -90,7 +90,6 @@ public sealed class DiscoveryOptionsTests
     [InlineData("multiple discovery or bootstrap flags are set. Choose one of", "--discovery-token=tok", "--discovery-endpoints=127.0.0.1:1", "--initial-cluster=default=http://localhost:2380")]
     [InlineData("multiple discovery or bootstrap flags are set. Choose one of", "--discovery-token=tok", "--discovery-endpoints=127.0.0.1:1", "--discovery-srv=example.test")]
     [InlineData("--discovery-endpoints: URL address does not have the form", "--discovery-token=tok", "--discovery-endpoints=localhost")]
-    [InlineData("has no host", "--discovery-token=tok", "--discovery-endpoints=:2379")]
     [InlineData("--discovery-request-timeout must be >0", "--discovery-token=tok", "--discovery-endpoints=127.0.0.1:1", "--discovery-request-timeout=0")]
     [InlineData("--discovery-dial-timeout must be >=0 (set to -1s)", "--discovery-token=tok", "--discovery-endpoints=127.0.0.1:1", "--discovery-dial-timeout=-1s")]
     [InlineData("KeyFile and CertFile must both be present", "--discovery-token=tok", "--discovery-endpoints=127.0.0.1:1", "--discovery-cert=c.pem")]

@@ -89,7 +89,7 @@ public sealed class JoinChannelTests
         await channel.HandleAsync(context, (card, _) =>
         {
             _accepted++;
-            return Task.FromResult(card);
+            return Task.FromResult<JoinCard?>(card);
         });
     }
 

@@ -17,8 +17,8 @@ public sealed class QuestionTests
     public async Task Leases_are_renewed_and_looked_at_by_the_leaders_clock()
     {
         await using var cluster = await Pair.StartAsync();
-        Assert.Equal(60, await cluster.Client.RenewLeaseAsync(2, 7, CancellationToken.None));
-        Assert.Equal(0, await cluster.Client.RenewLeaseAsync(2, 8, CancellationToken.None));
+        Assert.Equal(60, Assert.Single(await cluster.Client.RenewLeasesAsync(2, [7], default)));
+        Assert.Equal(0, Assert.Single(await cluster.Client.RenewLeasesAsync(2, [8], default)));
         var answer = await cluster.Client.LeaseTimeToLiveAsync(2, new LeaseTimeToLiveRequest { ID = 7, Keys = true }, CancellationToken.None);
         Assert.Equal((7L, 33L, 60L, "k"), (answer!.ID, answer.TTL, answer.GrantedTTL, answer.Keys.Single().ToStringUtf8()));
         Assert.Null(await cluster.Client.LeaseTimeToLiveAsync(2, new LeaseTimeToLiveRequest { ID = 8 }, CancellationToken.None));
@@ -32,7 +32,7 @@ public sealed class QuestionTests
         Task[] held = [.. Enumerable.Range(0, 4).Select(_ => AskAsync(FakeQuestions.HeldLease))];
         Task fifth = AskAsync(7);
         for (int i = 0; i < 10; i++)
-            Assert.Equal(60, await client.RenewLeaseAsync(2, 7, CancellationToken.None));
+            Assert.Equal(60, Assert.Single(await client.RenewLeasesAsync(2, [7], default)));
         Assert.False(fifth.IsCompleted);
 
         cluster.Questions.Held.SetResult(null);
@@ -68,12 +68,13 @@ public sealed class QuestionTests
     {
         await using var cluster = await Pair.StartAsync();
         cluster.Questions.Error = EtcdError.NotLeader;
-        await AssertThrowsAsync(EtcdError.NotLeader, () => cluster.Client.RenewLeaseAsync(2, 7, CancellationToken.None).AsTask());
-        await AssertThrowsAsync(EtcdError.NotLeader, () => cluster.Client.RenewLeaseAsync(99, 7, CancellationToken.None).AsTask());
+        await AssertThrowsAsync(EtcdError.NotLeader, () => cluster.Client.RenewLeasesAsync(2, [7], default).AsTask());
+        await AssertThrowsAsync(EtcdError.NotLeader, () => cluster.Client.RenewLeasesAsync(99, [7], default).AsTask());
         using var dead = new FakeMember();
         dead.StopListening();
         cluster.Follower.Knows((3, dead.Url));
-        await AssertThrowsAsync(EtcdError.TimeoutDueToConnectionLost, () => cluster.Client.RenewLeaseAsync(3, 7, CancellationToken.None).AsTask());
+        await AssertThrowsAsync(
+            EtcdError.TimeoutDueToConnectionLost, () => cluster.Client.RenewLeasesAsync(3, [7], default).AsTask());
     }
 
     [Theory]

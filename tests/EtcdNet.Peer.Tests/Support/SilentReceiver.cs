@@ -50,6 +50,9 @@ internal abstract class SilentReceiver : IPeerReceiver
 
     public virtual ValueTask<long> RenewLeaseAsync(long id, CancellationToken cancellation) => throw EtcdError.NotLeader.ToException();
 
+    public virtual async ValueTask<long[]> RenewLeasesAsync(long[] ids, CancellationToken cancellation) =>
+        await Task.WhenAll(ids.Select(id => RenewLeaseAsync(id, cancellation).AsTask()));
+
     public virtual ValueTask<LeaseTimeToLiveResponse?> LeaseTimeToLiveAsync(LeaseTimeToLiveRequest request, CancellationToken cancellation) =>
         throw EtcdError.NotLeader.ToException();
 

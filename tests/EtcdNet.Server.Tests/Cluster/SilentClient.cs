@@ -25,7 +25,8 @@ internal abstract class SilentClient : IPeerClient
     public virtual Task<MemberCondition> AskConditionAsync(ulong member, CancellationToken cancellation) =>
         Task.FromResult(new MemberCondition(false, "no response"));
 
-    public virtual ValueTask<long> RenewLeaseAsync(ulong leader, long id, CancellationToken cancellation) => throw EtcdError.NotLeader.ToException();
+    public virtual ValueTask<long[]> RenewLeasesAsync(ulong leader, long[] ids, CancellationToken cancellation) =>
+        throw EtcdError.NotLeader.ToException();
 
     public virtual ValueTask<LeaseTimeToLiveResponse?> LeaseTimeToLiveAsync(ulong leader, LeaseTimeToLiveRequest request, CancellationToken cancellation) =>
         throw EtcdError.NotLeader.ToException();

@@ -452,7 +452,8 @@ public sealed class LeaseServiceTests
 
         public ValueTask<LeaseKeepAliveRequest?> ReadAsync(CancellationToken cancellation) => throw new NotSupportedException();
 
-        public ValueTask<LeaseKeepAliveRequest?> ReadAsync(Queue<LeaseKeepAliveRequest> following, CancellationToken cancellation)
+        public ValueTask<LeaseKeepAliveRequest?> ReadAsync(
+            Queue<LeaseKeepAliveRequest> following, Func<int, bool> hasRoom, CancellationToken cancellation)
         {
             foreach (long id in _arrivals.TryDequeue(out long[]? ids) ? ids : [])
                 following.Enqueue(new LeaseKeepAliveRequest { ID = id });
@@ -469,10 +470,11 @@ public sealed class LeaseServiceTests
         /// <summary>The ID of a member that accepts requests but never responds.</summary>
         public ulong Frozen { get; init; }
 
-        public override async ValueTask<long> RenewLeaseAsync(ulong leader, long id, CancellationToken cancellation)
+        public override async ValueTask<long[]> RenewLeasesAsync(
+            ulong leader, long[] ids, CancellationToken cancellation)
         {
             await AskAsync(leader, cancellation);
-            return 17;
+            return [17];
         }
 
         public override async ValueTask<LeaseTimeToLiveResponse?> LeaseTimeToLiveAsync(

@@ -97,9 +97,9 @@ internal sealed class LeaseWorld : IDisposable
         Proposer = new FakeProposer(Leases);
         Expirer = new LeaseExpirer(Leases, Proposer, Consensus, Consensus, Time, options ?? new LeaseExpirerOptions(), Logger.None);
         Monitor = new LeaderMonitor(Consensus, Time, TimeSpan.FromSeconds(1));
-        var router = new LeaseRouter(Expirer, Consensus, Consensus, () => forwarder, Time, new LeaseServiceOptions());
+        Router = new LeaseRouter(Expirer, Consensus, Consensus, () => forwarder, Time, new LeaseServiceOptions());
         Service = new LeaseService(
-            Proposer, Consensus, Expirer, router, History, Headers, Monitor, guard, Stopping.Token);
+            Proposer, Consensus, Expirer, Router, History, Headers, Monitor, guard, Stopping.Token);
     }
 
     public ManualTimeProvider Time { get; } = new();
@@ -117,6 +117,8 @@ internal sealed class LeaseWorld : IDisposable
     public LeaseExpirer Expirer { get; }
 
     public LeaderMonitor Monitor { get; }
+
+    public LeaseRouter Router { get; }
 
     public LeaseService Service { get; }
 

@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using EtcdNet.Raft;
 using EtcdNet.Simulation.Tests.Replicas;
 using EtcdNet.Testing;
+using Xunit.Abstractions;
 
 namespace EtcdNet.Simulation.Tests.CarelessOperator;
 
@@ -9,7 +10,7 @@ namespace EtcdNet.Simulation.Tests.CarelessOperator;
 /// An operator wipes volumes, mounts old copies, restores some or all members from any snapshot, and starts and kills
 /// them in any order. <see cref="World"/> checks that members that replicate never disagree or lose data.
 /// </summary>
-public sealed class CarelessOperatorTests
+public sealed class CarelessOperatorTests(ITestOutputHelper output)
 {
     private const int Actions = 30;
     private const int CalmStepsMax = 50_000;
@@ -17,20 +18,23 @@ public sealed class CarelessOperatorTests
     [Fact]
     public void Members_that_replicate_never_disagree_and_a_correct_procedure_then_works()
     {
-        int first = TestSeed.Next() / 2;
+        int first = TestSeed.Next() / 2, majorities = 0, unconfirmed = 0, risks = 0;
         foreach (int seed in Enumerable.Range(first, TestSeed.Setting("ETCDNET_OPERATOR_SEEDS", 60)))
         {
             try
             {
                 World world = NewWorld(seed, usesHistories: true);
                 MakeMistakes(world);
+                majorities += AssertMajorityServes(world) ? 1 : 0;
                 StartOver(world);
+                (unconfirmed, risks) = (unconfirmed + world.UnconfirmedAdmissions, risks + world.TookRisk.Count);
             }
             catch (HistoryViolationException violation)
             {
                 Assert.Fail($"ETCDNET_SEED={2L * seed}: {violation}");
             }
         }
+        output.WriteLine($"{majorities} majorities served, {unconfirmed} unconfirmed admissions, {risks} risks taken");
     }
 
     [Fact]
@@ -135,7 +139,35 @@ public sealed class CarelessOperatorTests
         }
     }
 
-    /// <summary>Bootstraps or restores all members. A bare quorum must work before the others start.</summary>
+    /// <summary>
+    /// Ends the faults, and runs a random majority of a history: members with its data, and empty ones whose IDs have
+    /// never run. Returns false if the mistakes have left no such majority.
+    /// </summary>
+    private static bool AssertMajorityServes(World world)
+    {
+        ulong[] shuffled = [.. world.Ids];
+        world.Random.Shuffle(shuffled);
+        if (shuffled.Select(world.VolumeOf).FirstOrDefault(volume => volume.Base.Members.Length > 0
+            && volume.Record is { HistoryId: > 0 and var id } && !world.IsExempt(id))?.Record is not { } record)
+            return false;
+        ulong[] majority = [.. shuffled.Prepend(record.MemberId).Distinct()
+            .Where(id => HasData(id) || IsUnused(id)).Take((shuffled.Length / 2) + 1)];
+        if (majority.Length <= shuffled.Length / 2)
+            return false;
+        Array.ForEach([.. shuffled.Except(majority)], world.Kill);
+        Array.ForEach([.. majority.Where(id => !HasData(id))], id => world.Mount(id, Volume.Joining));
+        AssertWorks(world, majority);
+        return true;
+
+        bool HasData(ulong id) => world.VolumeOf(id).Record?.HistoryId == record.HistoryId;
+
+        bool IsUnused(ulong id) => !world.HasRun(record.HistoryId, id) && !record.Participants.ContainsKey(id);
+    }
+
+    /// <summary>
+    /// Bootstraps or restores all members. A bare quorum must work before the others start, and so must any majority
+    /// after that.
+    /// </summary>
     private static void StartOver(World world)
     {
         int size = world.Ids.Length;
@@ -146,6 +178,7 @@ public sealed class CarelessOperatorTests
         ulong[] first = shuffled[..world.Random.Next((size / 2) + 1, size + 1)];
         RestartAtRandom(world, first);
         AssertWorks(world, first);
+        Assert.True(AssertMajorityServes(world));
         AssertWorks(world, world.Ids);
     }
 

@@ -12,6 +12,8 @@ internal sealed class Machine : Replica
     private const ulong ClusterId = 7;
 
     private readonly World _world;
+    private readonly HashSet<ulong> _startedIn = [];
+    private int _ticks;
 
     public Machine(World world, ulong id, Volume volume)
         : base(new WalMetadata(id, ClusterId), volume, world.Random, world.Snapshots)
@@ -21,11 +23,25 @@ internal sealed class Machine : Replica
         Work();
     }
 
+    // Time passes quickly, so that the wait for silent members often ends between two mistakes.
+    protected override TimeSpan Now => TimeSpan.FromSeconds(_ticks);
+
     public bool Accepts(ulong history) =>
         !_world.UsesHistories || HistoryConflicts.MayReplicate(Agreement.Record, history);
 
+    public override void Receive(ulong peer, HistoryCard? card)
+    {
+        if (!Agreement.Record.IsAdmitted && card?.ListsAsStarted(Id) == true)
+            _startedIn.Add(card.Record.HistoryId);
+        base.Receive(peer, card);
+        Check(
+            !Agreement.WasAdmittedUnconfirmed || !_startedIn.Contains(HistoryId),
+            "it was admitted although a peer knew that it had run");
+    }
+
     public void Tick()
     {
+        _ticks++;
         if (_world.UsesHistories)
             AdvanceAgreement();
         if (!Accepts(HistoryId))

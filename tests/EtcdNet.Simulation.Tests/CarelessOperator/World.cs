@@ -13,6 +13,11 @@ internal sealed class World(Random random, int size, bool usesHistories)
     private readonly Dictionary<ulong, Machine> _running = [];
     private readonly Dictionary<ulong, Volume> _stopped = [];
     private readonly Dictionary<ulong, Data> _longest = [];
+
+    // The first instance of each member that voted or acknowledged, and those that were admitted without witnesses.
+    private readonly Dictionary<(ulong History, ulong Member), ulong> _voted = [];
+    private readonly HashSet<(ulong History, ulong Member)> _proposers = [];
+    private readonly HashSet<ulong> _unconfirmed = [];
     private int _written;
 
     public Random Random => random;
@@ -30,9 +35,23 @@ internal sealed class World(Random random, int size, bool usesHistories)
     /// <summary>The histories with a member that runs on an older copy of itself, which is undetectable.</summary>
     public HashSet<ulong> SetBack { get; } = [];
 
+    /// <summary>
+    /// The histories that took the documented risk: a member voted or acknowledged with two data directories, because
+    /// one of them was needed for a quorum and no reachable member knew better.
+    /// </summary>
+    public HashSet<ulong> TookRisk { get; } = [];
+
+    public int UnconfirmedAdmissions => _unconfirmed.Count;
+
     public IReadOnlyCollection<Machine> Running => _running.Values;
 
     public Volume VolumeOf(ulong id) => _running.TryGetValue(id, out Machine? machine) ? machine.Volume : _stopped[id];
+
+    /// <summary>Whether an ID has voted, acknowledged or proposed anything, such as its own publication.</summary>
+    public bool HasRun(ulong history, ulong id) =>
+        _voted.ContainsKey((history, id)) || _proposers.Contains((history, id));
+
+    public bool IsExempt(ulong history) => SetBack.Contains(history) || TookRisk.Contains(history);
 
     public void Kill(ulong id)
     {
@@ -82,6 +101,11 @@ internal sealed class World(Random random, int size, bool usesHistories)
     public void Send(Machine sender, Message message)
     {
         (ulong history, Data data) = (sender.HistoryId, sender.Data);
+        if (usesHistories && history != 0
+            && message is { Type: MessageType.Vote or MessageType.VoteResp or MessageType.AppResp, Reject: false })
+            NoteVote(sender);
+        if (message.Type == MessageType.Prop)
+            _proposers.Add((history, sender.Id));
         if (!_running.TryGetValue(message.To, out Machine? receiver) || IsLost())
             return;
         _inFlight.Add(() =>
@@ -98,8 +122,17 @@ internal sealed class World(Random random, int size, bool usesHistories)
 
     public void Check(bool holds, Machine machine, string violation)
     {
-        if (!holds && !SetBack.Contains(machine.HistoryId))
+        if (!holds && !IsExempt(machine.HistoryId))
             throw new HistoryViolationException($"member {machine.Id} of history {machine.HistoryId:x}: {violation}");
+    }
+
+    private void NoteVote(Machine voter)
+    {
+        ulong instance = voter.Agreement.Record.Instance;
+        _voted.TryAdd((voter.HistoryId, voter.Id), instance);
+        ulong first = _voted[(voter.HistoryId, voter.Id)];
+        if (first != instance && _unconfirmed.Overlaps([first, instance]))
+            TookRisk.Add(voter.HistoryId);
     }
 
     private void Exchange(Machine sender, ulong peer)
@@ -135,10 +168,12 @@ internal sealed class World(Random random, int size, bool usesHistories)
         }
         catch (Exception error) when (error is not HistoryViolationException)
         {
-            if (!SetBack.Contains(machine.HistoryId))
+            if (!IsExempt(machine.HistoryId))
                 throw new HistoryViolationException($"member {machine.Id} crashed", error);
             Kill(machine.Id);
         }
+        if (machine.Agreement.WasAdmittedUnconfirmed)
+            _unconfirmed.Add(machine.Agreement.Record.Instance);
         if (machine.HistoryId == 0 || ReferenceEquals(before, machine.Data))
             return;
         Data longest = _longest.GetValueOrDefault(machine.HistoryId, Data.Empty);

@@ -41,6 +41,8 @@ internal sealed class RaftMember : Replica
 
     public bool IsLeader => IsRunning && Node.Role == RaftRole.Leader;
 
+    protected override TimeSpan Now => TimeSpan.FromMilliseconds(_cluster.Clock.Now);
+
     public bool IsActive(Member member) => member.Id == Id || Links.IsConnected(member.Id);
 
     public async Task RunAsync()

@@ -56,7 +56,17 @@ internal abstract class Replica
 
     public ulong HistoryId => Agreement.Record.HistoryId;
 
-    public HistoryCard Card => HistoryCards.Of(Agreement.Record, Data.Members, Applied);
+    public HistoryCard Card
+    {
+        get
+        {
+            HistoryCard card = HistoryCards.Of(Agreement.Record, Data.Members, Applied);
+            card.HasLeader = Node.Leader != 0 && Data.Find(Id) is { IsLearner: false };
+            return card;
+        }
+    }
+
+    protected abstract TimeSpan Now { get; }
 
     public void Propose(int write) => Propose(BitConverter.GetBytes(write));
 
@@ -66,13 +76,13 @@ internal abstract class Replica
         Work();
     }
 
-    public void Receive(ulong peer, HistoryCard? card)
+    public virtual void Receive(ulong peer, HistoryCard? card)
     {
         Agreement.Receive(peer, card, Card);
         AdvanceAgreement();
     }
 
-    public void AdvanceAgreement() => Agreement.Advance(Data.Members, Data.Removed, Data.HasStarted(Id));
+    public void AdvanceAgreement() => Agreement.Advance(Data.Members, Data.Removed, Data.HasStarted(Id), Now);
 
     protected abstract void Send(Message message);
 

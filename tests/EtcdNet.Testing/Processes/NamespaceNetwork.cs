@@ -58,9 +58,21 @@ public sealed class NamespaceNetwork : IAsyncDisposable
     public string[] NetworkOnlyLauncher(int member) => ["nsenter", $"--net=/run/netns/{SpaceOf(member)}"];
 
     /// <summary>Assigns host names that resolve inside the namespaces, as container names do.</summary>
-    public void Name(params string[] names)
+    public void Name(params string[] names) => SetHosts(names.Select((name, member) => $"{AddressOf(member)} {name}"));
+
+    /// <summary>Runs a command in a member's network, and returns its output. It must succeed.</summary>
+    public async Task<string> RunAsync(int member, params string[] command)
     {
-        string[] lines = ["127.0.0.1 localhost", .. names.Select((name, member) => $"{AddressOf(member)} {name}")];
+        CommandResult result = await Command.RunAsync("nsenter", [.. NetworkOnlyLauncher(member)[1..], .. command]);
+        return result.ExitCode == 0
+            ? result.Output
+            : throw new InvalidOperationException($"{string.Join(' ', command)}: {result.Error}");
+    }
+
+    /// <summary>Replaces the entries of /etc/hosts, also for running members.</summary>
+    public void SetHosts(IEnumerable<string> entries)
+    {
+        string[] lines = ["127.0.0.1 localhost", .. entries];
         for (var i = 0; i < _count; i++)
         {
             // "ip netns exec" mounts these files over the corresponding files in /etc.

@@ -5,6 +5,7 @@ using Amazon.Runtime;
 using Amazon.Runtime.Endpoints;
 using Amazon.S3.Model;
 using EtcdNet.Hosting.Configuration.Options;
+using EtcdNet.Peer.Transport;
 
 namespace EtcdNet.Hosting.Backups.S3;
 
@@ -26,6 +27,7 @@ internal sealed partial class S3HttpClientFactory(S3Options options, Action<stri
         {
             AllowAutoRedirect = false,
             UseCookies = false,
+            ConnectCallback = BoundDialer.CallbackFor(),
             // Replace connections periodically, so that DNS changes take effect.
             PooledConnectionLifetime = TimeSpan.FromMinutes(10),
         };

@@ -30,6 +30,11 @@ internal static class ConfChangeSplitter
         return changes;
     }
 
+    /// <summary>Returns the single changes of either kind of configuration entry.</summary>
+    public static IReadOnlyList<Protocol.Raftpb.ConfChange> Of(Entry entry) => entry.Type == EntryType.ConfChange
+        ? [Protocol.Raftpb.ConfChange.Parser.ParseFrom(entry.Data.Span)]
+        : Of(ConfChangeCodec.DecodeV2(entry.Data));
+
     private static IReadOnlyList<byte[]> Contexts(ConfChangeV2 change)
     {
         try

@@ -41,12 +41,12 @@ public interface IPeerClient
     /// <summary>Returns a member's progress and free space. Failures are described in the result.</summary>
     Task<MemberCondition> AskConditionAsync(ulong member, CancellationToken cancellation);
 
-    /// <summary>Asks the leader to renew a lease.</summary>
-    /// <returns>The full TTL in seconds, or 0 if the leader does not know the lease.</returns>
+    /// <summary>Asks the leader to renew leases.</summary>
+    /// <returns>The TTLs of the first leases, at least one. 0 means that the leader does not know one.</returns>
     /// <exception cref="StateMachine.Errors.EtcdException">
     /// The member is unreachable or no longer the leader.
     /// </exception>
-    ValueTask<long> RenewLeaseAsync(ulong leader, long id, CancellationToken cancellation);
+    ValueTask<long[]> RenewLeasesAsync(ulong leader, long[] ids, CancellationToken cancellation);
 
     /// <summary>
     /// Asks the leader for a lease's remaining TTL. Returns null if the lease is unknown. The response header is

@@ -83,6 +83,9 @@ public interface IPeerReceiver
     /// </exception>
     ValueTask<long> RenewLeaseAsync(long id, CancellationToken cancellation);
 
+    /// <summary>Like <see cref="RenewLeaseAsync"/>, but returns -1 for each lease that would have to wait.</summary>
+    ValueTask<long[]> RenewLeasesAsync(long[] ids, CancellationToken cancellation);
+
     /// <summary>Returns a lease's remaining TTL by this member's clock, or null if the lease does not exist.</summary>
     /// <exception cref="StateMachine.Errors.EtcdException">
     /// This member is not the leader, or did not catch up in time.

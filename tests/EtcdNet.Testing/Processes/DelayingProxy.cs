@@ -1,19 +1,20 @@
 using System.Net;
 using System.Net.Sockets;
 using System.Text;
-using EtcdNet.Testing.Processes;
+using System.Threading.Channels;
 
-namespace EtcdNet.Conformance.Diagnostics;
+namespace EtcdNet.Testing.Processes;
 
 /// <summary>Forwards connections to a loopback port, and delays the data that comes back.</summary>
-internal sealed class DelayingProxy : IAsyncDisposable
+public sealed class DelayingProxy : IAsyncDisposable
 {
-    private readonly TcpListener _listener = new(IPAddress.Loopback, FreePorts.Take(1)[0]);
+    private readonly TcpListener _listener;
     private readonly CancellationTokenSource _stop = new();
     private readonly Task _accepting;
 
-    public DelayingProxy(int port, TimeSpan delay)
+    public DelayingProxy(int port, TimeSpan delay, int? listenPort = null)
     {
+        _listener = new TcpListener(IPAddress.Loopback, listenPort ?? FreePorts.Take(1)[0]);
         _listener.Start();
         Delay = delay;
         _accepting = AcceptAsync(port);
@@ -21,6 +22,9 @@ internal sealed class DelayingProxy : IAsyncDisposable
 
     /// <summary>The delay of new connections.</summary>
     public TimeSpan Delay { get; set; }
+
+    /// <summary>The delay in the direction of the server.</summary>
+    public TimeSpan RequestDelay { get; init; }
 
     /// <summary>
     /// Selects connections, by their first request, that deliver nothing more once a large block of data is sent.
@@ -62,10 +66,24 @@ internal sealed class DelayingProxy : IAsyncDisposable
         (client.NoDelay, server.NoDelay) = (true, true);
         var request = new StringBuilder();
         await Task.WhenAny(
-            CopyAsync(client, server, TimeSpan.Zero, request), CopyAsync(server, client, delay, request));
+            CopyAsync(client, server, RequestDelay, request), CopyAsync(server, client, delay, request));
     }
 
     private async Task CopyAsync(TcpClient from, TcpClient to, TimeSpan delay, StringBuilder request)
+    {
+        // Blocks travel at the same time, so the delay does not limit the throughput.
+        var blocks = Channel.CreateUnbounded<(Task Due, byte[] Data)>();
+        _ = ReadAsync(from, delay, request, blocks.Writer)
+            .ContinueWith(_ => blocks.Writer.Complete(), TaskScheduler.Default);
+        await foreach ((Task due, byte[] data) in blocks.Reader.ReadAllAsync(_stop.Token))
+        {
+            await due;
+            await to.GetStream().WriteAsync(data, _stop.Token);
+        }
+    }
+
+    private async Task ReadAsync(
+        TcpClient from, TimeSpan delay, StringBuilder request, ChannelWriter<(Task, byte[])> blocks)
     {
         byte[] buffer = new byte[1 << 16];
         bool isBlocked = false;
@@ -74,10 +92,8 @@ internal sealed class DelayingProxy : IAsyncDisposable
             if (request.Length == 0)
                 request.Append(Encoding.ASCII.GetString(buffer, 0, Math.Min(count, 1000)));
             isBlocked |= count > 8000 && LosesLargeData?.Invoke(request.ToString()) == true;
-            if (isBlocked)
-                continue;
-            await Task.Delay(delay, _stop.Token);
-            await to.GetStream().WriteAsync(buffer.AsMemory(0, count), _stop.Token);
+            if (!isBlocked)
+                blocks.TryWrite((Task.Delay(delay, _stop.Token), buffer[..count]));
         }
     }
 }

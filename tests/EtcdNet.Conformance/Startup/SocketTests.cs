@@ -1,0 +1,67 @@
+using EtcdNet.Testing.Processes;
+
+namespace EtcdNet.Conformance.Startup;
+
+/// <summary>Checks the address forms and socket options that etcd gets from Go, in a network namespace.</summary>
+public sealed class SocketTests
+{
+    [Theory]
+    [InlineData("epoll")]
+    [InlineData("kestrel")]
+    public async Task The_wildcard_serves_both_families_with_keep_alives(string transport)
+    {
+        await using NamespaceNetwork network = await NamespaceNetwork.CreateAsync(1);
+        await using ServerProcess server = Create(network, transport, "http://0.0.0.0:2379");
+        await server.StartAsync();
+        await network.RunAsync(0, "ip", "addr", "add", "fe80::1/64", "dev", "eth0", "nodad");
+
+        foreach (int port in (int[])[2379, 2380, 2381])
+        {
+            string sockets = await network.RunAsync(
+                0, "bash", "-ec", $"exec 3<>/dev/tcp/::1/{port}; ss -Htno state established sport = :{port}");
+            Assert.Matches(@"timer:\(keepalive,[123]?\dsec", sockets);
+        }
+        foreach (string host in (string[])["", "0.0.0.0", "[::]", "[::1]", "[::ffff:127.0.0.1]", "[fe80::1%25eth0]"])
+            await PutAsync(network, host);
+    }
+
+    [Theory]
+    [InlineData("http://0.0.0.0:2379,http://[::1]:2379", true, "[::1]")]
+    [InlineData("http://[::ffff:127.0.0.1]:2379", true, "127.0.0.1")]
+    [InlineData("http://0.0.0.0:2379", false, "localhost")]
+    public async Task Other_listen_forms_and_hosts_without_IPv6_work(string urls, bool hasIPv6, string host)
+    {
+        await using NamespaceNetwork network = await NamespaceNetwork.CreateAsync(1);
+        await network.RunAsync(0, "sh", "-c", $"echo {(hasIPv6 ? 0 : 1)} > /proc/sys/net/ipv6/conf/all/disable_ipv6");
+        await using ServerProcess server = Create(network, null, urls);
+        await server.StartAsync();
+
+        await PutAsync(network, "127.0.0.1");
+        await PutAsync(network, host);
+    }
+
+    [Fact]
+    public async Task A_dropped_connection_attempt_is_reported_as_a_dial_timeout()
+    {
+        await using NamespaceNetwork network = await NamespaceNetwork.CreateAsync(2);
+        await network.CutAsync((0, 1));
+
+        string output = await network.RunAsync(
+            0, "sh", "-c", "! \"$@\" 2>&1", "sh", ServerTarget.EtcdNet.Binary, "status", "--dial-timeout=1s",
+            "--command-timeout=15s", $"--endpoints={network.AddressOf(1)}:2379");
+
+        Assert.Contains("the connection timed out. Check --endpoints and firewalls", output);
+    }
+
+    private static ServerProcess Create(NamespaceNetwork network, string? transport, string clientUrls) =>
+        ServerProcess.Create(
+            ServerTarget.EtcdNet with { Transport = transport },
+            network.PlaceOf(0, "m") with { Launcher = network.NetworkOnlyLauncher(0) }, null,
+            "--listen-client-urls", clientUrls, "--listen-peer-urls=http://0.0.0.0:2380",
+            "--listen-metrics-urls=http://0.0.0.0:2381");
+
+    private static async Task PutAsync(NamespaceNetwork network, string host) => Assert.Equal(
+        "OK\n",
+        await network.RunAsync(
+            0, ServerTarget.EtcdNet.Binary, "put", "k", "v", $"--endpoints={host}:2379", "--command-timeout=30s"));
+}
