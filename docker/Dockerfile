@@ -34,7 +34,7 @@ WORKDIR /var/etcd
 WORKDIR /var/lib/etcd
 CMD ["/usr/local/bin/etcd"]
 
-FROM base AS server
+FROM base AS configured
 COPY --from=build --chown=1654:1654 /image/data/in-root/ /
 COPY --from=build --chown=1654:1654 /image/data/in-var/ /var/
 COPY --from=build --chown=1654:1654 /image/data/in-var-lib/ /var/lib/
@@ -51,7 +51,10 @@ VOLUME /var/lib/etcd
 HEALTHCHECK --interval=5s --timeout=5s --start-period=60s --retries=6 CMD ["etcdnet", "health", "--endpoints=127.0.0.1:2379", "--command-timeout=4s"]
 CMD ["/usr/local/bin/etcdnet"]
 
-# The default image adds etcdctl, a shell for health checks in compose files, and the time zones for TZ.
-FROM server
+FROM configured AS server
+COPY --from=build /image/links/ /
+
+# The default image adds etcd's etcdctl, a shell for health checks in compose files, and the time zones for TZ.
+FROM configured
 COPY --from=build /image/tools/ /
 COPY --from=build /image/client/ /

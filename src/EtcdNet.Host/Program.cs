@@ -3,6 +3,7 @@ using System.Runtime;
 using System.Runtime.InteropServices;
 using System.Text;
 using EtcdNet.Host.Commands;
+using EtcdNet.Host.Commands.Etcdctl;
 using EtcdNet.Host.Migration;
 using EtcdNet.Host.Terminal;
 using EtcdNet.Hosting;
@@ -17,6 +18,8 @@ foreach (DictionaryEntry variable in Environment.GetEnvironmentVariables())
     environment[(string)variable.Key] = (string?)variable.Value ?? "";
 
 HomeDirectory.EnsureKnown();
+if (ToolLink.NameOfProcess() is { } tool)
+    return await ToolLink.RunAsync(tool, args, environment);
 args = CommandRunner.WithCommandFirst(args);
 bool isCommand = CommandRunner.IsCommand(args);
 if (!isCommand || args[0] == LocalClusterCommand.Definition.Name)
@@ -27,7 +30,10 @@ if (!isCommand || args[0] == LocalClusterCommand.Definition.Name)
     IgnoredSignals.Restore(PosixSignal.SIGINT);
 }
 if (isCommand)
+{
+    ChildProcess.PrepareSignals(args[0]);
     return await CommandRunner.RunAsync(args, OpenTerminal(environment));
+}
 TimeSlice.Shorten();
 using Timer? trimming = NativeArenas.Limit();
 CommandLineResult result = ReadCommandLine(args, environment);

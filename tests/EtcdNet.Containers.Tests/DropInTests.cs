@@ -64,6 +64,7 @@ public sealed class DropInTests(DockerEngine engine)
         await using Shell shell = await OpenAsync("milvus", image);
         await shell.RunAsync($"docker run -d --name own --user 1000:1000 --tmpfs /var/lib/etcd:uid=1000 {image}");
         Assert.Equal("OK", await shell.UntilAsync("docker exec own etcdctl put key value"));
+        Assert.Contains("etcdutl version: 3.5", await shell.RunAsync("docker exec own etcdutl version"));
     }
 
     [Fact]

@@ -12,9 +12,6 @@ internal static class ClientDialer
 {
     private static readonly TimeSpan s_limitMax = TimeSpan.FromDays(24);
 
-    private static readonly Method<StatusRequest, StatusResponse> s_status =
-        ClientConnection.Define<StatusRequest, StatusResponse>(MethodType.Unary, "etcdserverpb.Maintenance", "Status");
-
     /// <summary>Returns an authenticated connection to the first endpoint that responds.</summary>
     /// <exception cref="ClientCallException">No endpoint responds, or the credentials are rejected.</exception>
     /// <exception cref="ConfigurationException">A TLS file is unusable.</exception>
@@ -22,6 +19,7 @@ internal static class ClientDialer
     {
         SslClientAuthenticationOptions tls = ClientTls.Load(options);
         var failures = new List<string>();
+        RpcException? last = null;
         for (int i = 0; i < options.Endpoints.Count; i++)
         {
             EtcdUrl endpoint = options.Endpoints[i];
@@ -41,7 +39,14 @@ internal static class ClientDialer
                 cancellation.ThrowIfCancellationRequested();
                 // Wrong credentials are wrong for every member.
                 if (error.StatusCode == StatusCode.InvalidArgument)
-                    throw new ClientCallException(error.StatusCode, ClientFailure.Describe(error, endpoint, options));
+                {
+                    throw new ClientCallException(error.StatusCode, ClientFailure.Describe(error, endpoint, options))
+                    {
+                        Cause = error,
+                        IsLogin = true,
+                    };
+                }
+                last = error;
                 failures.Add(limit.IsCancellationRequested
                     ? $"{endpoint}: no response within {GoValue.FormatDuration(options.DialTimeout)} "
                         + $"(--{options.FlagPrefix}dial-timeout)"
@@ -50,21 +55,26 @@ internal static class ClientDialer
         }
         throw new ClientCallException(
             StatusCode.Unavailable,
-            failures is [var only] ? only : $"no endpoint is available:\n  {string.Join("\n  ", failures)}");
+            failures is [var only] ? only : $"no endpoint is available:\n  {string.Join("\n  ", failures)}")
+        {
+            Cause = last,
+            IsLogin = options.LogsIn,
+            IsTransient = true,
+        };
     }
 
     /// <summary>Makes a call that changes nothing, so that a later write is not the first contact.</summary>
     private static async Task ProbeAsync(
         ClientConnection connection, ClientOptions options, CancellationToken cancellation)
     {
-        if (options.User.Length > 0 && options.Password.Length > 0)
+        if (options.LogsIn)
         {
             await connection.AuthenticateAsync(cancellation).ConfigureAwait(false);
             return;
         }
         try
         {
-            await connection.CallAsync(s_status, new StatusRequest(), cancellation).ConfigureAwait(false);
+            await connection.CallAsync(EtcdMethods.Status, new StatusRequest(), cancellation).ConfigureAwait(false);
         }
         catch (RpcException error) when (!ClientFailure.IsUnavailable(error))
         {

@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using EtcdNet.Hosting.Client;
 using EtcdNet.Hosting.Configuration.Options;
 using EtcdNet.Memory;
@@ -6,36 +7,86 @@ using EtcdNet.Server.Consensus.Stalls;
 using EtcdNet.Server.Policies;
 using EtcdNet.Server.Serving;
 using EtcdNet.StateMachine.Errors;
-using Google.Protobuf;
 using Grpc.Core;
 
 namespace EtcdNet.Host.Client;
 
 /// <summary>
-/// Sends requests to a cluster, one at a time, and keeps its connection between them. A read moves to the next endpoint
-/// if a member is unavailable. A write is sent again only after a rejection that shows that it had no effect.
-/// Methods are named as in <c>KV/Range</c>. Failures throw <see cref="ClientCallException"/>.
+/// Sends requests to a cluster, one at a time, and holds the commands' policy for failover, login and waiting. A read
+/// moves to the next endpoint if a member is unavailable. A write is sent again only after a rejection that shows that
+/// it had no effect. Failures throw <see cref="ClientCallException"/>.
 /// </summary>
 internal sealed class ClusterClient(ClientOptions options) : IDisposable
 {
-    private static readonly Marshaller<byte[]> s_bytes = new(static bytes => bytes, static bytes => bytes);
+    private const int RepeatsMax = 3;
+    private const int PauseMillisecondsMax = 500;
 
-    // A member returns these errors before it executes a unary call.
+    // A member returns these errors before it executes a call.
     private static readonly string[] s_redirections =
     [
         EtcdError.NotSupportedForLearner.Message, MemberServing.KeptOutError.Message, Divergence.Error.Message,
         MemberProgress.Error.Message, MemoryBudgetException.Text,
     ];
 
+    // In the order of preference. An endpoint that fails moves to the end.
+    private readonly List<EtcdUrl> _endpoints = [.. options.Endpoints];
     private ClientConnection? _connection;
 
-    /// <summary>Makes a call that is safe to repeat. A timeout further limits the wait for each endpoint.</summary>
-    public Task<TResponse> ReadAsync<TResponse>(string method, IMessage request, TimeSpan? timeout = null)
-        where TResponse : IMessage, new() => CallAsync<TResponse>(method, request, isWrite: false, timeout);
+    /// <summary>The <see cref="WaitForLimits"/> of commands that send many requests.</summary>
+    public static TimeSpan BulkWait { get; } = TimeSpan.FromSeconds(45);
+
+    public ClientOptions Options => options;
+
+    /// <summary>The headers of another login, for an endpoint that must not see the password.</summary>
+    public Metadata? Token { get; init; }
+
+    /// <summary>How long to repeat a request that a rate limit or a busy member rejects.</summary>
+    public TimeSpan WaitForLimits { get; set; }
+
+    /// <summary>How long to try again after all endpoints have been unavailable.</summary>
+    public TimeSpan WaitForMembers { get; set; }
+
+    /// <summary>Whether a rate limit or a busy member has rejected a request.</summary>
+    public static bool IsThrottled(ClientCallException error) => error.Cause?.Status.Detail is { } detail
+        && (detail == EtcdError.RequestTooManyRequests.Message || LimitErrors.NamesRate(detail)
+            || detail.Contains(MemoryBudgetException.Text, StringComparison.Ordinal));
+
+    /// <summary>Whether an error message says that the client's token is missing or no longer valid.</summary>
+    public static bool NeedsLogin(string message) => Array.Exists(
+        [EtcdError.InvalidAuthToken, EtcdError.AuthOldRevision, EtcdError.UserEmpty],
+        known => message.EndsWith(known.Message, StringComparison.Ordinal));
+
+    /// <summary>Creates a client with the same settings for concurrent use, optionally for one endpoint.</summary>
+    public ClusterClient Fork(EtcdUrl? only = null) =>
+        new(options with { Endpoints = only is null ? [.. _endpoints] : [only] })
+        {
+            WaitForLimits = WaitForLimits,
+            WaitForMembers = WaitForMembers,
+        };
+
+    /// <summary>Makes a call that is safe to repeat.</summary>
+    public Task<TResponse> ReadAsync<TRequest, TResponse>(
+        Method<TRequest, TResponse> method, TRequest request, CancellationToken cancellation = default)
+        where TRequest : class
+        where TResponse : class => RunAsync(member => member.CallAsync(method, request, cancellation), cancellation);
 
     /// <summary>Makes a call that must take effect at most once.</summary>
-    public Task<TResponse> WriteAsync<TResponse>(string method, IMessage request)
-        where TResponse : IMessage, new() => CallAsync<TResponse>(method, request, isWrite: true, timeout: null);
+    public Task<TResponse> WriteAsync<TRequest, TResponse>(Method<TRequest, TResponse> method, TRequest request)
+        where TRequest : class
+        where TResponse : class =>
+        WaitAsync(member => member.CallAsync(method, request, default), isWrite: true, default);
+
+    /// <summary>Runs an operation that is safe to repeat from its start on another connection.</summary>
+    public Task<T> RunAsync<T>(Func<ClientConnection, Task<T>> operation, CancellationToken cancellation = default) =>
+        WaitAsync(operation, isWrite: false, cancellation);
+
+    /// <summary>Closes the connection, and prefers the other endpoints from now on.</summary>
+    public void LeaveMember()
+    {
+        if (_connection is { Endpoint: var endpoint })
+            Demote(endpoint);
+        Dispose();
+    }
 
     /// <summary>Closes the connection.</summary>
     public void Dispose()
@@ -44,53 +95,86 @@ internal sealed class ClusterClient(ClientOptions options) : IDisposable
         _connection = null;
     }
 
-    private async Task<TResponse> CallAsync<TResponse>(string name, IMessage request, bool isWrite, TimeSpan? timeout)
-        where TResponse : IMessage, new()
+    private void Demote(EtcdUrl endpoint)
     {
-        string[] parts = name.Split('/');
-        Method<byte[], byte[]> method = new(MethodType.Unary, $"etcdserverpb.{parts[0]}", parts[1], s_bytes, s_bytes);
-        ClientOptions remaining = options;
-        for (bool isReused = _connection is not null; ; isReused = false)
+        _endpoints.Remove(endpoint);
+        _endpoints.Add(endpoint);
+    }
+
+    private async Task<T> WaitAsync<T>(
+        Func<ClientConnection, Task<T>> operation, bool isWrite, CancellationToken cancellation)
+    {
+        var waited = Stopwatch.StartNew();
+        for (int pause = 20; ; pause = Math.Min(2 * pause, PauseMillisecondsMax))
         {
-            _connection ??= await ClientDialer.ConnectAsync(remaining, CancellationToken.None).ConfigureAwait(false);
-            EtcdUrl endpoint = _connection.Endpoint;
-            using var limit = new CancellationTokenSource(timeout ?? Timeout.InfiniteTimeSpan);
             try
             {
-                byte[] bytes = await _connection.CallAsync(method, request.ToByteArray(), limit.Token)
-                    .ConfigureAwait(false);
-                var response = new TResponse();
-                response.MergeFrom(bytes);
-                return response;
+                return await TryEndpointsAsync(operation, isWrite, cancellation).ConfigureAwait(false);
+            }
+            catch (ClientCallException error) when ((IsThrottled(error) && waited.Elapsed < WaitForLimits)
+                || (error.IsTransient && waited.Elapsed < WaitForMembers))
+            {
+                await Task.Delay(pause, cancellation).ConfigureAwait(false);
+            }
+        }
+    }
+
+    private async Task<T> TryEndpointsAsync<T>(
+        Func<ClientConnection, Task<T>> operation, bool isWrite, CancellationToken cancellation)
+    {
+        List<EtcdUrl> untried = [.. _endpoints];
+        for (int repeats = 0; ;)
+        {
+            bool isReused = _connection is not null;
+            _connection ??= await ClientDialer.ConnectAsync(options with { Endpoints = untried }, cancellation)
+                .ConfigureAwait(false);
+            _connection.Headers = Token ?? _connection.Headers;
+            EtcdUrl endpoint = _connection.Endpoint;
+            // The endpoints before that of a new connection have just failed.
+            for (; !isReused && untried[0] != endpoint; untried.RemoveAt(0))
+                Demote(untried[0]);
+            try
+            {
+                return await operation(_connection).ConfigureAwait(false);
             }
             catch (RpcException error)
             {
+                cancellation.ThrowIfCancellationRequested();
                 string detail = error.Status.Detail;
-                // A caller that waits for its rate limit must not need a handshake and a login for each attempt.
-                if (!LimitErrors.NamesRate(detail))
+                bool needsLogin = (isReused || options.LogsIn)
+                    && (error.StatusCode == StatusCode.Unauthenticated || NeedsLogin(detail));
+                if (needsLogin)
                     Dispose();
-                if (isReused && (error.StatusCode == StatusCode.Unauthenticated
-                    || detail == EtcdError.AuthOldRevision.Message || detail == EtcdError.UserEmpty.Message))
+                if ((needsLogin || (!isWrite && detail == EtcdError.LeaderChanged.Message)) && repeats++ < RepeatsMax)
                     continue;
-                // The endpoints before that of a new connection have just failed.
-                IEnumerable<EtcdUrl> untried = remaining.Endpoints.SkipWhile(url => !isReused && url != endpoint);
-                remaining = remaining with { Endpoints = [.. untried.Where(url => url != endpoint)] };
                 bool isRedirected = s_redirections.Contains(detail);
                 bool isUnavailable = !isRedirected && ClientFailure.IsUnavailable(error);
-                if (remaining.Endpoints.Count > 0 && (isRedirected || (isUnavailable && !isWrite)))
+                if (isRedirected || isUnavailable)
+                    LeaveMember();
+                untried.Remove(endpoint);
+                bool mayRepeat = isRedirected || (isUnavailable && !isWrite);
+                if (untried.Count > 0 && mayRepeat)
                     continue;
-                string message = ClientFailure.Describe(error, endpoint, options);
-                if (detail == EtcdError.Unhealthy.Message)
-                    message += ". Members must be connected for 5 s before a change: check 'etcdnet status', and retry";
-                else if (isWrite && detail != EtcdError.MemberNotEnoughStarted.Message
-                    && (isUnavailable || error.StatusCode is StatusCode.Unknown or StatusCode.Internal))
-                    message += "\nThe write may have been applied. Check its effect before you repeat it.";
-                throw new ClientCallException(error.StatusCode, message);
-            }
-            catch (InvalidProtocolBufferException error)
-            {
-                throw new ClientCallException(StatusCode.Internal, $"{endpoint}: invalid response: {error.Message}");
+                string advice = Advice(error, isWrite, isUnavailable);
+                throw new ClientCallException(
+                    error.StatusCode, ClientFailure.Describe(error, endpoint, options) + advice)
+                {
+                    Cause = error,
+                    IsTransient = needsLogin
+                        || (mayRepeat && (_endpoints.Count > 1 || detail != EtcdError.NotSupportedForLearner.Message)),
+                };
             }
         }
+    }
+
+    private static string Advice(RpcException error, bool isWrite, bool isUnavailable)
+    {
+        if (error.Status.Detail == EtcdError.Unhealthy.Message)
+            return ". Members must be connected for 5 s before a change: check 'etcdnet status', and retry";
+        if (error.Status.Detail == EtcdError.MemberNotEnoughStarted.Message)
+            return ". Check 'etcdnet member list', and first start or remove any member that is unstarted";
+        return isWrite && (isUnavailable || error.StatusCode is StatusCode.Unknown or StatusCode.Internal)
+            ? "\nThe write may have been applied. Check its effect before you repeat it."
+            : "";
     }
 }

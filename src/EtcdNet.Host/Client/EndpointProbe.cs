@@ -23,18 +23,6 @@ internal sealed class EndpointProbe : IDisposable
     // Keeps the status command responsive if a member lags or has lost its quorum.
     private static readonly TimeSpan s_recheckReadTimeout = TimeSpan.FromSeconds(2);
 
-    private static readonly Method<StatusRequest, StatusResponse> s_status =
-        ClientConnection.Define<StatusRequest, StatusResponse>(MethodType.Unary, "etcdserverpb.Maintenance", "Status");
-
-    private static readonly Method<HashKVRequest, HashKVResponse> s_hash =
-        ClientConnection.Define<HashKVRequest, HashKVResponse>(MethodType.Unary, "etcdserverpb.Maintenance", "HashKV");
-
-    private static readonly Method<RangeRequest, RangeResponse> s_range =
-        ClientConnection.Define<RangeRequest, RangeResponse>(MethodType.Unary, "etcdserverpb.KV", "Range");
-
-    private static readonly Method<MemberListRequest, MemberListResponse> s_members = ClientConnection
-        .Define<MemberListRequest, MemberListResponse>(MethodType.Unary, "etcdserverpb.Cluster", "MemberList");
-
     private readonly ClientOptions _options;
     private readonly SslClientAuthenticationOptions _tls;
     private readonly ClientConnection _connection;
@@ -133,9 +121,10 @@ internal sealed class EndpointProbe : IDisposable
             ? _options.DialTimeout
             : s_timeoutMax;
         Task http = _http.ReadAsync(Url, _tls, connect, limit.Token);
-        Task<Reply<MemberListResponse>> listing = CallAsync(s_members, new MemberListRequest(), limit.Token);
+        Task<Reply<MemberListResponse>> listing =
+            CallAsync(EtcdMethods.MemberList, new MemberListRequest(), limit.Token);
         Reply<StatusResponse> status =
-            await CallAsync(s_status, new StatusRequest(), limit.Token).ConfigureAwait(false);
+            await CallAsync(EtcdMethods.Status, new StatusRequest(), limit.Token).ConfigureAwait(false);
         Reply<MemberListResponse> members = await listing.ConfigureAwait(false);
         await http.ConfigureAwait(false);
         string? wait = await HttpProbe.ReadWaitAsync(status.Error, Url, _tls, limit.Token).ConfigureAwait(false);
@@ -154,7 +143,8 @@ internal sealed class EndpointProbe : IDisposable
         {
             using CancellationTokenSource limit = Limit(_options.RequestTimeout, CancellationToken.None);
             using CancellationTokenSource shorter = Limit(s_recheckReadTimeout, limit.Token);
-            Reply<RangeResponse> reply = await CallAsync(s_range, Read(false), shorter.Token).ConfigureAwait(false);
+            Reply<RangeResponse> reply = await CallAsync(EtcdMethods.Range, Read(false), shorter.Token)
+                .ConfigureAwait(false);
             read = reply.Response?.Header;
             CanRead ??= reply.Error is null || IsDenied(reply.Error) ? true : IsTimeout(reply.Error) ? false : null;
         }
@@ -172,7 +162,8 @@ internal sealed class EndpointProbe : IDisposable
         using CancellationTokenSource limit = Limit(_options.RequestTimeout, CancellationToken.None);
         while (!limit.IsCancellationRequested)
         {
-            RpcException? error = (await CallAsync(s_range, Read(false), limit.Token).ConfigureAwait(false)).Error;
+            RpcException? error = (await CallAsync(EtcdMethods.Range, Read(false), limit.Token)
+                .ConfigureAwait(false)).Error;
             // Permissions are checked after the quorum has confirmed the read.
             CanRead = error is null || IsDenied(error) ? true
                 : IsTimeout(error) || error.StatusCode == StatusCode.Unavailable ? false : null;
@@ -192,7 +183,7 @@ internal sealed class EndpointProbe : IDisposable
         using var anonymous = new ClientConnection(Url, options, ClientTls.Load(options));
         try
         {
-            await anonymous.CallAsync(s_range, Read(true), limit.Token).ConfigureAwait(false);
+            await anonymous.CallAsync(EtcdMethods.Range, Read(true), limit.Token).ConfigureAwait(false);
             (_requiresCertificate, IsAuthEnabled) = (false, false);
         }
         catch (RpcException error) when (IsDenied(error))
@@ -230,8 +221,9 @@ internal sealed class EndpointProbe : IDisposable
     public async Task<double?> MeasureHistoryAsync(bool mayReplay, TimeSpan timeout)
     {
         using CancellationTokenSource limit = Limit(timeout, CancellationToken.None);
-        _connection.Headers = Headers;
-        var client = new UsageClient(_connection, new UsageRequest { Depth = 1, Top = 1 });
+        using var member =
+            new ClusterClient(_options with { Endpoints = [_connection.Endpoint], Password = "" }) { Token = Headers };
+        var client = new UsageClient(member, new UsageRequest { Depth = 1, Top = 1 });
         try
         {
             UsageResponse? usage = await client.RequestAsync(null, limit.Token).ConfigureAwait(false)
@@ -252,7 +244,8 @@ internal sealed class EndpointProbe : IDisposable
     {
         using CancellationTokenSource limit = Limit(timeout, CancellationToken.None);
         Reply<HashKVResponse> reply =
-            await CallAsync(s_hash, new HashKVRequest { Revision = revision }, limit.Token).ConfigureAwait(false);
+            await CallAsync(EtcdMethods.HashKV, new HashKVRequest { Revision = revision }, limit.Token)
+                .ConfigureAwait(false);
         (Hash, HashError) = (reply.Response, Explain(reply.Error, timeout));
         return reply.Error?.Status.Detail != EtcdError.Compacted.Message;
     }

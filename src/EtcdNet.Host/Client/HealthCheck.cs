@@ -27,12 +27,6 @@ internal sealed class HealthCheck(ClientOptions options, SslClientAuthentication
 {
     private static readonly TimeSpan s_limitMax = TimeSpan.FromDays(24);
 
-    private static readonly Method<RangeRequest, RangeResponse> s_range =
-        ClientConnection.Define<RangeRequest, RangeResponse>(MethodType.Unary, "etcdserverpb.KV", "Range");
-
-    private static readonly Method<StatusRequest, StatusResponse> s_status =
-        ClientConnection.Define<StatusRequest, StatusResponse>(MethodType.Unary, "etcdserverpb.Maintenance", "Status");
-
     /// <summary>Checks one member.</summary>
     public async Task<MemberHealth> OfAsync(EtcdUrl endpoint)
     {
@@ -46,7 +40,8 @@ internal sealed class HealthCheck(ClientOptions options, SslClientAuthentication
             await connection.AuthenticateAsync(limit.Token).ConfigureAwait(false);
             await IgnoreRejectionAsync(ReadAsync(connection, limit.Token)).ConfigureAwait(false);
             serves = true;
-            StatusResponse? status = await IgnoreRejectionAsync(connection.CallAsync(s_status, new StatusRequest(), limit.Token)).ConfigureAwait(false);
+            StatusResponse? status = await IgnoreRejectionAsync(
+                connection.CallAsync(EtcdMethods.Status, new StatusRequest(), limit.Token)).ConfigureAwait(false);
             problem = status is { Errors.Count: > 0 } ? string.Join(", ", status.Errors.Select(static error => error.Trim())) : null;
         }
         catch (RpcException error)
@@ -67,7 +62,8 @@ internal sealed class HealthCheck(ClientOptions options, SslClientAuthentication
         {
             try
             {
-                return await connection.CallAsync(s_range, new RangeRequest { Key = ByteString.CopyFromUtf8("health"), KeysOnly = true }, cancellation).ConfigureAwait(false);
+                var request = new RangeRequest { Key = ByteString.CopyFromUtf8("health"), KeysOnly = true };
+                return await connection.CallAsync(EtcdMethods.Range, request, cancellation).ConfigureAwait(false);
             }
             catch (RpcException error) when (error.Status.Detail == EtcdError.LeaderChanged.Message)
             {

@@ -25,9 +25,6 @@ internal sealed class HistoryReplay(ClientConnection connection, ByteString star
     private static readonly TimeSpan s_round = TimeSpan.FromMilliseconds(100);
     private static readonly TimeSpan s_silenceMax = TimeSpan.FromMinutes(2);
 
-    private static readonly Method<WatchRequest, WatchResponse> s_watch =
-        ClientConnection.Define<WatchRequest, WatchResponse>(MethodType.DuplexStreaming, "etcdserverpb.Watch", "Watch");
-
     private long _lastId = ReplayId;
     private long _lastEventAt = Stopwatch.GetTimestamp();
     private int _quietRounds;
@@ -38,8 +35,7 @@ internal sealed class HistoryReplay(ClientConnection connection, ByteString star
     /// <exception cref="IOException">The server cancelled the watch or stopped responding.</exception>
     public async Task<long> RunAsync(UsageTable table, CancellationToken cancellation)
     {
-        using AsyncDuplexStreamingCall<WatchRequest, WatchResponse> call = connection.Calls.AsyncDuplexStreamingCall(
-            s_watch, null, new CallOptions(connection.Headers, null, cancellation));
+        using AsyncDuplexStreamingCall<WatchRequest, WatchResponse> call = connection.OpenWatch(cancellation);
         var create = new WatchCreateRequest
         {
             Key = start, RangeEnd = end, WatchId = ReplayId, StartRevision = table.CompactRevision + 1,

@@ -65,13 +65,6 @@ internal sealed class ScaleDown(ClientOptions options, int size, Action<string> 
     private static bool IsPermanent(RpcException? error) =>
         error?.StatusCode is StatusCode.InvalidArgument or StatusCode.PermissionDenied;
 
-    private static Task<TResponse> CallAsync<TRequest, TResponse>(
-        ClientConnection connection, string service, string method, TRequest request)
-        where TRequest : class, IMessage<TRequest>, new()
-        where TResponse : class, IMessage<TResponse>, new() => connection.CallAsync(
-            ClientConnection.Define<TRequest, TResponse>(MethodType.Unary, $"etcdserverpb.{service}", method),
-            request, CancellationToken.None);
-
     private async Task<string?> StepAsync()
     {
         IReadOnlyList<Member> members = await SurveyAsync().ConfigureAwait(false);
@@ -84,8 +77,8 @@ internal sealed class ScaleDown(ClientOptions options, int size, Action<string> 
             ?? throw ScaleDownPlan.NotYet($"the leader {leaderId:x} does not respond; add its URL to --endpoints");
         if (!staying.Exists(member => member.ID == leaderId))
         {
-            await CallAsync<MoveLeaderRequest, MoveLeaderResponse>(
-                leader, "Maintenance", "MoveLeader", new() { TargetID = staying[0].ID }).ConfigureAwait(false);
+            await leader.CallAsync(
+                EtcdMethods.MoveLeader, new() { TargetID = staying[0].ID }, default).ConfigureAwait(false);
             report($"Moved the leadership to {staying[0].Name}.");
             return null;
         }
@@ -96,8 +89,8 @@ internal sealed class ScaleDown(ClientOptions options, int size, Action<string> 
             throw ScaleDownPlan.NotYet($"the learner {next.Name} would join again; stop it, or wait until it votes");
         try
         {
-            await CallAsync<MemberRemoveRequest, MemberRemoveResponse>(
-                leader, "Cluster", "MemberRemove", new() { ID = next.ID }).ConfigureAwait(false);
+            await leader.CallAsync(
+                EtcdMethods.MemberRemove, new() { ID = next.ID }, default).ConfigureAwait(false);
             report($"Removed {(next.Name.Length > 0 ? next.Name : "an unstarted member")} ({next.ID:x}).");
         }
         finally
@@ -150,10 +143,10 @@ internal sealed class ScaleDown(ClientOptions options, int size, Action<string> 
                 _token = connection.Headers;
             else
                 connection.Headers = _token;
-            status = await CallAsync<StatusRequest, StatusResponse>(connection, "Maintenance", "Status", new())
+            status = await connection.CallAsync(EtcdMethods.Status, new(), default)
                 .ConfigureAwait(false);
-            MemberListResponse list = await CallAsync<MemberListRequest, MemberListResponse>(
-                connection, "Cluster", "MemberList", new() { Linearizable = true }).ConfigureAwait(false);
+            MemberListResponse list = await connection.CallAsync(
+                EtcdMethods.MemberList, new() { Linearizable = true }, default).ConfigureAwait(false);
             return new Contact(connection, status, list, null);
         }
         catch (RpcException error)

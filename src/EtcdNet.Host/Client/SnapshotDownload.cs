@@ -26,9 +26,6 @@ internal sealed class SnapshotDownload(EtcdUrl endpoint, ClientOptions options, 
     // One large sync at the end would stall the WAL of a member on the same disk.
     private const long BytesPerSync = 8 << 20;
 
-    private static readonly Method<SnapshotRequest, SnapshotResponse> s_snapshot =
-        ClientConnection.Define<SnapshotRequest, SnapshotResponse>(MethodType.ServerStreaming, "etcdserverpb.Maintenance", "Snapshot");
-
     /// <summary>Receives the progress; may be null.</summary>
     public ProgressMeter? Progress { get; init; }
 
@@ -114,7 +111,8 @@ internal sealed class SnapshotDownload(EtcdUrl endpoint, ClientOptions options, 
             using var connection = new ClientConnection(endpoint, options, ClientTls.Load(options));
             await connection.AuthenticateAsync(CancellationToken.None).ConfigureAwait(false);
             log.With(("endpoint", endpoint.Text)).Information("fetching snapshot");
-            using AsyncServerStreamingCall<SnapshotResponse> call = connection.Calls.AsyncServerStreamingCall(s_snapshot, null, new CallOptions(connection.Headers, deadline), new SnapshotRequest());
+            using AsyncServerStreamingCall<SnapshotResponse> call = connection.Calls.AsyncServerStreamingCall(
+                EtcdMethods.Snapshot, null, new CallOptions(connection.Headers, deadline), new SnapshotRequest());
             while (await call.ResponseStream.MoveNext(CancellationToken.None).ConfigureAwait(false))
             {
                 SnapshotResponse piece = call.ResponseStream.Current;

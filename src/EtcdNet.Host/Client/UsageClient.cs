@@ -14,30 +14,27 @@ namespace EtcdNet.Host.Client;
 /// Obtains usage from a member. If the member lacks the Inspection service, as etcd does, the client computes the same
 /// figures with Range and Watch requests.
 /// </summary>
-internal sealed class UsageClient(ClientConnection connection, UsageRequest request)
+internal sealed class UsageClient(ClusterClient client, UsageRequest request)
 {
     private const int AttemptsMax = 3;
     private const int FirstPageKeys = 16;
     private const int PageKeysMax = 2048;
     private const long PageBytes = 8 << 20;
 
-    private static readonly Method<UsageRequest, UsageResponse> s_usage =
-        ClientConnection.Define<UsageRequest, UsageResponse>(MethodType.Unary, "etcdnetpb.Inspection", "Usage");
-
-    private static readonly Method<RangeRequest, RangeResponse> s_range =
-        ClientConnection.Define<RangeRequest, RangeResponse>(MethodType.Unary, "etcdserverpb.KV", "Range");
-
     private readonly ByteString _start = request.Prefix.IsEmpty ? ByteString.CopyFrom(0) : request.Prefix;
     private readonly ByteString _end = EndOf(request.Prefix.Span);
 
     /// <summary>Asks the member to compute the usage. Returns null if it does not support that.</summary>
-    public async Task<UsageResponse?> RequestAsync(DateTime? deadline, CancellationToken cancellation)
+    public async Task<UsageResponse?> RequestAsync(TimeSpan? timeout, CancellationToken cancellation)
     {
         try
         {
-            using AsyncUnaryCall<UsageResponse> call = connection.Calls.AsyncUnaryCall(
-                s_usage, null, new CallOptions(connection.Headers, deadline, cancellation), request);
-            return await call.ResponseAsync.ConfigureAwait(false);
+            return await client.RunAsync(async member =>
+            {
+                var settings = new CallOptions(member.Headers, DateTime.UtcNow + timeout, cancellation);
+                using var call = member.Calls.AsyncUnaryCall(EtcdMethods.Usage, null, settings, request);
+                return await call.ResponseAsync.ConfigureAwait(false);
+            }, cancellation).ConfigureAwait(false);
         }
         catch (RpcException error) when (error.StatusCode == StatusCode.Unimplemented)
         {
@@ -54,14 +51,15 @@ internal sealed class UsageClient(ClientConnection connection, UsageRequest requ
             var probe = new RangeRequest { Key = _start, RangeEnd = _end, CountOnly = true };
             long revision = (await RangeAsync(probe, cancellation).ConfigureAwait(false)).Header.Revision;
             UsageTable table = withHistory
-                ? await ReadHistoryAsync(revision, cancellation).ConfigureAwait(false)
+                ? await client.RunAsync(member => ReadHistoryAsync(member, revision, cancellation), cancellation)
+                    .ConfigureAwait(false)
                 : new UsageTable(request, revision);
             try
             {
                 if (await AddCurrentKeysAsync(table, revision, cancellation).ConfigureAwait(false))
                     return table.Finish(revision);
             }
-            catch (RpcException error) when (error.Status.Detail == EtcdError.Compacted.Message)
+            catch (ClientCallException error) when (error.Cause?.Status.Detail == EtcdError.Compacted.Message)
             {
                 // Start again at a newer revision.
             }
@@ -73,7 +71,8 @@ internal sealed class UsageClient(ClientConnection connection, UsageRequest requ
     private static ByteString EndOf(ReadOnlySpan<byte> prefix) =>
         KeySelection.EndOf(prefix) is { } end ? ByteString.CopyFrom(end) : ByteString.CopyFrom(0);
 
-    private async Task<UsageTable> ReadHistoryAsync(long revision, CancellationToken cancellation)
+    private async Task<UsageTable> ReadHistoryAsync(
+        ClientConnection connection, long revision, CancellationToken cancellation)
     {
         // The only way to learn the compact revision is a watch that starts before it.
         var table = new UsageTable(request, 0);
@@ -127,17 +126,6 @@ internal sealed class UsageClient(ClientConnection connection, UsageRequest requ
         range.Limit = Math.Clamp(fitting, 1, Math.Min(range.Limit * 2, PageKeysMax));
     }
 
-    private async Task<RangeResponse> RangeAsync(RangeRequest range, CancellationToken cancellation)
-    {
-        try
-        {
-            return await connection.CallAsync(s_range, range, cancellation).ConfigureAwait(false);
-        }
-        catch (RpcException error) when (error.StatusCode == StatusCode.Unauthenticated)
-        {
-            // The token expired during a long scan.
-            await connection.AuthenticateAsync(cancellation).ConfigureAwait(false);
-            return await connection.CallAsync(s_range, range, cancellation).ConfigureAwait(false);
-        }
-    }
+    private Task<RangeResponse> RangeAsync(RangeRequest range, CancellationToken cancellation) =>
+        client.ReadAsync(EtcdMethods.Range, range, cancellation);
 }

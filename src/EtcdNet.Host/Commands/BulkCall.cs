@@ -41,6 +41,7 @@ internal sealed record BulkCall(CommandCall Call, LiveKeys Cluster, ProgressMete
         {
             ClientOptions options = await ClientCommand.ReadOptionsAsync(call, flags).ConfigureAwait(false);
             using var client = new ClusterClient(options with { ResponseBytesMax = KeyScan.ResponseBytesMax });
+            client.WaitForLimits = ClusterClient.BulkWait;
             var progress = new ProgressMeter();
             using var display = new ProgressDisplay(call.Terminal.ErrorStream, progress, TimeProvider.System);
             await run(new(call, new LiveKeys(client, progress), progress, display.CreateLineWriter()))

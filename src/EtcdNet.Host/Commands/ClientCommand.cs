@@ -1,4 +1,5 @@
 using EtcdNet.Host.Client;
+using EtcdNet.Host.Commands.Etcdctl;
 using EtcdNet.Hosting.Common;
 using EtcdNet.Hosting.Configuration;
 using EtcdNet.Hosting.Configuration.Flags;
@@ -13,18 +14,25 @@ namespace EtcdNet.Host.Commands;
 /// <summary>The flags and settings that all commands for a running cluster share.</summary>
 internal static class ClientCommand
 {
-    /// <summary>Returns etcdctl's connection flags and <c>--write-out</c>.</summary>
-    /// <param name="defaultFormat">The default output format. Table and JSON are always available.</param>
-    public static Flag[] Flags(string defaultFormat = "table")
-    {
-        string[] formats = defaultFormat is "table" or "json" ? ["table", "json"] : [defaultFormat, "table", "json"];
-        string help = $"Output format: {string.Join(", ", formats[..^1])} or {formats[^1]}.";
-        return
-        [
-            .. ConnectionFlags(),
-            Command.Flag("write-out", FlagKind.Choice, defaultFormat, help) with { Choices = formats },
-        ];
-    }
+    /// <summary>Returns the connection flags, and <c>--write-out</c> for a table or JSON.</summary>
+    public static Flag[] Flags() => [.. ConnectionFlags(), FormatFlag("table", "json")];
+
+    /// <summary>Returns the flags that all commands of etcdctl take.</summary>
+    public static Flag[] EtcdctlFlags() =>
+    [
+        .. ConnectionFlags(),
+        FormatFlag("simple", "table", "json", "fields", "protobuf"),
+        Command.Switch("hex", "Print keys and values in hexadecimal, in the simple format."),
+        Command.Switch("debug", "Print the connection settings, without the password, to standard error."),
+    ];
+
+    /// <summary>Reads the settings, prompts for a missing password, and returns a client.</summary>
+    public static async Task<ClusterClient> CreateClientAsync(CommandCall call) =>
+        CreateClient(call, await ReadOptionsAsync(call, ConnectionFlags()).ConfigureAwait(false));
+
+    /// <summary>Returns a client, which connects at its first call.</summary>
+    public static ClusterClient CreateClient(CommandCall call, ClientOptions options) =>
+        new(options) { WaitForMembers = call.IsLink ? ToolLink.WaitOf(call, options) : TimeSpan.Zero };
 
     /// <summary>Reads the flags and <c>ETCDCTL_*</c> variables, and prompts for a missing password.</summary>
     /// <exception cref="ConfigurationException">A setting is invalid.</exception>
@@ -40,13 +48,14 @@ internal static class ClientCommand
         using var log = ServerLog.ToWriter(call.Terminal.Error, LogEventLevel.Information);
         // A variable must not redirect a command whose command line names the endpoints.
         bool namesEndpoints = call.Flags.IsGiven("endpoints") && !call.Flags.IsGiven("discovery-srv");
-        // As in etcdctl, only connection flags have variables. A stray ETCDCTL_PREFIX must not widen a delete.
+        // As in etcdctl, a command's own flags have no variables. A stray ETCDCTL_PREFIX must not widen a delete.
         Flag[] connection = ConnectionFlags();
         ClientEnvironment.Read(
-            call.Terminal.Environment,
-            call.Flags,
+            call,
             flags.Where(flag => Array.Exists(connection, other => other.Name == flag.Name)),
             log.Logger.ForContext(typeof(ClientCommand)));
+        if (call.IsLink)
+            ToolLink.AdjustTls(call.Flags);
         ClientOptions options = new ClientReader(call.Flags, "").Read("command-timeout");
         if (!namesEndpoints && call.Flags.Text("discovery-srv").Length > 0)
             return await DiscoverAsync(options, call, log.Logger.ForContext<EndpointDiscovery>()).ConfigureAwait(false);
@@ -63,6 +72,12 @@ internal static class ClientCommand
 
     /// <summary>Whether <c>--write-out</c> selects JSON.</summary>
     public static bool WantsJson(CommandCall call) => call.Flags.Text("write-out") == "json";
+
+    private static Flag FormatFlag(params string[] formats)
+    {
+        string help = $"Output format: {string.Join(", ", formats[..^1])} or {formats[^1]}.";
+        return Command.Flag("write-out", FlagKind.Choice, formats[0], help) with { Choices = formats };
+    }
 
     private static async Task<ClientOptions> DiscoverAsync(ClientOptions options, CommandCall call, ILogger log)
     {

@@ -14,14 +14,22 @@ namespace EtcdNet.Host.Commands;
 internal sealed record Command(string Name, string Words, string Help, IReadOnlyList<Flag> Flags, Func<CommandCall, Task<int>> RunAsync)
 {
     /// <summary>Maps one-letter flags to their long names.</summary>
-    public static FrozenDictionary<string, string> Letters { get; } =
-        new Dictionary<string, string> { ["d"] = "discovery-srv", ["w"] = "write-out" }.ToFrozenDictionary();
+    public static FrozenDictionary<string, string> Letters { get; } = new Dictionary<string, string>
+    {
+        ["d"] = "discovery-srv",
+        ["i"] = "interactive",
+        ["l"] = "listen",
+        ["w"] = "write-out",
+    }.ToFrozenDictionary();
 
     /// <summary>Whether the command also accepts all server flags, parsed as the server parses them.</summary>
     public bool TakesServerFlags { get; init; }
 
     /// <summary>Whether any arguments may follow <c>--</c>. The command receives them as its words.</summary>
     public bool TakesTrailingArguments { get; init; }
+
+    /// <summary>Whether the command receives the first <c>--</c> among its words.</summary>
+    public bool KeepsSeparator => Words.Contains("[--]", StringComparison.Ordinal);
 
     /// <summary>Whether a repeated list flag, which etcdctl would merge, is an error instead of an override.</summary>
     public bool RejectsRepeatedLists { get; init; }
@@ -58,7 +66,24 @@ internal sealed record Command(string Name, string Words, string Help, IReadOnly
 /// <param name="Words">The positional arguments.</param>
 /// <param name="Flags">The flag values.</param>
 /// <param name="Terminal">The environment and standard streams.</param>
-internal sealed record CommandCall(IReadOnlyList<string> Words, FlagValues Flags, CommandTerminal Terminal);
+internal sealed record CommandCall(IReadOnlyList<string> Words, FlagValues Flags, CommandTerminal Terminal)
+{
+    /// <summary>The name of the command.</summary>
+    public string Name { get; init; } = "";
+
+    /// <summary>Whether the executable was called as <c>etcdctl</c> or <c>etcdutl</c>, and acts like it.</summary>
+    public bool IsLink { get; init; }
+
+    /// <summary>Whether the words come from <see cref="ArgumentEncoding.TextOf"/>, and so can be binary.</summary>
+    public bool HasRawWords { get; init; }
+
+    /// <summary>Returns the error for invalid arguments. A link uses etcdctl's text and exit code.</summary>
+    public Exception Wrong(string message, string etcdctlText, int etcdctlCode = ExitException.BadArguments) =>
+        IsLink ? new ExitException(etcdctlCode, etcdctlText) : CommandArguments.Wrong(message);
+
+    /// <summary>Prints a warning to standard error.</summary>
+    public void Warn(string message) => Terminal.ErrorStream.WriteLine(new Cell("Warning: ", Tone.Warning), message);
+}
 
 /// <summary>
 /// The environment variables and standard streams of a command. Results go to <c>Output</c>; progress and errors go to

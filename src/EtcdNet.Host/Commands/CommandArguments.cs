@@ -1,3 +1,4 @@
+using EtcdNet.Host.Commands.Etcdctl;
 using EtcdNet.Hosting.Common;
 using EtcdNet.Hosting.Configuration.Flags;
 
@@ -12,7 +13,8 @@ internal static class CommandArguments
     /// <summary>Parses the arguments and stores the flag values.</summary>
     /// <returns>The positional arguments; null if help was requested.</returns>
     /// <exception cref="ConfigurationException">The arguments are invalid.</exception>
-    public static IReadOnlyList<string>? Read(Command command, IReadOnlyList<string> arguments, FlagValues values)
+    public static IReadOnlyList<string>? Read(
+        Command command, IReadOnlyList<string> arguments, FlagValues values, bool isLink = false)
     {
         if (command.TakesServerFlags)
             return ReadAsServer(arguments, values);
@@ -24,7 +26,7 @@ internal static class CommandArguments
             {
                 if (command.TakesTrailingArguments && words.Count == 0)
                     return [.. arguments.Skip(i + 1)];
-                words.AddRange(arguments.Skip(i + 1));
+                words.AddRange(arguments.Skip(command.KeepsSeparator ? i : i + 1));
                 break;
             }
             if (argument.Length < 2 || argument[0] != '-')
@@ -32,19 +34,21 @@ internal static class CommandArguments
                 words.Add(argument);
                 continue;
             }
-            string[] parts = argument[(argument.StartsWith("--", StringComparison.Ordinal) ? 2 : 1)..].Split('=', 2);
+            string[] parts = Split(argument, command.FlagsByName.ContainsKey);
             if (parts[0] is "help" or "h")
                 return null;
-            Flag flag = Find(command, parts[0]);
+            Flag flag = command.FlagsByName.GetValueOrDefault(parts[0])
+                ?? throw (isLink ? EtcdctlErrors.UnknownFlag(argument) : Unknown(command, parts[0]));
             if (parts.Length == 1 && !flag.IsSwitch && ++i == arguments.Count)
-                throw Wrong($"flag needs an argument: {argument}");
+            {
+                string message = $"flag needs an argument: {argument}";
+                throw isLink ? new ExitException(1, message) : Wrong(message);
+            }
             string text = parts.Length == 2 ? parts[1] : flag.IsSwitch ? "true" : arguments[i];
-            if (FlagCheck.Error(flag, text) is { } error)
-                throw Wrong($"invalid argument \"{text}\" for --{flag.Name}: {error}");
-            if (command.RejectsRepeatedLists && flag.Kind == FlagKind.List && values.IsGiven(flag.Name))
-                throw Wrong($"--{flag.Name} is repeated; give it once, with commas between the values");
-            values.Set(flag, text);
+            Set(command, values, flag, text, isLink);
         }
+        if (isLink)
+            return EtcdctlErrors.CheckCount(command, words);
         bool isKnown = command.WordChoices.Count == 0 || words.All(command.WordChoices.Contains);
         bool hasRightCount = words.Count >= command.WordCount && words.Count <= command.WordCountMax;
         // An argument of a user command may be a misplaced password.
@@ -63,9 +67,30 @@ internal static class CommandArguments
         return [];
     }
 
-    private static Flag Find(Command command, string name) =>
-        command.FlagsByName.GetValueOrDefault(name)
-        ?? throw Wrong($"unknown flag: --{name}{DidYouMean.Hint(name, command.Flags.Select(static flag => flag.Name), "--")}");
+    /// <summary>Returns a flag's name and any attached value, as in <c>--rev=1</c> and <c>-wjson</c>.</summary>
+    public static string[] Split(string argument, Func<string, bool> isKnown)
+    {
+        bool isLong = argument.StartsWith("--", StringComparison.Ordinal);
+        string[] parts = argument[(isLong ? 2 : 1)..].Split('=', 2);
+        return !isLong && parts[0] is ['w', _, ..] && !isKnown(parts[0]) ? ["w", argument[2..]] : parts;
+    }
+
+    private static void Set(Command command, FlagValues values, Flag flag, string text, bool isLink)
+    {
+        if (FlagCheck.Error(flag, text) is { } error)
+        {
+            throw isLink
+                ? EtcdctlErrors.InvalidValue(flag, text, error)
+                : Wrong($"invalid argument \"{text}\" for --{flag.Name}: {error}");
+        }
+        bool isRepeated = flag.Kind == FlagKind.List && values.IsGiven(flag.Name);
+        if (isRepeated && command.RejectsRepeatedLists)
+            throw Wrong($"--{flag.Name} is repeated; give it once, with commas between the values");
+        values.Set(flag, isRepeated && isLink && flag.Name == "endpoints" ? $"{values.Text(flag.Name)},{text}" : text);
+    }
+
+    private static ConfigurationException Unknown(Command command, string name) =>
+        Wrong($"unknown flag: --{name}{DidYouMean.Hint(name, command.Flags.Select(static flag => flag.Name), "--")}");
 
     /// <summary>Returns the error for an invalid command line.</summary>
     public static ConfigurationException Wrong(string message) => new(message, exitCode: 2);

@@ -38,7 +38,8 @@ internal static class CommandRunner
         {
             if (arguments[i].StartsWith('-'))
             {
-                string[] parts = arguments[i].TrimStart('-').Split('=', 2);
+                string[] parts = CommandArguments.Split(
+                    arguments[i], static name => name == "write-out" || FlagTable.ByName.ContainsKey(name));
                 if (FindClientFlag(parts[0]) is not { } flag)
                     break;
                 mayBeForServer |= words.Count == 0 && FlagTable.ByName.ContainsKey(parts[0]);
@@ -70,17 +71,15 @@ internal static class CommandRunner
             var values = new FlagValues(command.FlagsByName);
             words = CommandArguments.Read(command, [.. arguments.Skip(command.Name.Split(' ').Length)], values);
             if (words is not null)
-                return await command.RunAsync(new CommandCall(words, values, terminal)).ConfigureAwait(false);
+                return await ExecuteAsync(command, new CommandCall(words, values, terminal)).ConfigureAwait(false);
             await terminal.Output.WriteAsync(CommandHelp.Of(command)).ConfigureAwait(false);
             return 0;
         }
         catch (Exception error) when (IsExpected(error))
         {
-            // A message can quote a server, a certificate or a file.
-            foreach (string line in $"Error: {Redactor.Of(Text(error, words))}".Split('\n'))
-                await terminal.Error.WriteLineAsync(TerminalText.Escape(line)).ConfigureAwait(false);
+            PrintError(terminal, Text(error, words));
             if (error is not ConfigurationException { ExitCode: 2 })
-                return 1;
+                return (error as ExitException)?.Code ?? 1;
             await terminal.Error.WriteLineAsync($"Run 'etcdnet {command.Name} --help' for usage.").ConfigureAwait(false);
             return 2;
         }
@@ -89,14 +88,33 @@ internal static class CommandRunner
     private static Flag? FindClientFlag(string name)
     {
         string longName = Command.Letters.GetValueOrDefault(name) ?? name;
-        return Array.Find(ClientCommand.Flags(), flag => flag.Name == longName);
+        return Array.Find(ClientCommand.EtcdctlFlags(), flag => flag.Name == longName);
     }
 
-    private static bool IsExpected(Exception error) =>
-        error is ConfigurationException or DataDirectoryException or InvalidDataException or IOException or UnauthorizedAccessException
-            or WalCorruptedException or StateCorruptedException or BackendCorruptedException or RpcException;
+    /// <summary>Runs a command whose arguments have been parsed.</summary>
+    public static Task<int> ExecuteAsync(Command command, CommandCall call)
+    {
+        call = call with { Name = command.Name };
+        if (command.FlagsByName.ContainsKey("endpoints"))
+            ClientEnvironment.ReadOutput(call);
+        return command.RunAsync(call);
+    }
 
-    private static string Text(Exception error, IReadOnlyList<string>? words) => error switch
+    /// <summary>Prints an error. It is escaped, because it can quote a server, a certificate or a file.</summary>
+    public static void PrintError(CommandTerminal terminal, string message)
+    {
+        foreach (string line in message.Length > 0 ? $"Error: {Redactor.Of(message)}".Split('\n') : [])
+            terminal.Error.WriteLine(TerminalText.Escape(line));
+    }
+
+    /// <summary>Whether an exception is a failure to report, instead of a bug.</summary>
+    public static bool IsExpected(Exception error) =>
+        error is ConfigurationException or DataDirectoryException or InvalidDataException or IOException or UnauthorizedAccessException
+            or WalCorruptedException or StateCorruptedException or BackendCorruptedException or RpcException
+            or ExitException;
+
+    /// <summary>Returns the message for a failure of a command with these arguments.</summary>
+    public static string Text(Exception error, IReadOnlyList<string>? words) => error switch
     {
         DiskFailedException failed => failed.Summary,
         RpcException => ClientFailure.Explain(error, endpoint: null),
@@ -127,8 +145,6 @@ internal static class CommandRunner
         string hint = named.Length > 0
             ? DidYouMean.Hint(unknown, named.Select(static command => command.Name.Split(' ')[1]), $"etcdnet {before}")
             : CommandSuggestion.For(unknown, FirstWords);
-        if (words is ["endpoint", "status" or "health", ..])
-            hint = $". Did you mean etcdnet {unknown}?";
         terminal.ErrorStream.WriteLine(Redactor.Of($"Error: unknown command \"{before}{unknown}\"{hint}"));
         terminal.Error.WriteLine("Run 'etcdnet help' for all commands.");
         return 1;

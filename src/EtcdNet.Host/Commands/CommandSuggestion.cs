@@ -15,8 +15,11 @@ internal static class CommandSuggestion
             return StartServer;
         if (word is "grpc-proxy" or "gateway")
             return $". EtcdNet has no {word}; run that command of etcd's own executable in front of EtcdNet.";
-        if (word is "elect" or "lock" or "make-mirror" or "txn")
-            return $". Use 'etcdctl {word}', which works with EtcdNet.";
+        if (word is "check" or "make-mirror")
+        {
+            return $". EtcdNet has no {word}; that command of etcd's own etcdctl works with EtcdNet."
+                + (word == "check" ? " To validate a configuration, run 'etcdnet config check'." : "");
+        }
         string? name = word switch
         {
             "set" => "put",

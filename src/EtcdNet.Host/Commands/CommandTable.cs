@@ -11,7 +11,11 @@ internal static class CommandTable
     /// <summary>The groups, in the order in which the help shows them.</summary>
     public static IReadOnlyList<CommandGroup> Groups { get; } =
     [
-        new("Keys", [PutCommand.Definition, GetCommand.Definition, DelCommand.Definition, WatchCommand.Definition]),
+        new("Keys",
+        [
+            PutCommand.Definition, GetCommand.Definition, DelCommand.Definition, TxnCommand.Definition,
+            WatchCommand.Definition,
+        ]),
         new("Diagnostics",
         [
             StatusCommand.Definition, DoctorCommand.Definition, UsageCommand.Definition, HealthCommand.Definition,
@@ -25,8 +29,8 @@ internal static class CommandTable
         new("Migration", [MigrateCommands.Plan, MigrateConfigCommand.Definition, MigrateCommands.Run]),
         new("Members", MemberCommands.All),
         new("Users and roles", [.. UserCommands.All, .. RoleCommands.All]),
-        new("Leases", LeaseCommands.All),
-        new("Maintenance", MaintenanceCommands.All),
+        new("Leases and locks", [.. LeaseCommands.All, .. LockCommands.All]),
+        new("Maintenance", [.. EndpointCommands.All, .. MaintenanceCommands.All]),
         new("Setup",
         [
             .. SetupCommands.All,

@@ -1,4 +1,5 @@
 using EtcdNet.Host.Client;
+using EtcdNet.Hosting.Client;
 using EtcdNet.Protocol.Etcdserverpb;
 using Google.Protobuf;
 
@@ -14,16 +15,21 @@ internal static class DelCommand
     [
         KeyArguments.Prefix, KeyArguments.FromKey, KeyArguments.PreviousValue,
         Command.Switch("range", "Accepted for etcdctl's scripts; RANGE_END selects a range without it."),
-        .. ClientCommand.Flags("simple"),
+        .. ClientCommand.EtcdctlFlags(),
     ], RunAsync);
+
+    /// <summary>Returns the request that the arguments describe.</summary>
+    public static DeleteRangeRequest RequestOf(CommandCall call)
+    {
+        (ByteString key, ByteString end) = KeyArguments.Range(call);
+        return new DeleteRangeRequest { Key = key, RangeEnd = end, PrevKv = call.Flags.Bool("prev-kv") };
+    }
 
     private static async Task<int> RunAsync(CommandCall call)
     {
-        (ByteString key, ByteString end) = KeyArguments.Range(call);
-        var request = new DeleteRangeRequest { Key = key, RangeEnd = end, PrevKv = call.Flags.Bool("prev-kv") };
-        using var client =
-            new ClusterClient(await ClientCommand.ReadOptionsAsync(call, Definition.Flags).ConfigureAwait(false));
-        var response = await client.WriteAsync<DeleteRangeResponse>("KV/DeleteRange", request).ConfigureAwait(false);
+        DeleteRangeRequest request = RequestOf(call);
+        using ClusterClient client = await ClientCommand.CreateClientAsync(call).ConfigureAwait(false);
+        var response = await client.WriteAsync(EtcdMethods.DeleteRange, request).ConfigureAwait(false);
         new KeyPrinter(call).Print(response);
         return 0;
     }

@@ -48,7 +48,11 @@ internal static class EtcdctlJson
         ],
         LeaseLeasesResponse list => [.. FieldsOf(list.Header), ("leases", list.Leases)],
         LeaseStatus lease => [("id", lease.ID)],
-        _ =>
+        ResponseOp result => [("Response", SetFieldsOf(result))],
+        _ => SetFieldsOf(message),
+    };
+
+    private static Field[] SetFieldsOf(IMessage message) =>
         [
             .. from member in message.Descriptor.Fields.InFieldNumberOrder()
                let raw = member.Accessor.GetValue(message)
@@ -56,8 +60,7 @@ internal static class EtcdctlJson
                where value is not (null or false or "" or 0L or 0UL or 0U or ByteString { IsEmpty: true }
                    or IList { Count: 0 })
                select (member.Name, value),
-        ],
-    };
+        ];
 
     private static void WriteValue(Utf8JsonWriter json, object? value)
     {

@@ -1,5 +1,5 @@
 using EtcdNet.Host.Client;
-using EtcdNet.Hosting.Common;
+using EtcdNet.Hosting.Client;
 using EtcdNet.Hosting.Configuration.Flags;
 using EtcdNet.Protocol.Etcdserverpb;
 using Google.Protobuf;
@@ -26,21 +26,17 @@ internal static class GetCommand
         Command.Flag("rev", FlagKind.Int, "0", "Revision to read; 0 for the current one."),
         Command.Switch("count-only", "Print only the number of keys."),
         Command.Flag("sort-by", FlagKind.Choice, "KEY", "Sort by KEY, VERSION, CREATE, MODIFY or VALUE.")
-            with { Choices = s_targets, IgnoresCase = true },
+            with { Choices = s_targets, IgnoresCase = true, EmptyIsDefault = true },
         Command.Flag("order", FlagKind.Choice, "ASCEND", "Sort order: ASCEND or DESCEND.")
-            with { Choices = ["ASCEND", "DESCEND"], IgnoresCase = true },
+            with { Choices = ["ASCEND", "DESCEND"], IgnoresCase = true, EmptyIsDefault = true },
         KeyArguments.Consistency,
-        .. ClientCommand.ConnectionFlags(),
-        Command.Flag("write-out", FlagKind.Choice, "simple", "Output format: simple, table, json, or a count's fields.")
-            with { Choices = ["simple", "table", "json", "fields"] },
+        .. ClientCommand.EtcdctlFlags(),
     ], RunAsync);
 
-    private static async Task<int> RunAsync(CommandCall call)
+    /// <summary>Returns the request that the arguments describe.</summary>
+    public static RangeRequest RequestOf(CommandCall call)
     {
         (ByteString key, ByteString end) = KeyArguments.Range(call);
-        bool valuesOnly = call.Flags.Bool("print-value-only");
-        if (valuesOnly && call.Flags.Text("write-out") != "simple")
-            throw new ConfigurationException("--print-value-only is only for --write-out=simple", exitCode: 2);
         var request = new RangeRequest
         {
             Key = key,
@@ -55,13 +51,28 @@ internal static class GetCommand
         // Without an order, the server applies the limit before it sorts. Keys ascend anyway.
         if (call.Flags.Text("order").Equals("DESCEND", StringComparison.OrdinalIgnoreCase))
             request.SortOrder = SortOrder.Descend;
-        else if (request.SortTarget != SortTarget.Key)
+        else if (request.SortTarget != SortTarget.Key && (!call.IsLink || call.Flags.IsGiven("order")))
             request.SortOrder = SortOrder.Ascend;
-        if (call.Flags.Text("write-out") == "fields" && !request.CountOnly)
-            throw CommandArguments.Wrong("--write-out=fields is only for --count-only");
-        using var client =
-            new ClusterClient(await ClientCommand.ReadOptionsAsync(call, Definition.Flags).ConfigureAwait(false));
-        var response = await client.ReadAsync<RangeResponse>("KV/Range", request).ConfigureAwait(false);
+        return request;
+    }
+
+    private static async Task<int> RunAsync(CommandCall call)
+    {
+        RangeRequest request = RequestOf(call);
+        (string format, bool valuesOnly) = (call.Flags.Text("write-out"), call.Flags.Bool("print-value-only"));
+        if (valuesOnly && format != "simple")
+        {
+            throw call.Wrong("--print-value-only is only for --write-out=simple",
+                "print-value-only is only for `--write-out=simple`");
+        }
+        if (call.IsLink && request.CountOnly && (request.KeysOnly || format != "fields"))
+        {
+            throw new ExitException(ExitException.BadArguments, request.KeysOnly
+                ? "`--keys-only` and `--count-only` cannot be set at the same time, choose one"
+                : "--count-only is only for `--write-out=fields`");
+        }
+        using ClusterClient client = await ClientCommand.CreateClientAsync(call).ConfigureAwait(false);
+        var response = await client.ReadAsync(EtcdMethods.Range, request).ConfigureAwait(false);
         if (request.CountOnly)
             new KeyPrinter(call).PrintCount(response);
         else

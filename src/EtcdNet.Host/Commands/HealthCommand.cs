@@ -13,7 +13,8 @@ internal static class HealthCommand
     public static Command Definition { get; } = new("health", "", """
         Checks whether a running member is healthy.
         A member is healthy if it can confirm a read with the majority of its cluster and there are no alarms. Nothing is written. A user is only needed to see alarms
-        while authentication is enabled. Flags except --write-out can also be set as environment variables: ETCDCTL_ENDPOINTS and so on.
+        while authentication is enabled. Flags can also be set as environment variables:
+        ETCDCTL_ENDPOINTS and so on.
 
         Exit codes:
           0  healthy

@@ -1,5 +1,5 @@
 using System.Globalization;
-using EtcdNet.Hosting.Common;
+using EtcdNet.Host.Commands.Etcdctl;
 using EtcdNet.Hosting.Configuration.Flags;
 using EtcdNet.StateMachine.Inspection;
 using Google.Protobuf;
@@ -37,9 +37,19 @@ internal static class KeyArguments
         if (!isPrefix && !isOpen)
             return (key, ArgumentEncoding.BytesOf(call, first + 1));
         if (isPrefix && isOpen)
-            throw CommandArguments.Wrong("--prefix cannot be combined with --from-key");
+        {
+            throw call.Wrong("--prefix cannot be combined with --from-key", first > 0
+                ? "--from-key and --prefix flags are mutually exclusive"
+                : "`--prefix` and `--from-key` cannot be set at the same time, choose one");
+        }
         if (call.Words.Count > first + 1)
-            throw CommandArguments.Wrong($"--{(isPrefix ? Prefix : FromKey).Name} cannot be combined with RANGE_END");
+        {
+            string flag = (isPrefix ? Prefix : FromKey).Name;
+            throw call.Wrong($"--{flag} cannot be combined with RANGE_END",
+                first > 0 ? $"unexpected endkey argument with --{flag} flag"
+                : call.Name == "watch" ? "`range_end` and `--prefix` are mutually exclusive"
+                : "too many arguments, only accept one argument when `--prefix` or `--from-key` is set");
+        }
         return key.IsEmpty ? (zero, zero) : (key, isPrefix ? EndOfPrefix(key) : zero);
     }
 
@@ -51,23 +61,24 @@ internal static class KeyArguments
     }
 
     /// <summary>Parses a lease ID. The name is that of the argument, for the error message.</summary>
-    public static long Lease(string text, string name)
+    public static long Lease(CommandCall call, string text, string name)
     {
         bool isNegative = text.StartsWith('-');
         ReadOnlySpan<char> digits = text.AsSpan(isNegative ? 1 : 0);
         if (!long.TryParse(digits, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out long id) || id < 0)
-            throw CommandArguments.Wrong($"{name} must be a hexadecimal lease ID, not \"{text}\"");
+        {
+            throw call.Wrong($"{name} must be a hexadecimal lease ID, not \"{text}\"",
+                $"bad lease ID {(name == "ID" ? "arg " : "")}({EtcdctlErrors.NotANumber(text)}), expecting ID in Hex");
+        }
         return isNegative ? -id : id;
     }
 
-    /// <summary>Parses a decimal integer. The name is that of the argument, for the error message.</summary>
-    public static long Number(string text, string name) =>
-        long.TryParse(text, NumberStyles.Integer, CultureInfo.InvariantCulture, out long number)
-            ? number
-            : throw CommandArguments.Wrong($"{name} must be an integer, not \"{text}\"");
+    /// <summary>Parses a decimal integer, or returns null.</summary>
+    public static long? Number(string text) =>
+        long.TryParse(text, NumberStyles.Integer, CultureInfo.InvariantCulture, out long number) ? number : null;
 
-    /// <summary>Returns the value of an integer flag that must not be negative.</summary>
+    /// <summary>Returns an integer flag. A negative value is an error, or means zero in a link.</summary>
     public static long NotNegative(CommandCall call, string name) => call.Flags.Integer(name) is >= 0 and var value
         ? value
-        : throw new ConfigurationException($"--{name} must not be negative", exitCode: 2);
+        : call.IsLink ? 0 : throw CommandArguments.Wrong($"--{name} must not be negative");
 }

@@ -1,10 +1,10 @@
 using System.Text;
+using EtcdNet.Host.Commands.Etcdctl;
 using EtcdNet.Host.Terminal;
 using EtcdNet.Hosting.Platform;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.Mvccpb;
 using Google.Protobuf;
-using Google.Protobuf.Collections;
 
 namespace EtcdNet.Host.Commands;
 
@@ -15,48 +15,31 @@ namespace EtcdNet.Host.Commands;
 internal sealed class KeyPrinter(CommandCall call)
 {
     private readonly string _format = call.Flags.Text("write-out");
+    private readonly bool _isHex = call.Flags.Bool("hex");
 
     /// <summary>Whether the output is a pipe that its reader has closed.</summary>
     public bool IsClosed => call.Terminal.RawOutput is StandardStream { IsBroken: true };
 
-    public void Print(PutResponse response) => PrintWrite(response, "OK", response.PrevKv is { } pair ? [pair] : [],
-        () => new TextTable("REVISION").Add($"{response.Header.Revision}"));
+    /// <summary>Returns the type of an event.</summary>
+    public static string NameOf(Event change) => change.Type == Event.Types.EventType.Put ? "PUT" : "DELETE";
 
-    public void Print(DeleteRangeResponse response) => PrintWrite(response, $"{response.Deleted}", response.PrevKvs,
-        () => new TextTable("DELETED", "REVISION").Add($"{response.Deleted}", $"{response.Header.Revision}"));
+    /// <summary>Prints the response of a put, get, del, txn or watch.</summary>
+    public void Print(IMessage response, bool valuesOnly = false) =>
+        Print(response, output => WriteSimple(output, response, valuesOnly), () => TableOf(response));
 
-    public void Print(RangeResponse response, bool valuesOnly) => Print(
-        output => WritePairs(output, response.Kvs, valuesOnly),
-        output => EtcdctlJson.Write(output, response),
-        () => TableOf(response.Kvs));
+    public void PrintCount(RangeResponse response) => Print(response,
+        output => WriteLine(output, $"{response.Count}"), () => new TextTable("COUNT").Add($"{response.Count}"));
 
-    public void PrintCount(RangeResponse response) => Print(
-        output => output.Write(Encoding.UTF8.GetBytes(_format != "fields" ? $"{response.Count}\n" : $"""
-            "ClusterID" : {response.Header.ClusterId}
-            "MemberID" : {response.Header.MemberId}
-            "Revision" : {response.Header.Revision}
-            "RaftTerm" : {response.Header.RaftTerm}
-            "More" : {(response.More ? "true" : "false")}
-            "Count" : {response.Count}
-
-            """)),
-        output => EtcdctlJson.Write(output, response),
-        () => new TextTable("COUNT").Add($"{response.Count}"));
-
-    public void Print(WatchResponse response) => Print(
-        output =>
-        {
-            foreach (Event change in response.Events)
-            {
-                WriteLine(output, ByteString.CopyFromUtf8(NameOf(change)));
-                WriteLine(output, change.Kv.Key);
-                WriteLine(output, change.Kv.Value);
-            }
-        },
-        output => EtcdctlJson.Write(output, response),
-        () => TableOf(response));
-
-    private static string NameOf(Event change) => change.Type == Event.Types.EventType.Put ? "PUT" : "DELETE";
+    private static TextTable? TableOf(IMessage response) => response switch
+    {
+        RangeResponse range => TableOf(range.Kvs),
+        PutResponse { PrevKv: { } previous } => TableOf([previous]),
+        PutResponse put => new TextTable("REVISION").Add($"{put.Header.Revision}"),
+        DeleteRangeResponse { PrevKvs.Count: > 0 } del => TableOf(del.PrevKvs),
+        DeleteRangeResponse del => new TextTable("DELETED", "REVISION").Add($"{del.Deleted}", $"{del.Header.Revision}"),
+        WatchResponse { Events.Count: > 0 } watch => TableOf(watch),
+        _ => null,
+    };
 
     private static TextTable TableOf(IEnumerable<KeyValue> pairs)
     {
@@ -78,29 +61,54 @@ internal sealed class KeyPrinter(CommandCall call)
         var table = new TextTable("REVISION", "EVENT", "KEY", "VALUE");
         foreach (Event change in response.Events)
         {
-            table.Add(
-                $"{change.Kv.ModRevision}",
-                NameOf(change),
-                TerminalText.Escape(change.Kv.Key.Span),
-                TerminalText.Escape(change.Kv.Value.Span));
+            if (change.PrevKv is { } previous)
+                Add("previous", previous);
+            Add(NameOf(change), change.Kv);
         }
         return table;
+
+        void Add(string type, KeyValue pair) => table.Add(
+            $"{pair.ModRevision}", type, TerminalText.Escape(pair.Key.Span), TerminalText.Escape(pair.Value.Span));
     }
 
-    private void PrintWrite(
-        IMessage response, string result, RepeatedField<KeyValue> previous, Func<TextTable> summary) =>
-        Print(
-            output =>
-            {
-                WriteLine(output, ByteString.CopyFromUtf8(result));
-                WritePairs(output, previous, valuesOnly: false);
-            },
-            output => EtcdctlJson.Write(output, response),
-            () => previous.Count > 0 ? TableOf(previous) : summary());
+    private static void WriteLine(Stream output, string text) => output.Write(Encoding.UTF8.GetBytes(text + "\n"));
 
-    private void WritePairs(Stream output, IEnumerable<KeyValue> pairs, bool valuesOnly)
+    private void WriteSimple(Stream output, IMessage? response, bool valuesOnly = false)
     {
-        foreach (KeyValue pair in pairs)
+        switch (response)
+        {
+            case RangeResponse range:
+                WritePairs(output, range.Kvs, valuesOnly);
+                break;
+            case PutResponse put:
+                WriteLine(output, "OK");
+                WritePairs(output, [put.PrevKv]);
+                break;
+            case DeleteRangeResponse del:
+                WriteLine(output, $"{del.Deleted}");
+                WritePairs(output, del.PrevKvs);
+                break;
+            case TxnResponse txn:
+                WriteLine(output, txn.Succeeded ? "SUCCESS" : "FAILURE");
+                foreach (ResponseOp result in txn.Responses)
+                {
+                    WriteLine(output, "");
+                    WriteSimple(output, EtcdctlFields.ResultOf(result));
+                }
+                break;
+            case WatchResponse watch:
+                foreach (Event change in watch.Events)
+                {
+                    WriteLine(output, NameOf(change));
+                    WritePairs(output, [change.PrevKv, change.Kv]);
+                }
+                break;
+        }
+    }
+
+    private void WritePairs(Stream output, IEnumerable<KeyValue?> pairs, bool valuesOnly = false)
+    {
+        foreach (KeyValue pair in pairs.OfType<KeyValue>())
         {
             if (!valuesOnly)
                 WriteLine(output, pair.Key);
@@ -110,7 +118,9 @@ internal sealed class KeyPrinter(CommandCall call)
 
     private void WriteLine(Stream output, ByteString bytes)
     {
-        if (call.Terminal.OutputStream.IsTerminal)
+        if (_isHex)
+            output.Write(Encoding.ASCII.GetBytes(string.Concat(bytes.Select(static each => $"\\x{each:x2}"))));
+        else if (call.Terminal.OutputStream.IsTerminal)
             output.Write(Encoding.UTF8.GetBytes(TerminalText.Escape(bytes.Span)));
         else
             output.Write(bytes.Span);
@@ -118,23 +128,20 @@ internal sealed class KeyPrinter(CommandCall call)
     }
 
     /// <summary>Formats a response in memory and writes it at once, so that Ctrl+C does not split an event.</summary>
-    private void Print(Action<Stream> simple, Action<Stream> json, Func<TextTable> table)
+    private void Print(IMessage response, Action<Stream> simple, Func<TextTable?> table)
     {
+        if (EtcdctlOutput.TryPrint(call, response))
+            return;
         using var output = new MemoryStream();
-        if (_format == "table")
+        if (_format == "table" && table() is { } rows)
         {
             using var writer = new StreamWriter(output, leaveOpen: true);
-            table().Write(call.Terminal.OutputStream with { Writer = writer });
+            rows.Write(call.Terminal.OutputStream with { Writer = writer });
         }
         else
         {
-            (_format == "json" ? json : simple)(output);
+            simple(output);
         }
-        ReadOnlySpan<byte> bytes = output.GetBuffer().AsSpan(0, (int)output.Length);
-        // A terminal gets text, because its encoding may not be UTF-8.
-        if (call.Terminal is { RawOutput: { } raw, OutputStream.IsTerminal: false })
-            raw.Write(bytes);
-        else
-            call.Terminal.Output.Write(Encoding.UTF8.GetString(bytes));
+        EtcdctlOutput.Write(call, output.GetBuffer().AsSpan(0, (int)output.Length));
     }
 }

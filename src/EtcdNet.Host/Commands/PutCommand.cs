@@ -1,5 +1,7 @@
 using System.Text;
 using EtcdNet.Host.Client;
+using EtcdNet.Host.Commands.Etcdctl;
+using EtcdNet.Hosting.Client;
 using EtcdNet.Hosting.Common;
 using EtcdNet.Hosting.Configuration.Flags;
 using EtcdNet.Hosting.Configuration.Options;
@@ -21,22 +23,29 @@ internal static class PutCommand
         Command.Switch("ignore-value", "Keep the key's current value."),
         Command.Switch("ignore-lease", "Keep the key's current lease."),
         KeyArguments.PreviousValue,
-        .. ClientCommand.Flags("simple"),
+        .. ClientCommand.EtcdctlFlags(),
     ], RunAsync);
 
-    private static async Task<int> RunAsync(CommandCall call)
+    /// <summary>Returns the request that the arguments describe, without a value from standard input.</summary>
+    public static PutRequest RequestOf(CommandCall call)
     {
         var request = new PutRequest
         {
             Key = ArgumentEncoding.BytesOf(call, 0),
             Value = ArgumentEncoding.BytesOf(call, 1),
-            Lease = KeyArguments.Lease(call.Flags.Text("lease"), "--lease"),
+            Lease = KeyArguments.Lease(call, call.Flags.Text("lease"), "--lease"),
             PrevKv = call.Flags.Bool("prev-kv"),
             IgnoreValue = call.Flags.Bool("ignore-value"),
             IgnoreLease = call.Flags.Bool("ignore-lease"),
         };
-        if (request.IgnoreValue && call.Words.Count > 1)
-            throw CommandArguments.Wrong("--ignore-value cannot be combined with VALUE");
+        return !request.IgnoreValue || call.Words.Count == 1 ? request : throw call.Wrong(
+            "--ignore-value cannot be combined with VALUE",
+            "put command needs only 1 argument when 'ignore-value' is set");
+    }
+
+    private static async Task<int> RunAsync(CommandCall call)
+    {
+        PutRequest request = RequestOf(call);
         bool readsInput = call.Words.Count == 1 && !request.IgnoreValue;
         ClientOptions options =
             await ClientCommand.ReadWithoutPromptAsync(call, Definition.Flags).ConfigureAwait(false);
@@ -48,20 +57,20 @@ internal static class PutCommand
         }
         options = ClientCommand.WithPassword(options, call);
         if (readsInput)
-            request.Value = ReadValue(call.Terminal);
-        using var client = new ClusterClient(options);
-        new KeyPrinter(call).Print(await client.WriteAsync<PutResponse>("KV/Put", request).ConfigureAwait(false));
+            request.Value = ReadValue(call);
+        using var client = ClientCommand.CreateClient(call, options);
+        new KeyPrinter(call).Print(await client.WriteAsync(EtcdMethods.Put, request).ConfigureAwait(false));
         return 0;
     }
 
-    private static ByteString ReadValue(CommandTerminal terminal)
+    private static ByteString ReadValue(CommandCall call)
     {
-        ByteString value = terminal.RawInput is { } input
+        ByteString value = call.Terminal.RawInput is { } input
             ? ByteString.FromStream(input)
-            : ByteString.CopyFrom(terminal.Input.ReadToEnd(), Encoding.UTF8);
+            : ByteString.CopyFrom(call.Terminal.Input.ReadToEnd(), Encoding.UTF8);
         // Empty input usually means that an earlier command of the pipeline has failed.
         return value.IsEmpty
-            ? throw new ConfigurationException("standard input is empty; pass \"\" for an empty value", exitCode: 2)
+            ? throw call.Wrong("standard input is empty; pass \"\" for an empty value", EtcdctlErrors.PutArguments)
             : value;
     }
 }

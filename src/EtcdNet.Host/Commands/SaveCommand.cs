@@ -17,7 +17,7 @@ internal static class SaveCommand
     public static Command Definition { get; } = new("snapshot save", "FILE", """
         Saves a snapshot of a running member to a file.
         With - as FILE, it writes only the snapshot to standard output, for example for age or gpg.
-        Flags except --compress and --write-out can also be set as environment variables: ETCDCTL_ENDPOINTS and so on.
+        Flags except --compress can also be set as environment variables: ETCDCTL_ENDPOINTS and so on.
         With authentication enabled, the user needs the root role.
         """,
     [
@@ -42,8 +42,18 @@ internal static class SaveCommand
         ClientOptions options =
             await ClientCommand.ReadWithoutPromptAsync(call, Definition.Flags).ConfigureAwait(false);
         if (options.Endpoints is not [var endpoint])
-            throw new ConfigurationException($"snapshot must be requested to one selected node, not multiple [{string.Join(' ', options.Endpoints)}]", exitCode: 2);
+        {
+            string message = "snapshot must be requested to one selected node, not multiple "
+                + $"[{string.Join(' ', options.Endpoints)}]";
+            throw call.Wrong(message, message, ExitException.Interrupted);
+        }
         options = ClientCommand.WithPassword(options, call);
+        if (call.IsLink)
+        {
+            // Wait for the member, as etcdctl does. The transfer itself cannot be repeated.
+            using ClusterClient client = ClientCommand.CreateClient(call, options);
+            await client.RunAsync(Task.FromResult).ConfigureAwait(false);
+        }
         DateTime? deadline = call.Flags.IsGiven("command-timeout") ? DateTime.UtcNow + options.RequestTimeout : null;
         var download = new SnapshotDownload(endpoint, options, log)
         {
@@ -59,7 +69,7 @@ internal static class SaveCommand
             return 0;
         }
         await download.SaveAsync(call.Words[0], deadline).ConfigureAwait(false);
-        call.Terminal.OutputStream.WriteDataLine(ClientCommand.WantsJson(call)
+        call.Terminal.OutputStream.WriteDataLine(ClientCommand.WantsJson(call) && !call.IsLink
             ? $"{{\"path\":{JsonText.Quote(call.Words[0])},\"size\":{new FileInfo(call.Words[0]).Length}}}"
             : $"Snapshot saved at {call.Words[0]}");
         NextStep.Write(

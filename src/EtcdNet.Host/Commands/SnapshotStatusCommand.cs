@@ -25,18 +25,18 @@ internal static class SnapshotStatusCommand
     private static Task<int> Run(CommandCall call)
     {
         using SnapshotFile file = SnapshotInput.Open(call.Words[0], Path.GetTempPath());
-        call.Terminal.Output.Write(Format(SnapshotStatus.Of(file.OpenDatabase()), call.Flags.Text("write-out")));
+        call.Terminal.Output.Write(Format(SnapshotStatus.Of(file.OpenDatabase()), call));
         return Task.FromResult(0);
     }
 
-    private static string Format(SnapshotStatus status, string form)
+    private static string Format(SnapshotStatus status, CommandCall call)
     {
         string[] values = [status.Hash.ToString("x", CultureInfo.InvariantCulture), $"{status.Revision}", $"{status.TotalKeys}", ByteSizeFormatter.Of(status.TotalSize)];
-        return form switch
+        return call.Flags.Text("write-out") switch
         {
             "json" => $$"""{"hash":{{status.Hash}},"revision":{{status.Revision}},"totalKey":{{status.TotalKeys}},"totalSize":{{status.TotalSize}}}""" + "\n",
             "fields" => $"\"Hash\" : {status.Hash}\n\"Revision\" : {status.Revision}\n\"Keys\" : {status.TotalKeys}\n\"Size\" : {status.TotalSize}\n",
-            "table" => string.Join('\n', BoxTable.Lines(s_titles, values)) + "\n",
+            "table" => string.Join('\n', BoxTable.Lines(call.IsLink, s_titles, values)) + "\n",
             _ => string.Join(", ", values) + "\n",
         };
     }

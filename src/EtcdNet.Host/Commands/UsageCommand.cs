@@ -1,6 +1,5 @@
 using EtcdNet.Host.Client;
 using EtcdNet.Host.Terminal;
-using EtcdNet.Hosting.Client;
 using EtcdNet.Hosting.Common;
 using EtcdNet.Hosting.Configuration.Flags;
 using EtcdNet.Hosting.Configuration.Options;
@@ -75,12 +74,11 @@ internal static class UsageCommand
     private static async Task<UsageResponse> QueryAsync(CommandCall call, UsageRequest request)
     {
         ClientOptions options = await ClientCommand.ReadOptionsAsync(call, Definition.Flags).ConfigureAwait(false);
-        using ClientConnection connection =
-            await ClientDialer.ConnectAsync(options, CancellationToken.None).ConfigureAwait(false);
-        var client = new UsageClient(connection, request);
+        using var cluster = new ClusterClient(options) { WaitForLimits = ClusterClient.BulkWait };
+        var client = new UsageClient(cluster, request);
         // A scan of many large values can take longer than the default timeout.
-        DateTime? deadline = call.Flags.IsGiven("command-timeout") ? DateTime.UtcNow + options.RequestTimeout : null;
-        if (await client.RequestAsync(deadline, CancellationToken.None).ConfigureAwait(false) is { } usage)
+        TimeSpan? timeout = call.Flags.IsGiven("command-timeout") ? options.RequestTimeout : null;
+        if (await client.RequestAsync(timeout, CancellationToken.None).ConfigureAwait(false) is { } usage)
             return usage;
         bool withHistory = !call.Flags.Bool("skip-history");
         if (!withHistory)

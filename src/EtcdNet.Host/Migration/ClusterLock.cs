@@ -13,25 +13,12 @@ namespace EtcdNet.Host.Migration;
 /// <param name="connect">Returns an authenticated connection to any voter.</param>
 internal sealed class ClusterLock(Func<CancellationToken, Task<ClientConnection>> connect) : IAsyncDisposable
 {
-    private const string Service = "etcdserverpb.Lease";
     private const long TtlSeconds = 60;
 
     // "migrate!" in ASCII. It separates these IDs from those that clients choose.
     private const ulong IdMask = 0x6d69_6772_6174_6521;
 
     private static readonly TimeSpan s_renewalInterval = TimeSpan.FromSeconds(10);
-
-    private static readonly Method<LeaseGrantRequest, LeaseGrantResponse> s_grant =
-        ClientConnection.Define<LeaseGrantRequest, LeaseGrantResponse>(MethodType.Unary, Service, "LeaseGrant");
-
-    private static readonly Method<LeaseRevokeRequest, LeaseRevokeResponse> s_revoke =
-        ClientConnection.Define<LeaseRevokeRequest, LeaseRevokeResponse>(MethodType.Unary, Service, "LeaseRevoke");
-
-    private static readonly Method<LeaseLeasesRequest, LeaseLeasesResponse> s_list =
-        ClientConnection.Define<LeaseLeasesRequest, LeaseLeasesResponse>(MethodType.Unary, Service, "LeaseLeases");
-
-    private static readonly Method<LeaseKeepAliveRequest, LeaseKeepAliveResponse> s_renew = ClientConnection
-        .Define<LeaseKeepAliveRequest, LeaseKeepAliveResponse>(MethodType.DuplexStreaming, Service, "LeaseKeepAlive");
 
     private readonly CancellationTokenSource _stop = new();
     private Task? _renewing;
@@ -44,7 +31,7 @@ internal sealed class ClusterLock(Func<CancellationToken, Task<ClientConnection>
         try
         {
             var grant = new LeaseGrantRequest { ID = own, TTL = TtlSeconds };
-            await connection.CallAsync(s_grant, grant, CancellationToken.None).ConfigureAwait(false);
+            await connection.CallAsync(EtcdMethods.LeaseGrant, grant, CancellationToken.None).ConfigureAwait(false);
         }
         catch (RpcException error) when (error.Status.Detail == EtcdError.LeaseExist.Message)
         {
@@ -53,10 +40,12 @@ internal sealed class ClusterLock(Func<CancellationToken, Task<ClientConnection>
                 return false;
         }
         LeaseLeasesResponse list =
-            await connection.CallAsync(s_list, new LeaseLeasesRequest(), CancellationToken.None).ConfigureAwait(false);
+            await connection.CallAsync(EtcdMethods.LeaseLeases, new LeaseLeasesRequest(), CancellationToken.None)
+                .ConfigureAwait(false);
         if (list.Leases.Any(lease => lease.ID != own && members.Any(member => LeaseOf(member.ID) == lease.ID)))
         {
-            await connection.CallAsync(s_revoke, new LeaseRevokeRequest { ID = own }, CancellationToken.None)
+            await connection.CallAsync(
+                EtcdMethods.LeaseRevoke, new LeaseRevokeRequest { ID = own }, CancellationToken.None)
                 .ConfigureAwait(false);
             return false;
         }
@@ -71,7 +60,7 @@ internal sealed class ClusterLock(Func<CancellationToken, Task<ClientConnection>
         {
             using ClientConnection connection = await connect(CancellationToken.None).ConfigureAwait(false);
             var revoke = new LeaseRevokeRequest { ID = LeaseOf(memberId) };
-            await connection.CallAsync(s_revoke, revoke, CancellationToken.None).ConfigureAwait(false);
+            await connection.CallAsync(EtcdMethods.LeaseRevoke, revoke, CancellationToken.None).ConfigureAwait(false);
         }
         catch (RpcException)
         {
@@ -94,7 +83,7 @@ internal sealed class ClusterLock(Func<CancellationToken, Task<ClientConnection>
     {
         var options = new CallOptions(connection.Headers, DateTime.UtcNow + s_renewalInterval, cancellation);
         using AsyncDuplexStreamingCall<LeaseKeepAliveRequest, LeaseKeepAliveResponse> call =
-            connection.Calls.AsyncDuplexStreamingCall(s_renew, null, options);
+            connection.Calls.AsyncDuplexStreamingCall(EtcdMethods.LeaseKeepAlive, null, options);
         await call.SendAsync(new LeaseKeepAliveRequest { ID = id }, cancellation).ConfigureAwait(false);
         return await call.ResponseStream.MoveNext(cancellation).ConfigureAwait(false)
             ? call.ResponseStream.Current.TTL

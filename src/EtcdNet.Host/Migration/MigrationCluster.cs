@@ -16,14 +16,6 @@ namespace EtcdNet.Host.Migration;
 /// </summary>
 internal sealed class MigrationCluster : IMigrationCluster, IAsyncDisposable
 {
-    private const string Service = "etcdserverpb.Maintenance";
-
-    private static readonly Method<HashKVRequest, HashKVResponse> s_hash =
-        ClientConnection.Define<HashKVRequest, HashKVResponse>(MethodType.Unary, Service, "HashKV");
-
-    private static readonly Method<MoveLeaderRequest, MoveLeaderResponse> s_moveLeader =
-        ClientConnection.Define<MoveLeaderRequest, MoveLeaderResponse>(MethodType.Unary, Service, "MoveLeader");
-
     private readonly SslClientAuthenticationOptions _tls;
     private readonly string _backupDirectory;
     private readonly TimeSpan _timeout;
@@ -119,7 +111,7 @@ internal sealed class MigrationCluster : IMigrationCluster, IAsyncDisposable
     public async Task MoveLeaderAsync(MemberReport leader, ulong successorId)
     {
         using ClientConnection connection = await ConnectAsync(leader, _options, default).ConfigureAwait(false);
-        await connection.CallAsync(s_moveLeader, new MoveLeaderRequest { TargetID = successorId }, default)
+        await connection.CallAsync(EtcdMethods.MoveLeader, new MoveLeaderRequest { TargetID = successorId }, default)
             .ConfigureAwait(false);
     }
 
@@ -127,7 +119,7 @@ internal sealed class MigrationCluster : IMigrationCluster, IAsyncDisposable
     {
         using ClientConnection connection =
             await ConnectAsync(member, _options with { RequestTimeout = _timeout }, default).ConfigureAwait(false);
-        return await connection.CallAsync(s_hash, new HashKVRequest { Revision = revision }, default)
+        return await connection.CallAsync(EtcdMethods.HashKV, new HashKVRequest { Revision = revision }, default)
             .ConfigureAwait(false);
     }
 

@@ -1,9 +1,7 @@
 using EtcdNet.Host.Client;
 using EtcdNet.Hosting.Client;
-using EtcdNet.Memory;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.Mvccpb;
-using EtcdNet.Server.Policies;
 using EtcdNet.StateMachine.Errors;
 using EtcdNet.Storage.Progress;
 using Google.Protobuf;
@@ -16,7 +14,6 @@ internal sealed class LiveKeys(ClusterClient client, ProgressMeter progress)
 {
     private const int BatchBytes = 512 << 10;
     private const int CachedLeasesMax = 100_000;
-    private const int BackoffMillisecondsMax = 30_000;
 
     private readonly Dictionary<long, bool> _leases = [];
     private int _batchKeys = 128;
@@ -36,8 +33,8 @@ internal sealed class LiveKeys(ClusterClient client, ProgressMeter progress)
             return exists;
         if (_leases.Count == CachedLeasesMax)
             _leases.Clear();
-        LeaseTimeToLiveResponse lease = await ThrottledAsync(() => client.ReadAsync<LeaseTimeToLiveResponse>(
-            "Lease/LeaseTimeToLive", new LeaseTimeToLiveRequest { ID = id })).ConfigureAwait(false);
+        LeaseTimeToLiveResponse lease = await client.ReadAsync(
+            EtcdMethods.LeaseTimeToLive, new LeaseTimeToLiveRequest { ID = id }).ConfigureAwait(false);
         return _leases[id] = lease.TTL >= 0;
     }
 
@@ -47,7 +44,7 @@ internal sealed class LiveKeys(ClusterClient client, ProgressMeter progress)
         {
             var request = new TxnRequest();
             request.Success.Add(batch.Select(static each => new RequestOp { RequestRange = new() { Key = each.Key } }));
-            return client.ReadAsync<TxnResponse>("KV/Txn", request);
+            return client.ReadAsync(EtcdMethods.Txn, request);
         }, (change, result) => report(change with { Before = result!.ResponseRange.Kvs.FirstOrDefault() }));
 
     /// <summary>Writes each change unless its key has changed or its lease has ended, and reports which.</summary>
@@ -64,32 +61,11 @@ internal sealed class LiveKeys(ClusterClient client, ProgressMeter progress)
     private static bool Is(ClientCallException error, EtcdError known) =>
         error.Message.Contains(known.Message, StringComparison.Ordinal);
 
-    private static bool IsThrottled(ClientCallException error) => Is(error, EtcdError.RequestTooManyRequests)
-        || LimitErrors.NamesRate(error.Message)
-        || error.Message.Contains(MemoryBudgetException.Text, StringComparison.Ordinal);
-
-    /// <summary>Repeats a call that a rate limit or a busy member rejects, for less than a minute.</summary>
-    private static async Task<T> ThrottledAsync<T>(Func<Task<T>> call)
-    {
-        for (int delay = 20; ; delay *= 2)
-        {
-            try
-            {
-                return await call().ConfigureAwait(false);
-            }
-            catch (ClientCallException error) when (IsThrottled(error) && delay < BackoffMillisecondsMax)
-            {
-                await Task.Delay(delay).ConfigureAwait(false);
-            }
-        }
-    }
-
     private async Task<RangeResponse> RangeAsync(RangeRequest request)
     {
         try
         {
-            return await ThrottledAsync(() => client.ReadAsync<RangeResponse>("KV/Range", request))
-                .ConfigureAwait(false);
+            return await client.ReadAsync(EtcdMethods.Range, request).ConfigureAwait(false);
         }
         catch (ClientCallException error) when (Is(error, EtcdError.Compacted))
         {
@@ -115,7 +91,7 @@ internal sealed class LiveKeys(ClusterClient client, ProgressMeter progress)
         }
         try
         {
-            return await client.WriteAsync<TxnResponse>("KV/Txn", request).ConfigureAwait(false);
+            return await client.WriteAsync(EtcdMethods.Txn, request).ConfigureAwait(false);
         }
         catch (ClientCallException error) when (Is(error, EtcdError.LeaseNotFound))
         {
@@ -167,11 +143,11 @@ internal sealed class LiveKeys(ClusterClient client, ProgressMeter progress)
     {
         try
         {
-            return await ThrottledAsync(() => send(batch)).ConfigureAwait(false);
+            return await send(batch).ConfigureAwait(false);
         }
         catch (ClientCallException error) when (error.StatusCode
             is StatusCode.InvalidArgument or StatusCode.ResourceExhausted or StatusCode.PermissionDenied
-            && !IsThrottled(error) && !Is(error, EtcdError.NoSpace))
+            && !ClusterClient.IsThrottled(error) && !Is(error, EtcdError.NoSpace))
         {
             if (batch is [var only])
                 throw new ClientCallException(error.StatusCode, $"key {only.Key.ToStringUtf8()}: {error.Message}");

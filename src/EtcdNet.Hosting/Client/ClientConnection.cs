@@ -4,7 +4,6 @@ using EtcdNet.Hosting.Configuration;
 using EtcdNet.Hosting.Configuration.Options;
 using EtcdNet.Peer.Transport;
 using EtcdNet.Protocol.Etcdserverpb;
-using Google.Protobuf;
 using Grpc.Core;
 using Grpc.Net.Client;
 using Metadata = Grpc.Core.Metadata;
@@ -18,9 +17,6 @@ internal sealed class ClientConnection : IDisposable
     private static readonly TimeSpan s_keepAliveTimeMin = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan s_keepAliveTimeoutMin = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan s_connectTimeoutMax = TimeSpan.FromDays(24);
-
-    private static readonly Method<AuthenticateRequest, AuthenticateResponse> s_authenticate =
-        Define<AuthenticateRequest, AuthenticateResponse>(MethodType.Unary, "etcdserverpb.Auth", "Authenticate");
 
     private readonly ClientOptions _options;
     private readonly GrpcChannel _channel;
@@ -67,23 +63,19 @@ internal sealed class ClientConnection : IDisposable
     /// <summary>The headers to send with every call, which hold the auth token.</summary>
     public Metadata Headers { get; set; } = [];
 
-    /// <summary>Creates the descriptor of a gRPC method.</summary>
-    public static Method<TRequest, TResponse> Define<TRequest, TResponse>(MethodType type, string service, string name)
-        where TRequest : class, IMessage<TRequest>, new()
-        where TResponse : class, IMessage<TResponse>, new() => new(type, service, name, MarshallerOf<TRequest>(), MarshallerOf<TResponse>());
-
     /// <summary>
     /// Obtains an auth token. Calls carry no token if there is no user or authentication is disabled.
     /// </summary>
     public async Task AuthenticateAsync(CancellationToken cancellation)
     {
         Headers = [];
-        if (_options.User.Length == 0 || _options.Password.Length == 0)
+        if (!_options.LogsIn)
             return;
         try
         {
-            AuthenticateResponse answer = await CallAsync(
-                s_authenticate, new AuthenticateRequest { Name = _options.User, Password = _options.Password }, cancellation).ConfigureAwait(false);
+            var request = new AuthenticateRequest { Name = _options.User, Password = _options.Password };
+            AuthenticateResponse answer =
+                await CallAsync(EtcdMethods.Authenticate, request, cancellation).ConfigureAwait(false);
             Headers = new Metadata { { "token", answer.Token } };
         }
         catch (RpcException error) when (error.StatusCode == StatusCode.FailedPrecondition)
@@ -102,15 +94,15 @@ internal sealed class ClientConnection : IDisposable
         return await call.ResponseAsync.ConfigureAwait(false);
     }
 
+    /// <summary>Opens a watch stream. A member that loses its leader ends the stream instead of going silent.</summary>
+    public AsyncDuplexStreamingCall<WatchRequest, WatchResponse> OpenWatch(CancellationToken cancellation)
+    {
+        Metadata headers = [new("hasleader", "true"), .. Headers];
+        return Calls.AsyncDuplexStreamingCall(EtcdMethods.Watch, null, new CallOptions(headers, null, cancellation));
+    }
+
     /// <inheritdoc/>
     public void Dispose() => _channel.Dispose();
-
-    private static Marshaller<T> MarshallerOf<T>()
-        where T : class, IMessage<T>, new()
-    {
-        var parser = new MessageParser<T>(static () => new T());
-        return Marshallers.Create(static message => message.ToByteArray(), bytes => parser.ParseFrom(bytes));
-    }
 
     private static TimeSpan Max(TimeSpan a, TimeSpan b) => a > b ? a : b;
 }

@@ -3,7 +3,6 @@ using EtcdNet.Hosting.Client;
 using EtcdNet.Hosting.Configuration.Options;
 using EtcdNet.Protocol.Etcdserverpb;
 using Grpc.Core;
-using Metadata = Grpc.Core.Metadata;
 
 namespace EtcdNet.Hosting.Discovery;
 
@@ -12,9 +11,6 @@ namespace EtcdNet.Hosting.Discovery;
 /// </summary>
 internal sealed class DiscoveryClient(EtcdUrl endpoint, DiscoveryOptions options, SslClientAuthenticationOptions tls) : IDisposable
 {
-    private static readonly Method<RangeRequest, RangeResponse> s_range = ClientConnection.Define<RangeRequest, RangeResponse>(MethodType.Unary, "etcdserverpb.KV", "Range");
-    private static readonly Method<TxnRequest, TxnResponse> s_txn = ClientConnection.Define<TxnRequest, TxnResponse>(MethodType.Unary, "etcdserverpb.KV", "Txn");
-    private static readonly Method<WatchRequest, WatchResponse> s_watch = ClientConnection.Define<WatchRequest, WatchResponse>(MethodType.DuplexStreaming, "etcdserverpb.Watch", "Watch");
     private readonly ClientConnection _connection = new(endpoint, options, tls);
 
     /// <summary>
@@ -22,9 +18,11 @@ internal sealed class DiscoveryClient(EtcdUrl endpoint, DiscoveryOptions options
     /// </summary>
     public Task AuthenticateAsync(CancellationToken cancellation) => _connection.AuthenticateAsync(cancellation);
 
-    public Task<RangeResponse> RangeAsync(RangeRequest request, CancellationToken cancellation) => _connection.CallAsync(s_range, request, cancellation);
+    public Task<RangeResponse> RangeAsync(RangeRequest request, CancellationToken cancellation) =>
+        _connection.CallAsync(EtcdMethods.Range, request, cancellation);
 
-    public Task<TxnResponse> TxnAsync(TxnRequest request, CancellationToken cancellation) => _connection.CallAsync(s_txn, request, cancellation);
+    public Task<TxnResponse> TxnAsync(TxnRequest request, CancellationToken cancellation) =>
+        _connection.CallAsync(EtcdMethods.Txn, request, cancellation);
 
     /// <summary>
     /// Waits without a timeout until a key in the range changes. It may return early, so the caller must read the range
@@ -32,12 +30,7 @@ internal sealed class DiscoveryClient(EtcdUrl endpoint, DiscoveryOptions options
     /// </summary>
     public async Task WaitForChangeAsync(WatchCreateRequest request, CancellationToken cancellation)
     {
-        // The "hasleader" header makes the server fail the watch if it loses its leader. The watch would otherwise
-        // stall.
-        var headers = new Metadata { { "hasleader", "true" } };
-        foreach (Metadata.Entry header in _connection.Headers)
-            headers.Add(header);
-        using AsyncDuplexStreamingCall<WatchRequest, WatchResponse> call = _connection.Calls.AsyncDuplexStreamingCall(s_watch, null, new CallOptions(headers, cancellationToken: cancellation));
+        using AsyncDuplexStreamingCall<WatchRequest, WatchResponse> call = _connection.OpenWatch(cancellation);
         await call.SendAsync(new WatchRequest { CreateRequest = request }, cancellation).ConfigureAwait(false);
         while (await call.ResponseStream.MoveNext(cancellation).ConfigureAwait(false))
         {

@@ -8,6 +8,9 @@ namespace EtcdNet.Hosting.Platform;
 /// </summary>
 internal static partial class IgnoredSignals
 {
+    /// <summary>SIGPIPE, which the runtime itself ignores.</summary>
+    public const PosixSignal BrokenPipe = (PosixSignal)13;
+
     private const nint Default = 0;
 
     /// <summary>Restores a signal's default disposition. Must be called before a handler is registered.</summary>
@@ -17,6 +20,7 @@ internal static partial class IgnoredSignals
         {
             PosixSignal.SIGHUP => 1,
             PosixSignal.SIGINT => 2,
+            BrokenPipe => 13,
             PosixSignal.SIGTERM => 15,
             _ => throw new ArgumentOutOfRangeException(nameof(signal), signal, "unsupported signal"),
         };

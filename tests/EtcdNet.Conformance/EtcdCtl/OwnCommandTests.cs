@@ -87,10 +87,10 @@ public sealed class OwnCommandTests
     private static bool IsShared(SessionLine line) => line.Command switch
     {
         var words when words.Contains("--count-only") => words.Contains("fields"),
-        var words when words.Contains("fields") || words.Contains("--hex") => false,
+        ["user", "list", .., "fields"] => false,
         ["get" or "put", .., "table"] or ["get", .., "--rev", "-1"] => false,
-        ["get" or "put" or "del" or "compaction" or "defrag", ..] or ["endpoint", "hashkv", ..] => true,
-        ["member" or "user" or "role" or "auth" or "alarm" or "lease" or "move-leader", ..] => true,
+        ["get" or "put" or "del" or "compaction" or "defrag", ..] or ["endpoint", not "metrics", ..] => true,
+        ["member" or "user" or "role" or "auth" or "alarm" or "lease" or "move-leader" or "txn", ..] => true,
         _ => false,
     };
 }

@@ -5,9 +5,10 @@ namespace EtcdNet.Conformance.EtcdCtl;
 /// <summary>
 /// One line of a session file: an etcdctl command, with single quotes to group words. The prefix <c>!</c> marks a
 /// command that must fail, and <c>[3.5]</c> marks one that older versions lack. The suffix <c>-&gt; NAME</c> stores the
-/// first hexadecimal number of the output as <c>$NAME</c>. <c>@ POST PATH JSON</c> sends a gateway request instead.
+/// first new hexadecimal ID of the output as <c>$NAME</c>. <c>@ POST PATH JSON</c> sends a gateway request instead.
 /// Following lines that start with <c>|</c> are the standard input, and those that start with <c>=</c> are the expected
-/// output. <c>$ENDPOINT</c>, <c>$PEER</c> and <c>$MEMBER</c> expand to the server's values.
+/// output. <c>$ENDPOINT</c>, <c>$PEER</c> and <c>$MEMBER</c> expand to the server's values. <c>$ SCRIPT</c> runs in
+/// a <see cref="ToolShell"/>.
 /// </summary>
 internal sealed record SessionLine(int Number, IReadOnlyList<string> Words, bool Fails, bool OnlyNewer, string? Kept)
 {
@@ -60,6 +61,13 @@ internal sealed record SessionLine(int Number, IReadOnlyList<string> Words, bool
 
     private static SessionLine Parse(int number, string line)
     {
+        // A script is one word.
+        if (line.Split("$ ", 2) is ["" or "! ", var rest])
+        {
+            string[] script = rest.Split(" -> ");
+            return new SessionLine(number, ["$", script[0]], line[0] == '!', false, script.ElementAtOrDefault(1));
+        }
+
         var words = Split(line);
         var onlyNewer = words.Remove("[3.5]");
         var fails = words.Remove("!");

@@ -19,6 +19,12 @@ internal sealed partial class SessionSide(ServerProcess server, string program, 
     /// <summary>The client that runs the commands.</summary>
     public string Program { get; set; } = program;
 
+    /// <summary>The shell for scripts.</summary>
+    public ToolShell? Shell { get; init; }
+
+    /// <summary>Changes each result before it is normalized.</summary>
+    public Func<CommandResult, CommandResult> Filter { get; init; } = static result => result;
+
     /// <summary>Reads the server's IDs.</summary>
     public async Task BeginAsync()
     {
@@ -33,9 +39,16 @@ internal sealed partial class SessionSide(ServerProcess server, string program, 
     public async Task<(int ExitCode, string Printed)> RunAsync(SessionLine line)
     {
         var words = line.Words.Select(Fill).ToList();
-        var result = line.IsHttp ? await PostAsync(words) : await RunAsync(words, line.Input);
+        var result = Filter(await (line.IsHttp ? PostAsync(words)
+            : words is ["$", var script] ? Shell!.RunAsync(script, line.Input)
+            : RunAsync(words, line.Input)));
         if (line.Kept is { } name)
-            NameId(name, ulong.Parse(HexNumber().Match(result.Output).Value, NumberStyles.HexNumber, CultureInfo.InvariantCulture));
+        {
+            Match id = HexNumber().Matches(result.Output).First(each => !_names.Exists(n => n.Value == each.Value));
+            _variables.Remove($"${name}");
+            NameId(name, ulong.Parse(id.Value, NumberStyles.HexNumber, CultureInfo.InvariantCulture));
+        }
+
         return (result.ExitCode, Normal(result, line));
     }
 

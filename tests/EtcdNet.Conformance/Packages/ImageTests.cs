@@ -44,6 +44,11 @@ public sealed class ImageTests : IDisposable
             () => Command.Start("buildah", [.. Storage, "run", "--isolation", "chroot", .. variables, container, "--", .. command]),
             InstalledServer.EtcdCtl(ports[0])).KeepsDataAsync(() => BuildahAsync(["run", "--isolation", "chroot", container, "--", .. healthy]));
         Assert.Contains("etcd Version: ", await BuildahAsync("run", "--isolation", "chroot", container, "--", "etcd", "--version"), StringComparison.Ordinal);
+        foreach (string tool in (string[])["etcdctl", "etcdutl"])
+        {
+            string version = await BuildahAsync("run", "--isolation", "chroot", container, "--", tool, "version");
+            Assert.StartsWith($"{tool} version: 3.5", version, StringComparison.Ordinal);
+        }
         await RunsEtcdCommandLineAsync(container, ports[0], ports[1]);
         // Docker gives a new volume the owner of its mount point.
         string[] paths = ["etcd-data", "var/etcd", "var/lib/etcd", "var/lib", "var", "."];

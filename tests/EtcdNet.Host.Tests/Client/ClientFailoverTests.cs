@@ -4,6 +4,7 @@ using System.Net.Sockets;
 using System.Text;
 using EtcdNet.Host.Commands;
 using EtcdNet.Hosting.Client;
+using EtcdNet.Hosting.Configuration.Flags;
 using EtcdNet.Memory;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.Mvccpb;
@@ -29,6 +30,8 @@ public sealed class ClientFailoverTests
     [InlineData(1, "member", "remove", "ab")]
     [InlineData(1, "lease", "grant", "5")]
     [InlineData(2, "user", "list")]
+    [InlineData(2, "usage")]
+    [InlineData(2, "watch", "k")]
     public async Task Only_a_read_is_repeated_after_an_unknown_outcome(int expected, params string[] arguments)
     {
         int calls = 0;
@@ -71,6 +74,25 @@ public sealed class ClientFailoverTests
         (int code, _, string error) = await RunAsync(["put", "k", "v", .. FlagsOf(members)]);
         Assert.Equal((1, 2), (code, calls));
         Assert.DoesNotContain("may have been applied", error, StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData(MemoryBudgetException.Text, 5)]
+    [InlineData("etcdserver: request timed out", 1)]
+    public async Task A_waiting_client_repeats_only_a_write_that_had_no_effect(string message, int expected)
+    {
+        int calls = 0;
+        await using WebApplication members = await StartAsync(context =>
+        {
+            End(context, ++calls < 5 ? "14" : "3", calls < 5 ? message : "rejected");
+            return Task.CompletedTask;
+        });
+        var values = new FlagValues(PutCommand.Definition.FlagsByName);
+        var words = CommandArguments.Read(PutCommand.Definition, ["k", "v", .. FlagsOf(members)], values)!;
+        var terminal = new CommandTerminal(new Dictionary<string, string>(), TextReader.Null, TextWriter.Null, TextWriter.Null);
+        await Assert.ThrowsAsync<ClientCallException>(
+            () => CommandRunner.ExecuteAsync(PutCommand.Definition, new(words, values, terminal) { IsLink = true }));
+        Assert.Equal(expected, calls);
     }
 
     [Fact]

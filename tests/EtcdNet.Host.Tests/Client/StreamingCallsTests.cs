@@ -12,8 +12,7 @@ public sealed class StreamingCallsTests
     {
         using var handler = new BrokenConnection();
         using var channel = GrpcChannel.ForAddress("http://127.0.0.1", new() { HttpHandler = handler });
-        var watch = ClientConnection.Define<WatchRequest, WatchResponse>(
-            MethodType.DuplexStreaming, "etcdserverpb.Watch", "Watch");
+        var watch = EtcdMethods.Watch;
         using var call = channel.CreateCallInvoker().AsyncDuplexStreamingCall(watch, null, default);
 
         await call.SendAsync(new WatchRequest(), CancellationToken.None);

@@ -12,7 +12,8 @@ public sealed class ClientArgumentTests
     [InlineData("--endpoints=a status", "status --endpoints=a")]
     [InlineData("--user get -w json put -- -k v", "put --user get -w json -- -k v")]
     [InlineData("--insecure-transport snapshot save f", "snapshot save --insecure-transport f")]
-    [InlineData("--endpoints a lock name", "lock name")]
+    [InlineData("--endpoints a check perf", "check perf")]
+    [InlineData("-wjson --hex get k", "get -wjson --hex k")]
     [InlineData("-w json auth --user root enable", "auth enable -w json --user root")]
     [InlineData("--endpoints status", "--endpoints status")]
     [InlineData("--endpoints", "--endpoints")]
@@ -59,6 +60,36 @@ public sealed class ClientArgumentTests
         Assert.Equal(2, await CommandRunner.RunAsync([.. line.Split(' '), "--endpoints="], TerminalOf(text)));
         Assert.Contains(message, text.ToString(), StringComparison.Ordinal);
         Assert.DoesNotContain("s3cret", text.ToString(), StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData("a -- echo -- x", "a", "", "echo -- x")]
+    [InlineData("a b -- echo", "a", "b", "echo")]
+    [InlineData("-- -a -b", "-a", "-b", "")]
+    [InlineData("+a -- -b", "+a", "-b", "")]
+    public void The_separator_of_a_watch_precedes_a_command_or_keys(string line, string key, string end, string program)
+    {
+        var values = new FlagValues(WatchCommand.Definition.FlagsByName);
+        IReadOnlyList<string> words = CommandArguments.Read(WatchCommand.Definition, line.Split(' '), values)!;
+        var (range, found) = WatchCommand.Parse(new CommandCall(words, values, TerminalOf(TextWriter.Null)));
+        Assert.Equal((key, end), (range.Key.ToStringUtf8(), range.RangeEnd.ToStringUtf8()));
+        Assert.Equal(program, string.Join(' ', found));
+    }
+
+    [Theory]
+    [InlineData("get k", "json", "json")]
+    [InlineData("get k -w table", "json", "table")]
+    [InlineData("get k --print-value-only", "json", "simple")]
+    [InlineData("status", "json", "json")]
+    [InlineData("status", "fields", "table")]
+    public void The_format_variable_applies_unless_it_would_fail_the_command(string line, string value, string format)
+    {
+        Command command = CommandTable.All.Single(each => each.Name == line.Split(' ')[0]);
+        var values = new FlagValues(command.FlagsByName);
+        CommandArguments.Read(command, line.Split(' ')[1..], values);
+        var variables = new Dictionary<string, string> { ["ETCDCTL_WRITE_OUT"] = value };
+        ClientEnvironment.ReadOutput(new([], values, TerminalOf(TextWriter.Null) with { Environment = variables }));
+        Assert.Equal(format, values.Text("write-out"));
     }
 
     [Fact]

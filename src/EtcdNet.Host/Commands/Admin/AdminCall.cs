@@ -1,16 +1,22 @@
 using System.Text.Unicode;
 using EtcdNet.Host.Client;
+using EtcdNet.Host.Commands.Etcdctl;
 using EtcdNet.Host.Terminal;
+using EtcdNet.Hosting.Client;
 using EtcdNet.Hosting.Configuration.Flags;
 using EtcdNet.Hosting.Configuration.Options;
+using EtcdNet.StateMachine.Errors;
 using Google.Protobuf;
+using Grpc.Core;
 
 namespace EtcdNet.Host.Commands.Admin;
 
 /// <summary>One invocation of a command that has the syntax and output of its etcdctl counterpart.</summary>
-internal sealed record AdminCall(CommandCall Call, ClientOptions Options, ClusterClient Client)
+internal sealed record AdminCall(CommandCall Call, ClusterClient Client)
 {
     public FlagValues Flags => Call.Flags;
+
+    public ClientOptions Options => Client.Options;
 
     /// <summary>Returns a positional argument.</summary>
     public string this[int index] => ArgumentEncoding.BytesOf(Call, index).ToStringUtf8();
@@ -18,14 +24,13 @@ internal sealed record AdminCall(CommandCall Call, ClientOptions Options, Cluste
     /// <summary>Creates a command that also takes the connection flags and <c>--write-out</c>.</summary>
     public static Command Define(string name, string words, string help, Func<AdminCall, Task> run, params Flag[] own)
     {
-        Flag[] flags = [.. own, .. ClientCommand.Flags("simple")];
+        Flag[] flags = [.. own, .. ClientCommand.EtcdctlFlags()];
         return new Command(name, words, help, flags, RunAsync) { RejectsRepeatedLists = true };
 
         async Task<int> RunAsync(CommandCall call)
         {
-            ClientOptions options = await ClientCommand.ReadOptionsAsync(call, flags).ConfigureAwait(false);
-            using var client = new ClusterClient(options);
-            await run(new AdminCall(call, options, client)).ConfigureAwait(false);
+            using ClusterClient client = await ClientCommand.CreateClientAsync(call).ConfigureAwait(false);
+            await run(new AdminCall(call, client)).ConfigureAwait(false);
             return 0;
         }
     }
@@ -34,36 +39,51 @@ internal sealed record AdminCall(CommandCall Call, ClientOptions Options, Cluste
     public static string TextOf(ByteString key) =>
         Utf8.IsValid(key.Span) ? key.ToStringUtf8() : TerminalText.Escape(key.Span);
 
-    /// <summary>Makes a call that is safe to repeat, and prints the response.</summary>
-    public async Task ReadAsync<TResponse>(string method, IMessage request, Func<TResponse, IEnumerable<string>> lines)
-        where TResponse : IMessage, new()
+    /// <summary>Returns true if a call fails with the expected error, and false if it succeeds.</summary>
+    public static async Task<bool> FailsWithAsync(Task call, EtcdError expected)
     {
-        TResponse response = await Client.ReadAsync<TResponse>(method, request).ConfigureAwait(false);
+        try
+        {
+            await call.ConfigureAwait(false);
+            return false;
+        }
+        catch (ClientCallException error) when (error.Message.Contains(expected.Message, StringComparison.Ordinal))
+        {
+            return true;
+        }
+    }
+
+    /// <summary>Makes a call that is safe to repeat, and prints the response.</summary>
+    public async Task ReadAsync<TRequest, TResponse>(
+        Method<TRequest, TResponse> method, TRequest request, Func<TResponse, IEnumerable<string>> lines)
+        where TRequest : class
+        where TResponse : class
+    {
+        TResponse response = await Client.ReadAsync(method, request).ConfigureAwait(false);
         Print(response, lines(response));
     }
 
     /// <summary>Makes a change, and prints the response.</summary>
-    public async Task WriteAsync<TResponse>(string method, IMessage request, Func<TResponse, IEnumerable<string>> lines)
-        where TResponse : IMessage, new()
+    public async Task WriteAsync<TRequest, TResponse>(
+        Method<TRequest, TResponse> method, TRequest request, Func<TResponse, IEnumerable<string>> lines)
+        where TRequest : class
+        where TResponse : class
     {
-        TResponse response = await Client.WriteAsync<TResponse>(method, request).ConfigureAwait(false);
+        TResponse response = await Client.WriteAsync(method, request).ConfigureAwait(false);
         Print(response, lines(response));
     }
 
     /// <summary>Returns the lines of a table, or comma-separated rows for the simple format.</summary>
     public IEnumerable<string> Table(string[] titles, IEnumerable<string[]> rows) => Flags.Text("write-out") == "table"
-        ? BoxTable.Lines(titles,
+        ? BoxTable.Lines(Call.IsLink, titles,
             [.. rows.Select(static row => Array.ConvertAll(row, static cell => TerminalText.Escape(cell)))])
         : rows.Select(static row => string.Join(", ", row));
 
-    /// <summary>Prints a response as JSON if that is selected, and otherwise the lines.</summary>
+    /// <summary>Prints a response in a format for programs if one is selected, and otherwise the lines.</summary>
     public void Print(object response, IEnumerable<string> lines)
     {
-        if (ClientCommand.WantsJson(Call))
-        {
-            Call.Terminal.Output.Write(EtcdctlJson.Format(response) + "\n");
+        if (EtcdctlOutput.TryPrint(Call, response))
             return;
-        }
         foreach (string line in lines)
             PrintLine(line);
     }

@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Text.RegularExpressions;
 using EtcdNet.Host.Client;
+using EtcdNet.Host.Commands.Etcdctl;
 using EtcdNet.Hosting.Client;
 using EtcdNet.Hosting.Configuration.Flags;
 using EtcdNet.Protocol.Etcdserverpb;
@@ -21,16 +22,16 @@ internal static partial class MemberCommands
             A voter counts toward the quorum at once, even before it runs. Prefer --learner, and promote it later.
             """, AddAsync, s_peerUrls, Command.Switch("learner", "Add a member that does not vote.")),
         AdminCall.Define("member promote", "ID", "Makes a learner that has caught up a voter.",
-            static call => call.WriteAsync<MemberPromoteResponse>(
-                "Cluster/MemberPromote", new MemberPromoteRequest { ID = IdOf(call) },
+            static call => call.WriteAsync(
+                EtcdMethods.MemberPromote, new MemberPromoteRequest { ID = IdOf(call) },
                 response => [Changed(IdOf(call), "promoted in", response.Header)])),
         AdminCall.Define("member update", "ID", "Changes the peer URLs of a member.",
-            static call => call.WriteAsync<MemberUpdateResponse>(
-                "Cluster/MemberUpdate", new MemberUpdateRequest { ID = IdOf(call), PeerURLs = { PeerUrlsOf(call) } },
+            static call => call.WriteAsync(
+                EtcdMethods.MemberUpdate, new MemberUpdateRequest { ID = IdOf(call), PeerURLs = { PeerUrlsOf(call) } },
                 response => [Changed(IdOf(call), "updated in", response.Header)]), s_peerUrls),
         AdminCall.Define("member remove", "ID", "Removes a member.",
-            static call => call.WriteAsync<MemberRemoveResponse>(
-                "Cluster/MemberRemove", new MemberRemoveRequest { ID = IdOf(call) },
+            static call => call.WriteAsync(
+                EtcdMethods.MemberRemove, new MemberRemoveRequest { ID = IdOf(call) },
                 response => [Changed(IdOf(call), "removed from", response.Header)])),
         AdminCall.Define("move-leader", "ID", """
             Transfers the leadership to a member.
@@ -38,8 +39,8 @@ internal static partial class MemberCommands
             """, MoveLeaderAsync),
     ];
 
-    private static Task ListAsync(AdminCall call) => call.ReadAsync<MemberListResponse>(
-        "Cluster/MemberList", new MemberListRequest { Linearizable = call.Flags.Text("consistency") == "l" },
+    private static Task ListAsync(AdminCall call) => call.ReadAsync(
+        EtcdMethods.MemberList, new MemberListRequest { Linearizable = call.Flags.Text("consistency") == "l" },
         response => call.Table(
             ["ID", "STATUS", "NAME", "PEER ADDRS", "CLIENT ADDRS", "IS LEARNER"],
             response.Members.Select(static member => new[]
@@ -53,7 +54,7 @@ internal static partial class MemberCommands
     {
         string name = call[0];
         var request = new MemberAddRequest { PeerURLs = { PeerUrlsOf(call) }, IsLearner = call.Flags.Bool("learner") };
-        return call.WriteAsync<MemberAddResponse>("Cluster/MemberAdd", request, response =>
+        return call.WriteAsync(EtcdMethods.MemberAdd, request, response =>
         [
             Changed(response.Member.ID, "added to", response.Header),
             "",
@@ -77,14 +78,14 @@ internal static partial class MemberCommands
         var reasons = new List<string>();
         foreach (EtcdUrl endpoint in call.Options.Endpoints)
         {
-            using var client = new ClusterClient(call.Options with { Endpoints = [endpoint] });
+            using ClusterClient client = call.Client.Fork(endpoint);
             StatusResponse status;
             try
             {
-                status = await client.ReadAsync<StatusResponse>("Maintenance/Status", new StatusRequest())
+                status = await client.ReadAsync(EtcdMethods.Status, new StatusRequest())
                     .ConfigureAwait(false);
             }
-            catch (ClientCallException error)
+            catch (ClientCallException error) when (!call.Call.IsLink)
             {
                 reasons.Add(error.Message);
                 continue;
@@ -94,28 +95,35 @@ internal static partial class MemberCommands
                 reasons.Add($"{endpoint}: {(status.Leader == 0 ? "has no leader" : $"follows {status.Leader:x}")}");
                 continue;
             }
-            await (call with { Client = client }).WriteAsync<MoveLeaderResponse>("Maintenance/MoveLeader", request,
+            await (call with { Client = client }).WriteAsync(EtcdMethods.MoveLeader, request,
                 _ => [$"Leadership transferred from {status.Leader:x} to {request.TargetID:x}"]).ConfigureAwait(false);
             return;
         }
-        throw new IOException($"cannot find the leader among --endpoints:\n  {string.Join("\n  ", reasons)}");
+        string given = string.Join(' ', call.Flags.List("endpoints"));
+        throw call.Call.IsLink
+            ? new ExitException(ExitException.BadArguments, $"no leader endpoint given at [{given}]")
+            : new IOException($"cannot find the leader among --endpoints:\n  {string.Join("\n  ", reasons)}");
     }
 
     private static string Changed(ulong id, string how, ResponseHeader header) =>
         $"Member {id,16:x} {how} cluster {header.ClusterId,16:x}";
 
-    private static ulong IdOf(AdminCall call) =>
-        ulong.TryParse(call[0], NumberStyles.HexNumber, CultureInfo.InvariantCulture, out ulong id) && id != 0
-            ? id
-            : throw CommandArguments.Wrong($"\"{call[0]}\" is not a member ID; 'etcdnet member list' shows the IDs");
+    private static ulong IdOf(AdminCall call)
+    {
+        if (ulong.TryParse(call[0], NumberStyles.HexNumber, CultureInfo.InvariantCulture, out ulong id) && id != 0)
+            return id;
+        string cause = EtcdctlErrors.NotANumber(call[0], "ParseUint");
+        throw call.Call.Wrong($"\"{call[0]}\" is not a member ID; 'etcdnet member list' shows the IDs",
+            call.Call.Name == "move-leader" ? cause : $"bad member ID arg ({cause}), expecting ID in Hex");
+    }
 
     private static IReadOnlyList<string> PeerUrlsOf(AdminCall call)
     {
         IReadOnlyList<string> urls = call.Flags.List(s_peerUrls.Name);
         if (urls.Count == 0)
-            throw CommandArguments.Wrong("--peer-urls is required");
+            throw call.Call.Wrong("--peer-urls is required", "member peer urls not provided");
         return EtcdUrl.TryParseList(urls, out _) is { } error
-            ? throw CommandArguments.Wrong($"--peer-urls: {error}")
+            ? throw call.Call.Wrong($"--peer-urls: {error}", error, 1)
             : urls;
     }
 

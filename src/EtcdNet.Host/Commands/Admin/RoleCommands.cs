@@ -1,3 +1,4 @@
+using EtcdNet.Hosting.Client;
 using EtcdNet.Protocol.Authpb;
 using EtcdNet.Protocol.Etcdserverpb;
 using Google.Protobuf;
@@ -10,11 +11,11 @@ internal static class RoleCommands
 {
     public static IReadOnlyList<Command> All { get; } =
     [
-        AdminCall.Define("role list", "", "Lists the roles.", static call => call.ReadAsync<AuthRoleListResponse>(
-            "Auth/RoleList", new AuthRoleListRequest(), static response => response.Roles)),
+        AdminCall.Define("role list", "", "Lists the roles.", static call => call.ReadAsync(
+            EtcdMethods.RoleList, new AuthRoleListRequest(), static response => response.Roles)),
         AdminCall.Define("role get", "ROLE", "Shows a role's permissions.", static call => GetAsync(call, call[0])),
-        AdminCall.Define("role add", "ROLE", "Adds a role.", static call => call.WriteAsync<AuthRoleAddResponse>(
-            "Auth/RoleAdd", new AuthRoleAddRequest { Name = call[0] }, _ => [$"Role {call[0]} created"])),
+        AdminCall.Define("role add", "ROLE", "Adds a role.", static call => call.WriteAsync(
+            EtcdMethods.RoleAdd, new AuthRoleAddRequest { Name = call[0] }, _ => [$"Role {call[0]} created"])),
         AdminCall.Define("role grant-permission", $"ROLE TYPE {KeyArguments.Words}", """
             Allows a role to access a key or a range.
             TYPE is read, write or readwrite. RANGE_END is exclusive.
@@ -24,13 +25,14 @@ internal static class RoleCommands
             The key or range must be exactly the one that was granted.
             """, RevokeAsync, KeyArguments.Prefix, KeyArguments.FromKey),
         AdminCall.Define("role delete", "ROLE", "Deletes a role.",
-            static call => call.WriteAsync<AuthRoleDeleteResponse>(
-                "Auth/RoleDelete", new AuthRoleDeleteRequest { Role = call[0] }, _ => [$"Role {call[0]} deleted"])),
+            static call => call.WriteAsync(
+                EtcdMethods.RoleDelete, new AuthRoleDeleteRequest { Role = call[0] },
+                _ => [$"Role {call[0]} deleted"])),
     ];
 
     /// <summary>Prints the permissions of a role.</summary>
-    public static Task GetAsync(AdminCall call, string name) => call.ReadAsync<AuthRoleGetResponse>(
-        "Auth/RoleGet", new AuthRoleGetRequest { Role = name }, role =>
+    public static Task GetAsync(AdminCall call, string name) => call.ReadAsync(
+        EtcdMethods.RoleGet, new AuthRoleGetRequest { Role = name }, role =>
         [
             $"Role {name}",
             "KV Read:", .. role.Perm.Where(static one => one.PermType != Access.Write).Select(Describe),
@@ -45,15 +47,16 @@ internal static class RoleCommands
             "READ" => Access.Read,
             "WRITE" => Access.Write,
             "READWRITE" => Access.Readwrite,
-            _ => throw CommandArguments.Wrong($"TYPE must be read, write or readwrite, not \"{call[1]}\""),
+            _ => throw call.Call.Wrong(
+                $"TYPE must be read, write or readwrite, not \"{call[1]}\"", $"invalid permission type: {call[1]}"),
         };
         if (key.IsEmpty)
             throw CommandArguments.Wrong("KEY is empty; add --prefix if you mean all keys");
         var permission = new Permission { PermType = type, Key = key, RangeEnd = end };
-        var before = await call.Client.ReadAsync<AuthRoleGetResponse>(
-            "Auth/RoleGet", new AuthRoleGetRequest { Role = call[0] }).ConfigureAwait(false);
-        await call.WriteAsync<AuthRoleGrantPermissionResponse>(
-            "Auth/RoleGrantPermission", new AuthRoleGrantPermissionRequest { Name = call[0], Perm = permission },
+        var before = await call.Client.ReadAsync(
+            EtcdMethods.RoleGet, new AuthRoleGetRequest { Role = call[0] }).ConfigureAwait(false);
+        await call.WriteAsync(
+            EtcdMethods.RoleGrantPermission, new AuthRoleGrantPermissionRequest { Name = call[0], Perm = permission },
             _ => [$"Role {call[0]} updated"]).ConfigureAwait(false);
         // Like etcd, the server replaces only the first permission with this start key.
         if (type != Access.Readwrite
@@ -68,8 +71,8 @@ internal static class RoleCommands
     {
         (ByteString key, ByteString end) = KeyArguments.Range(call.Call, first: 1);
         string what = end.IsEmpty ? $"key {call[1]}" : $"range {RangeText(call[1], end)}";
-        return call.WriteAsync<AuthRoleRevokePermissionResponse>(
-            "Auth/RoleRevokePermission",
+        return call.WriteAsync(
+            EtcdMethods.RoleRevokePermission,
             new AuthRoleRevokePermissionRequest { Role = call[0], Key = key, RangeEnd = end },
             _ => [$"Permission of {what} is revoked from role {call[0]}"]);
     }

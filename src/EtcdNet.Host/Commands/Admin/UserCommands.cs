@@ -2,6 +2,7 @@ using EtcdNet.Hosting.Client;
 using EtcdNet.Hosting.Configuration.Flags;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.StateMachine.Errors;
+using static EtcdNet.Host.Commands.Admin.AdminCall;
 
 namespace EtcdNet.Host.Commands.Admin;
 
@@ -16,7 +17,7 @@ internal static class UserCommands
     public static IReadOnlyList<Command> All { get; } =
     [
         AdminCall.Define("auth status", "", "Shows whether authentication is enabled.",
-            static call => call.ReadAsync<AuthStatusResponse>("Auth/AuthStatus", new AuthStatusRequest(),
+            static call => call.ReadAsync(EtcdMethods.AuthStatus, new AuthStatusRequest(),
                 static status =>
                 [
                     $"Authentication Status: {(status.Enabled ? "true" : "false")}",
@@ -27,10 +28,10 @@ internal static class UserCommands
             The user root must exist. It receives the root role if it does not have it.
             """, EnableAsync),
         AdminCall.Define("auth disable", "", "Disables authentication.",
-            static call => call.WriteAsync<AuthDisableResponse>(
-                "Auth/AuthDisable", new AuthDisableRequest(), static _ => ["Authentication Disabled"])),
-        AdminCall.Define("user list", "", "Lists the users.", static call => call.ReadAsync<AuthUserListResponse>(
-            "Auth/UserList", new AuthUserListRequest(), static response => response.Users)),
+            static call => call.WriteAsync(
+                EtcdMethods.AuthDisable, new AuthDisableRequest(), static _ => ["Authentication Disabled"])),
+        AdminCall.Define("user list", "", "Lists the users.", static call => call.ReadAsync(
+            EtcdMethods.UserList, new AuthUserListRequest(), static response => response.Users)),
         AdminCall.Define("user get", "USER", "Shows the roles of a user.", GetAsync,
             Command.Switch("detail", "Also show the permissions of each role.")),
         AdminCall.Define("user add", "USER", """
@@ -39,42 +40,43 @@ internal static class UserCommands
             """, AddAsync, s_interactive, Command.Flag("new-user-password", FlagKind.Text, "", "The user's password."),
             Command.Switch("no-password", "Add a user that can authenticate only with a client certificate.")),
         AdminCall.Define("user passwd", "USER", "Changes the password of a user.",
-            static call => call.WriteAsync<AuthUserChangePasswordResponse>(
-                "Auth/UserChangePassword",
+            static call => call.WriteAsync(
+                EtcdMethods.UserChangePassword,
                 new AuthUserChangePasswordRequest { Name = call[0], Password = NewPassword(call, given: null) },
                 static _ => ["Password updated"]), s_interactive),
         AdminCall.Define("user grant-role", "USER ROLE", "Grants a role to a user.",
-            static call => call.WriteAsync<AuthUserGrantRoleResponse>(
-                "Auth/UserGrantRole", new AuthUserGrantRoleRequest { User = call[0], Role = call[1] },
+            static call => call.WriteAsync(
+                EtcdMethods.UserGrantRole, new AuthUserGrantRoleRequest { User = call[0], Role = call[1] },
                 _ => [$"Role {call[1]} is granted to user {call[0]}"])),
         AdminCall.Define("user revoke-role", "USER ROLE", "Revokes a role from a user.",
-            static call => call.WriteAsync<AuthUserRevokeRoleResponse>(
-                "Auth/UserRevokeRole", new AuthUserRevokeRoleRequest { Name = call[0], Role = call[1] },
+            static call => call.WriteAsync(
+                EtcdMethods.UserRevokeRole, new AuthUserRevokeRoleRequest { Name = call[0], Role = call[1] },
                 _ => [$"Role {call[1]} is revoked from user {call[0]}"])),
         AdminCall.Define("user delete", "USER", "Deletes a user.",
-            static call => call.WriteAsync<AuthUserDeleteResponse>(
-                "Auth/UserDelete", new AuthUserDeleteRequest { Name = call[0] }, _ => [$"User {call[0]} deleted"])),
+            static call => call.WriteAsync(
+                EtcdMethods.UserDelete, new AuthUserDeleteRequest { Name = call[0] },
+                _ => [$"User {call[0]} deleted"])),
     ];
 
     private static async Task EnableAsync(AdminCall call)
     {
-        Task Enable() => call.WriteAsync<AuthEnableResponse>(
-            "Auth/AuthEnable", new AuthEnableRequest(), static _ => ["Authentication Enabled"]);
+        Task Enable() => call.WriteAsync(
+            EtcdMethods.AuthEnable, new AuthEnableRequest(), static _ => ["Authentication Enabled"]);
 
         if (!await FailsWithAsync(Enable(), EtcdError.RootRoleNotExist).ConfigureAwait(false))
             return;
-        Task added = call.Client.WriteAsync<AuthRoleAddResponse>(
-            "Auth/RoleAdd", new AuthRoleAddRequest { Name = Root });
+        Task added = call.Client.WriteAsync(
+            EtcdMethods.RoleAdd, new AuthRoleAddRequest { Name = Root });
         await FailsWithAsync(added, EtcdError.RoleAlreadyExist).ConfigureAwait(false);
-        await call.Client.WriteAsync<AuthUserGrantRoleResponse>(
-            "Auth/UserGrantRole", new AuthUserGrantRoleRequest { User = Root, Role = Root }).ConfigureAwait(false);
+        await call.Client.WriteAsync(
+            EtcdMethods.UserGrantRole, new AuthUserGrantRoleRequest { User = Root, Role = Root }).ConfigureAwait(false);
         await Enable().ConfigureAwait(false);
     }
 
     private static async Task GetAsync(AdminCall call)
     {
-        var user = await call.Client.ReadAsync<AuthUserGetResponse>(
-            "Auth/UserGet", new AuthUserGetRequest { Name = call[0] }).ConfigureAwait(false);
+        var user = await call.Client.ReadAsync(
+            EtcdMethods.UserGet, new AuthUserGetRequest { Name = call[0] }).ConfigureAwait(false);
         if (!call.Flags.Bool("detail"))
         {
             call.Print(user, [$"User: {call[0]}", string.Join(' ', user.Roles.Prepend("Roles:"))]);
@@ -100,40 +102,28 @@ internal static class UserCommands
             (name, password) = (before, after);
         if (noPassword && password is not null)
             throw CommandArguments.Wrong("--no-password cannot be combined with --new-user-password");
+        if (name.Length == 0)
+            throw call.Call.Wrong("the user name is empty", "empty user name is not allowed");
         var request = new AuthUserAddRequest
         {
-            Name = name.Length > 0 ? name : throw CommandArguments.Wrong("the user name is empty"),
+            Name = name,
             Password = noPassword ? "" : NewPassword(call, password),
             Options = new() { NoPassword = noPassword },
         };
-        return call.WriteAsync<AuthUserAddResponse>("Auth/UserAdd", request, _ => [$"User {name} created"]);
+        return call.WriteAsync(EtcdMethods.UserAdd, request, _ => [$"User {name} created"]);
     }
 
     private static string NewPassword(AdminCall call, string? given)
     {
         string password = given ?? PasswordPrompt.Ask(call.Call.Terminal, "New password: ");
         // An empty password usually means that a variable is unset, and clients cannot log in with it.
-        if (password.Length == 0)
-            throw CommandArguments.Wrong("the new password is empty");
+        if (password.Length == 0 && !(call.Call.IsLink && (given is not null || !call.Flags.Bool(s_interactive.Name))))
+            throw call.Call.Wrong("the new password is empty", "empty password");
         if (password.Contains('\uFFFD', StringComparison.Ordinal) || password.Contains('\0', StringComparison.Ordinal))
             throw CommandArguments.Wrong("the new password is not UTF-8 text");
         if (given is null && !Console.IsInputRedirected && call.Flags.Bool(s_interactive.Name)
             && PasswordPrompt.Ask(call.Call.Terminal, "Repeat the new password: ") != password)
             throw new IOException("the passwords differ; nothing was changed");
         return password;
-    }
-
-    /// <summary>Returns true if a call fails with the expected error, and false if it succeeds.</summary>
-    private static async Task<bool> FailsWithAsync(Task call, EtcdError expected)
-    {
-        try
-        {
-            await call.ConfigureAwait(false);
-            return false;
-        }
-        catch (ClientCallException error) when (error.Message.Contains(expected.Message, StringComparison.Ordinal))
-        {
-            return true;
-        }
     }
 }

@@ -44,4 +44,7 @@ public record ClientOptions
 
     /// <summary>Password of the user.</summary>
     public required string Password { get; init; }
+
+    /// <summary>Whether the client logs in with a user and a password.</summary>
+    internal bool LogsIn => User.Length > 0 && Password.Length > 0;
 }
