@@ -89,7 +89,8 @@ public sealed class ClientFailoverTests
         });
         var values = new FlagValues(PutCommand.Definition.FlagsByName);
         var words = CommandArguments.Read(PutCommand.Definition, ["k", "v", .. FlagsOf(members)], values)!;
-        var terminal = new CommandTerminal(new Dictionary<string, string>(), TextReader.Null, TextWriter.Null, TextWriter.Null);
+        var terminal =
+            new CommandTerminal(new Dictionary<string, string>(), TextReader.Null, TextWriter.Null, TextWriter.Null);
         await Assert.ThrowsAsync<ClientCallException>(
             () => CommandRunner.ExecuteAsync(PutCommand.Definition, new(words, values, terminal) { IsLink = true }));
         Assert.Equal(expected, calls);

@@ -52,7 +52,8 @@ public sealed class TxnInputTests
     private static TxnRequest Read(byte[] input)
     {
         using var stream = new MemoryStream(input);
-        var terminal = new CommandTerminal(new Dictionary<string, string>(), TextReader.Null, TextWriter.Null, TextWriter.Null);
+        var terminal =
+            new CommandTerminal(new Dictionary<string, string>(), TextReader.Null, TextWriter.Null, TextWriter.Null);
         var flags = new FlagValues(TxnCommand.Definition.FlagsByName);
         return TxnCommand.Read(new CommandCall([], flags, terminal with { RawInput = stream }));
     }
