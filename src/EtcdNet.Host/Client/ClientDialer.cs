@@ -14,10 +14,9 @@ internal static class ClientDialer
 
     /// <summary>Returns an authenticated connection to the first endpoint that responds.</summary>
     /// <exception cref="ClientCallException">No endpoint responds, or the credentials are rejected.</exception>
-    /// <exception cref="ConfigurationException">A TLS file is unusable.</exception>
-    public static async Task<ClientConnection> ConnectAsync(ClientOptions options, CancellationToken cancellation)
+    public static async Task<ClientConnection> ConnectAsync(
+        ClientOptions options, SslClientAuthenticationOptions tls, CancellationToken cancellation)
     {
-        SslClientAuthenticationOptions tls = ClientTls.Load(options);
         var failures = new List<string>();
         RpcException? last = null;
         for (int i = 0; i < options.Endpoints.Count; i++)

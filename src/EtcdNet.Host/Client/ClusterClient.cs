@@ -1,5 +1,7 @@
 using System.Diagnostics;
+using System.Net.Security;
 using EtcdNet.Hosting.Client;
+using EtcdNet.Hosting.Common;
 using EtcdNet.Hosting.Configuration.Options;
 using EtcdNet.Memory;
 using EtcdNet.Server.Consensus;
@@ -31,6 +33,7 @@ internal sealed class ClusterClient(ClientOptions options) : IDisposable
     // In the order of preference. An endpoint that fails moves to the end.
     private readonly List<EtcdUrl> _endpoints = [.. options.Endpoints];
     private ClientConnection? _connection;
+    private SslClientAuthenticationOptions? _tls;
 
     /// <summary>The <see cref="WaitForLimits"/> of commands that send many requests.</summary>
     public static TimeSpan BulkWait { get; } = TimeSpan.FromSeconds(45);
@@ -60,9 +63,25 @@ internal sealed class ClusterClient(ClientOptions options) : IDisposable
     public ClusterClient Fork(EtcdUrl? only = null) =>
         new(options with { Endpoints = only is null ? [.. _endpoints] : [only] })
         {
+            _tls = _tls ?? LoadTls(),
             WaitForLimits = WaitForLimits,
             WaitForMembers = WaitForMembers,
         };
+
+    /// <summary>Reads the TLS files, which may have been renewed since the last connection.</summary>
+    /// <exception cref="ConfigurationException">A file has never been usable.</exception>
+    public SslClientAuthenticationOptions LoadTls()
+    {
+        try
+        {
+            return _tls = ClientTls.Load(options);
+        }
+        catch (ConfigurationException) when (_tls is not null)
+        {
+            // A file is being replaced, was temporary, or is a pipe.
+            return _tls;
+        }
+    }
 
     /// <summary>Makes a call that is safe to repeat.</summary>
     public Task<TResponse> ReadAsync<TRequest, TResponse>(
@@ -126,7 +145,8 @@ internal sealed class ClusterClient(ClientOptions options) : IDisposable
         for (int repeats = 0; ;)
         {
             bool isReused = _connection is not null;
-            _connection ??= await ClientDialer.ConnectAsync(options with { Endpoints = untried }, cancellation)
+            _connection ??= await ClientDialer.ConnectAsync(options with { Endpoints = untried }, LoadTls(),
+                cancellation)
                 .ConfigureAwait(false);
             _connection.Headers = Token ?? _connection.Headers;
             EtcdUrl endpoint = _connection.Endpoint;

@@ -12,13 +12,15 @@ internal sealed class LeaseKeeper(ClusterClient client, long id)
     private const double IntervalSecondsMax = 3600;
 
     private static readonly TimeSpan s_retryDelay = TimeSpan.FromMilliseconds(500);
+    private static readonly TimeSpan s_reconnectTime = TimeSpan.FromSeconds(2);
 
     private volatile Confirmation _last = new(0, Stopwatch.GetTimestamp());
 
     /// <summary>How long the lease lasts at least, unless it is revoked. Any thread can read this.</summary>
     public TimeSpan Remaining => _last.Remaining;
 
-    private TimeSpan Interval => TimeSpan.FromSeconds(Math.Min(_last.Ttl / 3.0, IntervalSecondsMax));
+    /// <summary>The time between renewals.</summary>
+    public TimeSpan Interval => TimeSpan.FromSeconds(Math.Min(_last.Ttl / 3.0, IntervalSecondsMax));
 
     /// <summary>Records the TTL in the response to a request that was sent at the timestamp.</summary>
     public void Confirm(long ttl, long sentAt) => _last = new(ttl, sentAt);
@@ -54,8 +56,9 @@ internal sealed class LeaseKeeper(ClusterClient client, long id)
     private async Task<LeaseKeepAliveResponse> RenewAsync(ClientConnection member, CancellationToken cancellation)
     {
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-        // A member that stops responding must leave time to try another one.
-        if (_last.Ttl > 0 && client.Options.Endpoints.Count > 1)
+        // A member that stops responding must leave time to try another one. A single endpoint may be a load
+        // balancer, so it gets one new connection if the lease leaves enough time for that.
+        if (client.Options.Endpoints.Count > 1 ? _last.Ttl > 0 : Remaining > Interval + s_reconnectTime)
             limit.CancelAfter(Interval);
         long sentAt = Stopwatch.GetTimestamp();
         LeaseKeepAliveResponse lease = await member

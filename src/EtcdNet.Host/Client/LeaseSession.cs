@@ -42,10 +42,10 @@ internal sealed class LeaseSession : IAsyncDisposable
             return new LeaseSession(client, lease, sentAt, warn);
         }, cancellation);
 
-    /// <summary>Waits until the lease is known to be valid, which after an outage takes a renewal.</summary>
+    /// <summary>Waits until the lease is known to last for a while, which after an outage takes a renewal.</summary>
     public async Task ConfirmAsync(CancellationToken cancellation)
     {
-        while (_keeper.Remaining <= TimeSpan.Zero)
+        while (_keeper.Remaining <= _keeper.Interval)
             await Task.Delay(s_pollInterval, cancellation).ConfigureAwait(false);
         cancellation.ThrowIfCancellationRequested();
     }
@@ -65,7 +65,7 @@ internal sealed class LeaseSession : IAsyncDisposable
     public async ValueTask DisposeAsync()
     {
         await _ended.CancelAsync().ConfigureAwait(false);
-        await _renewing.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await _renewing.ConfigureAwait(false);
         _ended.Dispose();
         if (_keeper.Remaining <= TimeSpan.Zero)
             return;
@@ -84,8 +84,28 @@ internal sealed class LeaseSession : IAsyncDisposable
     // Renewals continue through any outage, because a new leader extends all leases.
     private async Task RenewAsync(ClusterClient renewals)
     {
-        using (renewals)
-            await _keeper.RunAsync(static _ => true, static _ => true, Ended).ConfigureAwait(false);
-        await _ended.CancelAsync().ConfigureAwait(false);
+        bool isFailing = false;
+        try
+        {
+            renewals.WaitForMembers = TimeSpan.Zero;
+            await _keeper.RunAsync(_ => Note(null), Note, Ended).ConfigureAwait(false);
+        }
+        catch (OperationCanceledException)
+        {
+            // The session is being disposed.
+        }
+        finally
+        {
+            renewals.Dispose();
+            await _ended.CancelAsync().ConfigureAwait(false);
+        }
+
+        bool Note(ClientCallException? error)
+        {
+            if (error is not null && !isFailing)
+                _warn($"cannot renew the lease: {error.Message}");
+            isFailing = error is not null;
+            return true;
+        }
     }
 }

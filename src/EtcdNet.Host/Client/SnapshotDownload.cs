@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using System.Net.Security;
 using EtcdNet.Hosting.Client;
 using EtcdNet.Hosting.Configuration.Options;
 using EtcdNet.Hosting.Logging;
@@ -28,6 +29,9 @@ internal sealed class SnapshotDownload(EtcdUrl endpoint, ClientOptions options, 
 
     /// <summary>Receives the progress; may be null.</summary>
     public ProgressMeter? Progress { get; init; }
+
+    /// <summary>The TLS settings, if the caller has already read the files.</summary>
+    public SslClientAuthenticationOptions? Tls { get; init; }
 
     /// <summary>Whether to compress the snapshot with gzip.</summary>
     public bool Compress { get; init; }
@@ -108,7 +112,7 @@ internal sealed class SnapshotDownload(EtcdUrl endpoint, ClientOptions options, 
         (long bytes, string version) = (0, "");
         try
         {
-            using var connection = new ClientConnection(endpoint, options, ClientTls.Load(options));
+            using var connection = new ClientConnection(endpoint, options, Tls ?? ClientTls.Load(options));
             await connection.AuthenticateAsync(CancellationToken.None).ConfigureAwait(false);
             log.With(("endpoint", endpoint.Text)).Information("fetching snapshot");
             using AsyncServerStreamingCall<SnapshotResponse> call = connection.Calls.AsyncServerStreamingCall(

@@ -55,7 +55,7 @@ internal static class ClientCommand
             flags.Where(flag => Array.Exists(connection, other => other.Name == flag.Name)),
             log.Logger.ForContext(typeof(ClientCommand)));
         if (call.IsLink)
-            ToolLink.AdjustTls(call.Flags);
+            ToolLink.AdjustConnection(call);
         ClientOptions options = new ClientReader(call.Flags, "").Read("command-timeout");
         if (!namesEndpoints && call.Flags.Text("discovery-srv").Length > 0)
             return await DiscoverAsync(options, call, log.Logger.ForContext<EndpointDiscovery>()).ConfigureAwait(false);

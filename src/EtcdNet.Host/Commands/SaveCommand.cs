@@ -47,16 +47,14 @@ internal static class SaveCommand
                 + $"[{string.Join(' ', options.Endpoints)}]";
             throw call.Wrong(message, message, ExitException.Interrupted);
         }
-        options = ClientCommand.WithPassword(options, call);
+        using ClusterClient client = ClientCommand.CreateClient(call, ClientCommand.WithPassword(options, call));
+        // Wait for the member, as etcdctl does. The transfer itself cannot be repeated.
         if (call.IsLink)
-        {
-            // Wait for the member, as etcdctl does. The transfer itself cannot be repeated.
-            using ClusterClient client = ClientCommand.CreateClient(call, options);
             await client.RunAsync(Task.FromResult).ConfigureAwait(false);
-        }
         DateTime? deadline = call.Flags.IsGiven("command-timeout") ? DateTime.UtcNow + options.RequestTimeout : null;
-        var download = new SnapshotDownload(endpoint, options, log)
+        var download = new SnapshotDownload(endpoint, client.Options, log)
         {
+            Tls = client.LoadTls(),
             Progress = progress,
             Compress = call.Flags.Bool("compress"),
         };

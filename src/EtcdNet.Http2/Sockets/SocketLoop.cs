@@ -1,6 +1,5 @@
 using System.Collections.Concurrent;
 using System.ComponentModel;
-using System.Diagnostics;
 using System.Diagnostics.CodeAnalysis;
 using EtcdNet.Memory;
 
@@ -44,6 +43,7 @@ internal sealed class SocketLoop : IDisposable
 
     private readonly string _name;
     private readonly Action<Exception>? _onError;
+    private readonly TimeProvider _time;
     private readonly Epoll _epoll = new();
     private readonly ConcurrentDictionary<long, SocketConnection> _connections = new();
     private readonly object _gate = new();
@@ -67,9 +67,10 @@ internal sealed class SocketLoop : IDisposable
 
     /// <param name="name">The name of the loop's threads.</param>
     /// <param name="onError">Receives the exceptions that close a connection. It must not throw.</param>
-    public SocketLoop(string name, Action<Exception>? onError = null)
+    /// <param name="time">The clock that measures delays; null for the system's.</param>
+    public SocketLoop(string name, Action<Exception>? onError = null, TimeProvider? time = null)
     {
-        (_name, _onError) = (name, onError);
+        (_name, _onError, _time) = (name, onError, time ?? TimeProvider.System);
         _queues = new LoopQueues(Post, PostLast);
         lock (_gate)
         {
@@ -122,7 +123,7 @@ internal sealed class SocketLoop : IDisposable
         {
             if (!_isClosed)
             {
-                queue.Enqueue((work, Stopwatch.GetTimestamp()));
+                queue.Enqueue((work, _time.GetTimestamp()));
                 if (_isAwaited && !_isCalled)
                 {
                     _isCalled = true;
@@ -247,7 +248,7 @@ internal sealed class SocketLoop : IDisposable
     private bool TryTakePosted([NotNullWhen(true)] out IThreadPoolWorkItem? work)
     {
         bool isLate = _postedLast.TryPeek(out (IThreadPoolWorkItem Work, long At) next)
-            && Stopwatch.GetElapsedTime(next.At) > (_hasBacklog ? s_lastMaxWhenBehind : s_lastMax);
+            && _time.GetElapsedTime(next.At) > (_hasBacklog ? s_lastMaxWhenBehind : s_lastMax);
         bool isTaken = (!isLate && _posted.TryDequeue(out next)) || ((isLate || _isAllRead || _isAwaited) && _postedLast.TryDequeue(out next));
         work = isTaken ? next.Work : null;
         return isTaken;
@@ -262,7 +263,8 @@ internal sealed class SocketLoop : IDisposable
         Monitor.Enter(_gate);
         _isAllRead = count == 0;
         _hasBacklog = count == Epoll.ResultsMax && _resultCount == Epoll.ResultsMax;
-        (_isAwaited, _isCalled, _resultsTaken, _resultCount, _resultsAt) = (false, false, 0, count, Stopwatch.GetTimestamp());
+        (_isAwaited, _isCalled, _resultsTaken, _resultCount, _resultsAt) =
+            (false, false, 0, count, _time.GetTimestamp());
     }
 
     /// <summary>
@@ -280,8 +282,8 @@ internal sealed class SocketLoop : IDisposable
             bool isWoken =
                 Monitor.Wait(_gate, !watches ? Timeout.InfiniteTimeSpan : _isIdle ? s_idle : s_watchdogInterval);
             _isWatched &= !watches;
-            // A thread that is woken constantly must still run the watchdog check.
-            bool isTimeToLook = !isWoken || Stopwatch.GetElapsedTime(_lastCheckAt) > s_watchdogInterval;
+            // A thread that is woken constantly must still run the watchdog check. A timeout can be slightly early.
+            bool isTimeToLook = _time.GetElapsedTime(_lastCheckAt) > s_watchdogInterval / (isWoken ? 1 : 2);
             isNeeded = isTimeToLook && (AreThreadsStalled() || (_activeThreads < s_activeThreadsMax && AreBehind()));
         }
         _isIdle = false;
@@ -295,12 +297,12 @@ internal sealed class SocketLoop : IDisposable
 
     /// <summary>Whether an event or work item has waited too long.</summary>
     private bool AreBehind() =>
-        (_resultsTaken < _resultCount && Stopwatch.GetElapsedTime(_resultsAt) > s_watchdogInterval)
+        (_resultsTaken < _resultCount && _time.GetElapsedTime(_resultsAt) > s_watchdogInterval)
         || IsLate(_posted) || IsLate(_postedLast);
 
-    private static bool IsLate(Queue<(IThreadPoolWorkItem Work, long At)> queue) =>
+    private bool IsLate(Queue<(IThreadPoolWorkItem Work, long At)> queue) =>
         queue.TryPeek(out (IThreadPoolWorkItem Work, long At) next)
-            && Stopwatch.GetElapsedTime(next.At) > s_watchdogInterval;
+            && _time.GetElapsedTime(next.At) > s_watchdogInterval;
 
     /// <summary>
     /// Moves the work of stalled threads to the thread pool. Returns true if a thread is stalled and no other thread is
@@ -309,7 +311,7 @@ internal sealed class SocketLoop : IDisposable
     private bool AreThreadsStalled()
     {
         bool areHeldUp = false;
-        _lastCheckAt = Stopwatch.GetTimestamp();
+        _lastCheckAt = _time.GetTimestamp();
         (_isIdle, _activeThreads) = (true, 0);
         foreach (LoopThread thread in _threads)
         {

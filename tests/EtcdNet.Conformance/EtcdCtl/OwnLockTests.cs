@@ -35,6 +35,11 @@ public sealed class OwnLockTests
         await ResignAsync(observer);
         Assert.Equal("0\n", await CountAsync());
 
+        // A pipe can be read only once, but this command connects several times.
+        CommandResult piped = await Command.RunAsync("bash",
+            ["-c", "\"$0\" \"$@\" --cacert <(cat \"$2\") endpoint status", etcdnet, .. flags], limit: s_limit);
+        Assert.Equal(2, piped.Lines.Length);
+
         async Task<string> CountAsync() =>
             (await Command.RunAsync(etcdnet, [.. flags, "get", "e/", "--prefix", "--count-only"])).Output;
 
@@ -84,7 +89,7 @@ public sealed class OwnLockTests
 
         await using Command holder = Command.Start(shell.At("etcdnet"), ["lock", "l", "--ttl=5"], shell.Variables);
         await holder.ReadLineAsync(s_limit);
-        server.Freeze();
+        await server.FreezeAsync();
         CommandResult expired = await holder.FinishAsync(s_limit);
         server.Thaw();
         Assert.Equal(1, expired.ExitCode);

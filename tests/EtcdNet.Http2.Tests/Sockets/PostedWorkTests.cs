@@ -8,22 +8,11 @@ namespace EtcdNet.Http2.Tests.Sockets;
 [Collection(nameof(RunsAlone))]
 public sealed class PostedWorkTests
 {
-    private const int TriesMax = 50;
     private static readonly TimeSpan s_limit = TimeSpan.FromSeconds(30);
 
-    /// <summary>
-    /// On a busy machine, work is sometimes delayed enough to add threads, so the test uses the best of several
-    /// attempts.
-    /// </summary>
     [Fact]
-    public async Task Work_that_never_runs_out_needs_no_more_threads_while_none_of_it_waits_for_long()
-    {
-        int fewest = int.MaxValue;
-        for (int i = 0; i < TriesMax && fewest > 3; i++)
-            fewest = Math.Min(fewest, await MostThreadsAsync($"posts-{i}"));
-
-        Assert.InRange(fewest, 1, 3);
-    }
+    public async Task Work_that_never_runs_out_needs_no_more_threads_while_none_of_it_waits_for_long() =>
+        Assert.InRange(await MostThreadsAsync("posts"), 1, 2);
 
     /// <summary>Each item is awaited before the next is posted, which exposes a lost wake-up.</summary>
     [Fact]
@@ -55,15 +44,9 @@ public sealed class PostedWorkTests
         Assert.Equal(0, late);
     }
 
-    /// <summary>The item may run early if the machine stalls, so the test retries.</summary>
     [Fact]
-    public void What_is_posted_for_the_end_waits_for_all_else()
-    {
-        string order = "";
-        for (int i = 0; i < TriesMax && order != "abcd!"; i++)
-            order = Order(new SocketLoop("last"));
-        Assert.Equal("abcd!", order);
-    }
+    public void What_is_posted_for_the_end_waits_for_all_else() =>
+        Assert.Equal("abcd!", Order(new SocketLoop("last", time: new WorkClock())));
 
     [Fact]
     public async Task Work_that_never_runs_out_does_not_keep_what_is_posted_for_the_end()
@@ -123,8 +106,9 @@ public sealed class PostedWorkTests
 
     private static async Task<int> MostThreadsAsync(string name)
     {
-        using var loop = new SocketLoop(name);
-        Endless[] items = [.. Enumerable.Range(0, 30).Select(_ => new Endless(loop))];
+        var clock = new WorkClock();
+        using var loop = new SocketLoop(name, time: clock);
+        Endless[] items = [.. Enumerable.Range(0, 30).Select(_ => new Endless(loop, clock))];
         foreach (Endless item in items)
             loop.Post(item);
         int most = 0;
@@ -140,8 +124,20 @@ public sealed class PostedWorkTests
         return most;
     }
 
+    /// <summary>A clock that only work advances, so that a busy machine does not look like a stall.</summary>
+    private sealed class WorkClock : TimeProvider
+    {
+        private long _ticks;
+
+        public override long TimestampFrequency => TimeSpan.TicksPerSecond;
+
+        public override long GetTimestamp() => Volatile.Read(ref _ticks);
+
+        public void Advance(TimeSpan time) => Interlocked.Add(ref _ticks, time.Ticks);
+    }
+
     /// <summary>A work item that runs for a few microseconds and posts itself again.</summary>
-    private sealed class Endless(SocketLoop loop) : IThreadPoolWorkItem
+    private sealed class Endless(SocketLoop loop, WorkClock? clock = null) : IThreadPoolWorkItem
     {
         private int _turns;
         private volatile bool _isOver;
@@ -157,6 +153,7 @@ public sealed class PostedWorkTests
         {
             for (long begin = Stopwatch.GetTimestamp(); Stopwatch.GetElapsedTime(begin) < TimeSpan.FromMicroseconds(10);)
                 Thread.SpinWait(5);
+            clock?.Advance(TimeSpan.FromMicroseconds(10));
             Interlocked.Increment(ref _turns);
             if (!_isOver)
                 loop.Post(this);

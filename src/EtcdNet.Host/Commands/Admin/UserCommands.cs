@@ -96,7 +96,7 @@ internal static class UserCommands
     {
         bool noPassword = call.Flags.Bool("no-password");
         (string name, string? password) = (call[0], null);
-        if (call.Flags.IsGiven("new-user-password"))
+        if (call.Call.IsLink ? call.Flags.Text("new-user-password") != "" : call.Flags.IsGiven("new-user-password"))
             password = call.Flags.Text("new-user-password");
         else if (!noPassword && name.Split(':', 2) is [var before, var after])
             (name, password) = (before, after);

@@ -36,16 +36,15 @@ internal static class EtcdctlOutput
         else
         {
             bool isText = format == "simple" || (format == "table" && response is MemberListResponse or not IMessage);
-            return isText || (!call.IsLink && format != "protobuf") ? false : throw Unsupported(call);
+            return isText || !call.IsLink ? false : throw Unsupported(call);
         }
         Write(call, output.GetBuffer().AsSpan(0, (int)output.Length));
         return true;
     }
 
     /// <summary>Returns the error for a format that a command lacks.</summary>
-    public static Exception Unsupported(CommandCall call) => call.Wrong(
-        $"{call.Name} has no {call.Flags.Text("write-out")} format",
-        $"{call.Flags.Text("write-out")} not supported as output format", ExitException.BadFeature);
+    public static ExitException Unsupported(CommandCall call) =>
+        new(ExitException.BadFeature, $"{call.Flags.Text("write-out")} not supported as output format");
 
     /// <summary>Writes to standard output. A terminal gets text, because its encoding may not be UTF-8.</summary>
     public static void Write(CommandCall call, ReadOnlySpan<byte> bytes)

@@ -1,3 +1,4 @@
+using System.Text.RegularExpressions;
 using EtcdNet.Hosting.Client;
 using EtcdNet.Hosting.Common;
 using EtcdNet.Hosting.Configuration.Flags;
@@ -10,7 +11,7 @@ using Serilog.Events;
 namespace EtcdNet.Host.Commands.Etcdctl;
 
 /// <summary>Runs the commands as etcdctl or etcdutl 3.5 when the executable is called by that name.</summary>
-internal static class ToolLink
+internal static partial class ToolLink
 {
     private const string Version = "3.5.30";
 
@@ -70,16 +71,29 @@ internal static class ToolLink
     {
         _ when options.LogsIn => options.DialTimeout > TimeSpan.Zero ? options.DialTimeout : TimeSpan.MaxValue,
         ["elect" or "lock" or "role" or "txn" or "user" or "watch", ..] => TimeSpan.MaxValue,
-        ["lease", "list" or "timetolive" or "keep-alive"] => TimeSpan.MaxValue,
+        ["lease", "list" or "timetolive"] => TimeSpan.MaxValue,
+        ["lease", "keep-alive"] when call.Flags.Bool("once") => TimeSpan.MaxValue,
         ["snapshot", _] when !call.Flags.IsGiven("command-timeout") => TimeSpan.MaxValue,
         _ => options.RequestTimeout,
     };
 
-    /// <summary>In etcdctl 3.5, skipping the verification does not by itself enable TLS.</summary>
-    public static void AdjustTls(FlagValues flags)
+    /// <summary>Gives the connection flags the meaning that they have in etcdctl 3.5.</summary>
+    public static void AdjustConnection(CommandCall call)
     {
+        FlagValues flags = call.Flags;
+        if (Array.Find(["cert", "key", "cacert"], name => flags.IsGiven(name) && flags.Text(name) is "") is { } empty)
+            throw new ExitException(ExitException.BadArguments, $"empty string is passed to --{empty} option");
+        // Skipping the verification does not enable TLS, but the scheme of the first endpoint does.
         if (flags.Bool("insecure-transport") && flags.Text("cert") + flags.Text("cacert") is "")
             flags.Take("insecure-skip-tls-verify");
+        if (flags.List("endpoints") is [var url, ..] && url.StartsWith("https:", StringComparison.OrdinalIgnoreCase))
+            flags.Set(flags.Find("insecure-transport")!, "false");
+        // kubeadm's probes put IPv4 addresses in brackets.
+        if (flags.IsGiven("endpoints"))
+            flags.Set(flags.Find("endpoints")!, BracketedHost().Replace(flags.Text("endpoints"), "$1"));
+        // These requests have no timeout.
+        if (call.Name.Split(' ')[0] is "txn" or "user" or "role")
+            flags.Set(flags.Find("command-timeout")!, "24h");
     }
 
     /// <summary>Logs the cause of a failed call, which etcdctl's error text often hides.</summary>
@@ -207,4 +221,7 @@ internal static class ToolLink
         terminal.Output.Write(help.Replace("etcdnet ", $"{tool} ", StringComparison.Ordinal));
         return 0;
     }
+
+    [GeneratedRegex(@"\[([^:\[\]]+)\]")]
+    private static partial Regex BracketedHost();
 }
