@@ -2,12 +2,13 @@ using System.Net;
 using System.Security.Cryptography;
 using EtcdNet.Host.Setup;
 using EtcdNet.Host.Terminal;
+using EtcdNet.Hosting.Common;
 using EtcdNet.Hosting.Configuration.Flags;
 
 namespace EtcdNet.Host.Commands;
 
 /// <summary><c>etcdnet init</c> and <c>etcdnet cert</c>.</summary>
-internal static class SetupCommands
+internal static partial class SetupCommands
 {
     private static readonly Flag s_output =
         Command.Flag("output", FlagKind.Text, "cluster", "Directory with the CAs and a folder per member and client.");
@@ -27,9 +28,26 @@ internal static class SetupCommands
             Command.Flag("client-port", FlagKind.UInt, "2379", "Client port of all members."),
             Command.Flag("peer-port", FlagKind.UInt, "2380", "Peer port of all members.")),
         Define("cert client", "NAME", "Issues a certificate and a browser bundle for a user.", AddClient, s_days),
-        Define("cert member", "NAME=HOST", "Issues the certificates of a new or revoked member.", AddMember, s_days),
+        Define("cert member", "NAME=HOST",
+            "Writes the certificates and the configuration file of a new or revoked member.", AddMember, s_days),
+        Define("cert move", "NAME=HOST",
+            "Changes the hosts in a member's certificates and configuration file.", Move, s_days),
         Define("cert renew", "[NAME...]", "Renews the certificates of some or all members and clients.", Renew, s_days),
         Define("cert revoke", "NAME", "Revokes all certificates of a member or client.", Revoke),
+        new("cert rotate", "trust|reissue|drop|verify", """
+            Replaces the CAs without downtime, also if their keys are lost.
+            Run the steps in order, and copy the changed files to all members and clients after each:
+              trust     creates new CAs and adds them to the trusted ones
+              reissue   signs all certificates that are not revoked with the new CAs
+              drop      removes the old CAs from the trusted ones
+              verify    confirms that no member trusts the old CAs
+            Every step can be repeated, and first checks that the running members have the previous step's files.
+            """,
+            [
+                s_output, s_days,
+                Command.Flag("unchecked", FlagKind.List, "", "Comma-separated members whose files are not checked."),
+            ], RotateAsync),
+        new("cert token", "", "Prints a random token for --etcdnet-join-token-file.", [], PrintToken),
         new("cert jwt", "NAME", "Writes the ES256 key pair NAME.key and NAME.pub for --auth-token.", [], WriteJwtKeys),
     ];
 
@@ -37,15 +55,20 @@ internal static class SetupCommands
         string name, string words, string help, Action<CommandCall, ClusterFolder> run, params Flag[] flags) =>
         new(name, words, help, [s_output, .. flags], call =>
         {
-            string root = call.Flags.Text(s_output.Name);
-            if (root.Length == 0)
-                throw CommandArguments.Wrong("--output must not be empty");
-            var folder = new ClusterFolder(root, DateTimeOffset.UtcNow);
-            if (name != "init" && !folder.Exists)
-                throw new IOException($"{root} has no CA; set --output to the directory that 'etcdnet init' wrote");
-            run(call, folder);
+            run(call, Open(call, folder => name == "init" || folder.Exists));
             return Task.FromResult(0);
         });
+
+    private static ClusterFolder Open(CommandCall call, Func<ClusterFolder, bool> isUsable)
+    {
+        string root = call.Flags.Text(s_output.Name);
+        if (root.Length == 0)
+            throw CommandArguments.Wrong("--output must not be empty");
+        var folder = new ClusterFolder(root, DateTimeOffset.UtcNow);
+        return isUsable(folder) ? folder : throw new IOException(
+            $"{root} has no CA; set --output to the directory that 'etcdnet init' wrote. If that is lost, see "
+            + "docs/operations/secure-maintenance.md");
+    }
 
     private static void Init(CommandCall call, ClusterFolder folder)
     {
@@ -62,6 +85,7 @@ internal static class SetupCommands
             throw CommandArguments.Wrong("--client-port and --peer-port must differ");
         int days = Days(call);
         folder.Create(plan);
+        KeepRevocations(call, plan, folder);
         foreach (MemberAddress member in members)
         {
             folder.AddMember(member, days);
@@ -86,6 +110,23 @@ internal static class SetupCommands
             4. Before {DateTime.UtcNow.AddDays(days):yyyy-MM-dd}, renew the certificates.
                 etcdnet cert renew --output {NextStep.Quote(call.Flags.Text(s_output.Name))}
             """);
+    }
+
+    /// <summary>The new lists will overwrite any that are installed here, which must not undo a revocation.</summary>
+    private static void KeepRevocations(CommandCall call, ClusterPlan plan, ClusterFolder folder)
+    {
+        foreach (string installed in plan.Members.Select(member => plan.PathOf(member, "")).Distinct())
+        {
+            try
+            {
+                folder.ClientCa.ImportRevocations(installed);
+                folder.PeerCa.ImportRevocations(installed);
+            }
+            catch (IOException error)
+            {
+                Warn(call, $"the new revocation lists lack the entries of the installed ones: {error.Message}");
+            }
+        }
     }
 
     private static string StartSteps(ClusterPlan plan, ClusterFolder folder, MemberAddress member)
@@ -117,10 +158,47 @@ internal static class SetupCommands
     {
         MemberAddress member = ReadMembers(call)[0];
         folder.AddMember(member, Days(call));
+        Print(call, $"Wrote the certificates and keys in {folder.OfMember(member.Name)}.");
+        try
+        {
+            if (folder.ConfigurationOf(member.Name) is { } kept && kept.For(member).PeerUrls == kept.PeerUrls)
+            {
+                Print(call, """
+                    Its etcdnet.yml is unchanged. If the member joins again without its data, set initial-cluster and
+                    initial-cluster-state there to the values from 'etcdnet member add'.
+                    """);
+                return;
+            }
+            string members = folder.WriteJoiningConfiguration(member);
+            string urls = NextStep.Quote(folder.ConfigurationOf(member.Name)!.PeerUrls);
+            Print(call, $"""
+                Wrote its etcdnet.yml, with initial-cluster: {members}
+
+                1. Register the member. If this prints other members, correct initial-cluster.
+                    etcdnet member add {member.Name} --learner --peer-urls {urls}
+                2. Install the folder on {member.Hosts[0]} as for the other members, and start the member.
+                3. Run 'etcdnet member promote' with the ID from step 1.
+                """);
+        }
+        catch (Exception error) when (error is ConfigurationException or FileNotFoundException)
+        {
+            // Some operators keep their configuration elsewhere, and use this folder only for certificates.
+            Warn(call, $"write the member's configuration file yourself: {error.Message}");
+        }
+    }
+
+    private static void Move(CommandCall call, ClusterFolder folder)
+    {
+        MemberAddress member = ReadMembers(call)[0];
+        MemberConfiguration moved = folder.Move(member, Days(call));
         Print(call, $"""
-            Wrote {folder.OfMember(member.Name)}. If the member is new, register it with 'etcdnet member add --learner'.
-            Then copy another member's etcdnet.yml, replace its name and host, and set the initial-cluster values
-            from 'member add'.
+            Updated {folder.OfMember(member.Name)} for {string.Join(", ", member.Hosts)}.
+            If the member keeps its address, only copy the *.crt files to it. Otherwise:
+
+            1. Register the address, with the ID from 'etcdnet member list'.
+                etcdnet member update ID --peer-urls {NextStep.Quote(moved.PeerUrls)}
+            2. Install the folder on {member.Hosts[0]}, and restart the member there with its data.
+            3. Give the clients the endpoint {moved.ClientUrl}.
             """);
     }
 
@@ -165,6 +243,12 @@ internal static class SetupCommands
         return Task.FromResult(0);
     }
 
+    private static Task<int> PrintToken(CommandCall call)
+    {
+        Print(call, RandomNumberGenerator.GetHexString(64, lowercase: true));
+        return Task.FromResult(0);
+    }
+
     private static MemberAddress[] ReadMembers(CommandCall call)
     {
         MemberAddress[] members = [.. call.Words.Select(MemberAddress.Parse)];
@@ -180,6 +264,8 @@ internal static class SetupCommands
         call.Flags.Integer(flag) is > 0 and var value && value <= max
             ? (int)value
             : throw CommandArguments.Wrong($"--{flag} must be between 1 and {max}");
+
+    private static void Warn(CommandCall call, string text) => call.Terminal.ErrorStream.WriteLine($"Warning: {text}");
 
     private static void Print(CommandCall call, string text)
     {

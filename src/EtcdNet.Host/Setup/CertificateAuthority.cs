@@ -8,10 +8,12 @@ namespace EtcdNet.Host.Setup;
 /// A CA in the files STEM.crt and STEM.key. It keeps a copy of every certificate in STEM.issued, so that a revocation
 /// also covers the certificates that a renewal replaced, and marks revoked serial numbers in STEM.revoked.
 /// </summary>
-internal sealed class CertificateAuthority(string stem, DateTimeOffset now)
+internal sealed partial class CertificateAuthority(string stem, DateTimeOffset now)
 {
     /// <summary>The lifetime of a CA.</summary>
     public const int DaysMax = 3650;
+
+    private const string NamePrefix = "EtcdNet ";
 
     private string Issued => stem + ".issued";
 
@@ -37,15 +39,13 @@ internal sealed class CertificateAuthority(string stem, DateTimeOffset now)
     public void Create(string name)
     {
         using ECDsa key = CreateKey(stem);
-        CertificateRequest request = Request(name, key, isCa: true);
-        using X509Certificate2 certificate = request.CreateSelfSigned(Start, now.AddDays(DaysMax));
-        PrivateFile.Write(stem + ".crt", certificate.ExportCertificatePem());
+        PrivateFile.Write(stem + ".crt", SelfSign(name, key));
     }
 
     /// <summary>Writes TARGET.key and TARGET.crt. A certificate without hosts is valid only for a client.</summary>
     public void Issue(string target, string name, IReadOnlyList<string> hosts, int days)
     {
-        using X509Certificate2 issuer = ReadPair(stem);
+        using X509Certificate2 issuer = ReadIssuer();
         using ECDsa key = CreateKey(target);
         CertificateRequest request = Request(name, key, isCa: false);
         OidCollection purposes = [new Oid(CertificateChain.ClientPurpose)];
@@ -55,33 +55,38 @@ internal sealed class CertificateAuthority(string stem, DateTimeOffset now)
             request.CertificateExtensions.Add(SelfSignedCertificate.AlternativeNames(hosts));
         }
         request.CertificateExtensions.Add(new X509EnhancedKeyUsageExtension(purposes, critical: false));
-        request.CertificateExtensions.Add(X509AuthorityKeyIdentifierExtension.CreateFromCertificate(
-            issuer, includeKeyIdentifier: true, includeIssuerAndSerial: false));
-        Sign(request, issuer, target, days);
+        Write(request, issuer, target, days);
     }
 
-    /// <summary>Replaces TARGET.crt. The key stays the same, so readers never see a pair that does not match.</summary>
+    /// <summary>
+    /// Replaces TARGET.crt, with other hosts if any are given. The key stays the same, so readers never see a pair that
+    /// does not match.
+    /// </summary>
     /// <returns>The new expiry; null if the certificate is revoked.</returns>
-    public DateTimeOffset? Renew(string target, int days)
+    public DateTimeOffset? Renew(string target, int days, IReadOnlyList<string>? hosts = null)
     {
         if (IsRevoked(target))
             return null;
-        using X509Certificate2 issuer = ReadPair(stem), old = Read(target + ".crt");
-        string record = Path.Combine(Issued, old.SerialNumber + ".crt");
-        using X509Certificate2? known = File.Exists(record) ? Read(record) : null;
+        using X509Certificate2 issuer = ReadIssuer(), old = Read(target + ".crt");
+        using X509Certificate2? known = ReadRecord(old.SerialNumber);
         if (known is null || !known.RawDataMemory.Span.SequenceEqual(old.RawDataMemory.Span))
             throw new IOException($"{target}.crt is not among the certificates in {Issued}, so it is not renewed");
         var request = new CertificateRequest(old.SubjectName, old.PublicKey, HashAlgorithmName.SHA256);
         foreach (X509Extension extension in old.Extensions)
-            request.CertificateExtensions.Add(extension);
-        return Sign(request, issuer, target, days);
+        {
+            if (extension is X509SubjectAlternativeNameExtension && hosts is not null)
+                request.CertificateExtensions.Add(SelfSignedCertificate.AlternativeNames(hosts));
+            else if (extension is not X509AuthorityKeyIdentifierExtension)
+                request.CertificateExtensions.Add(extension);
+        }
+        return Write(request, issuer, target, days);
     }
 
     /// <summary>Whether TARGET.crt exists and is revoked.</summary>
     public bool IsRevoked(string target)
     {
         using X509Certificate2? certificate = File.Exists(target + ".crt") ? Read(target + ".crt") : null;
-        return certificate is not null && File.Exists(Path.Combine(Revoked, certificate.SerialNumber));
+        return certificate is not null && IsRevoked(certificate);
     }
 
     /// <summary>Marks all certificates with a common name as revoked, and returns their number.</summary>
@@ -99,28 +104,58 @@ internal sealed class CertificateAuthority(string stem, DateTimeOffset now)
         return count;
     }
 
-    /// <summary>Copies the CA's certificate to a folder.</summary>
-    public void WriteCertificate(string folder) =>
-        PrivateFile.Write(Path.Combine(folder, Path.GetFileName(stem) + ".crt"), File.ReadAllBytes(stem + ".crt"));
+    /// <summary>Marks the serial numbers of the revocation list in a folder, if it has one, as revoked.</summary>
+    public void ImportRevocations(string folder)
+    {
+        string file = In(folder, ".crl");
+        if (!File.Exists(file))
+            return;
+        foreach (string serial in Load(file, RevocationList.Read).Serials)
+        {
+            if (!File.Exists(Path.Combine(Revoked, serial)))
+                PrivateFile.Write(Path.Combine(Revoked, serial), file);
+        }
+    }
 
-    /// <summary>Writes the current revocation list, which is valid for as long as the CA, to a folder.</summary>
+    /// <summary>Updates the trusted CAs in a folder. Other CAs that the operator added to the file remain.</summary>
+    public void WriteCertificate(string folder) =>
+        WriteBundle(In(folder, ".crt"), [.. ReadBundle(stem + ".crt"), .. ReadBundle(In(folder, ".crt"))]);
+
+    /// <summary>
+    /// Writes the current revocation list, which is valid for as long as the CA, to a folder. Members compare only
+    /// serial numbers, so one list covers all generations of the CA, including those whose keys are lost.
+    /// </summary>
     public void WriteRevocationList(string folder)
     {
-        using X509Certificate2 issuer = ReadPair(stem);
+        using X509Certificate2 issuer = ReadNewest();
+        using AsymmetricAlgorithm key = KeyOf(issuer);
         var list = new CertificateRevocationListBuilder();
         FileInfo[] marks = Directory.Exists(Revoked) ? new DirectoryInfo(Revoked).GetFiles() : [];
         foreach (FileInfo mark in marks.Where(static mark => mark.Name.All(char.IsAsciiHexDigit)))
             list.AddEntry(Convert.FromHexString(mark.Name), mark.LastWriteTimeUtc);
-        PrivateFile.Write(
-            Path.Combine(folder, Path.GetFileName(stem) + ".crl"),
-            list.Build(issuer, marks.Length, EndOf(issuer), HashAlgorithmName.SHA256, thisUpdate: Start));
+        PrivateFile.Write(In(folder, ".crl"), list.Build(issuer.SubjectName, SignerOf(key), marks.Length, EndOf(issuer),
+            HashAlgorithmName.SHA256, IdentifierOf(issuer), thisUpdate: Start));
     }
 
-    private static X509Certificate2 Read(string path)
+    private string In(string folder, string extension) => Path.Combine(folder, Path.GetFileName(stem) + extension);
+
+    private bool IsRevoked(X509Certificate2 certificate) =>
+        File.Exists(Path.Combine(Revoked, certificate.SerialNumber));
+
+    private string RecordOf(string serial) => Path.Combine(Issued, serial.ToUpperInvariant() + ".crt");
+
+    private X509Certificate2? ReadRecord(string serial) => ReadBundle(RecordOf(serial)).FirstOrDefault();
+
+    private static X509Certificate2 Read(string path) => Load(path, PemFile.ReadCertificates)[0];
+
+    private static X509Certificate2[] ReadBundle(string path) =>
+        File.Exists(path) ? Load(path, PemFile.ReadCertificates) : [];
+
+    private static T Load<T>(string path, Func<string, T> read)
     {
         try
         {
-            return PemFile.ReadCertificates(path)[0];
+            return read(path);
         }
         catch (TlsFileException error)
         {
@@ -152,16 +187,44 @@ internal sealed class CertificateAuthority(string stem, DateTimeOffset now)
     private DateTimeOffset EndOf(X509Certificate2 issuer) => now >= issuer.NotBefore && now < issuer.NotAfter
         ? issuer.NotAfter
         : throw new IOException($"{stem}.crt is valid only from {issuer.NotBefore:yyyy-MM-dd} to "
-            + $"{issuer.NotAfter:yyyy-MM-dd}; check the clock, or rotate the CA");
+            + $"{issuer.NotAfter:yyyy-MM-dd}; check the clock, or see 'etcdnet cert rotate --help'");
 
-    private DateTimeOffset Sign(CertificateRequest request, X509Certificate2 issuer, string target, int days)
+    private string SelfSign(string name, ECDsa key)
+    {
+        using X509Certificate2 certificate =
+            Request(NamePrefix + name, key, isCa: true).CreateSelfSigned(Start, now.AddDays(DaysMax));
+        return certificate.ExportCertificatePem();
+    }
+
+    // The CA of docker/certificates.sh may come from another tool, with an RSA key or without extensions.
+    private static AsymmetricAlgorithm KeyOf(X509Certificate2 issuer) =>
+        (AsymmetricAlgorithm?)issuer.GetECDsaPrivateKey() ?? issuer.GetRSAPrivateKey()
+        ?? throw new IOException($"the CA {issuer.Subject} has neither an ECDSA nor an RSA key");
+
+    private static X509SignatureGenerator SignerOf(AsymmetricAlgorithm key) => key is RSA rsa
+        ? X509SignatureGenerator.CreateForRSA(rsa, RSASignaturePadding.Pkcs1)
+        : X509SignatureGenerator.CreateForECDsa((ECDsa)key);
+
+    private static X509AuthorityKeyIdentifierExtension IdentifierOf(X509Certificate2 issuer) =>
+        X509AuthorityKeyIdentifierExtension.CreateFromSubjectKeyIdentifier(
+            issuer.Extensions.OfType<X509SubjectKeyIdentifierExtension>().FirstOrDefault()
+            ?? new X509SubjectKeyIdentifierExtension(issuer.PublicKey, critical: false));
+
+    private X509Certificate2 Sign(CertificateRequest request, X509Certificate2 issuer, int days)
     {
         DateTimeOffset end = now.AddDays(days) < EndOf(issuer) ? now.AddDays(days) : issuer.NotAfter;
-        using X509Certificate2 certificate = request.Create(
-            issuer, Start > issuer.NotBefore ? Start : issuer.NotBefore, end, SelfSignedCertificate.NewSerial());
+        using AsymmetricAlgorithm key = KeyOf(issuer);
+        request.CertificateExtensions.Add(IdentifierOf(issuer));
+        return request.Create(issuer.SubjectName, SignerOf(key), Start > issuer.NotBefore ? Start : issuer.NotBefore,
+            end, SelfSignedCertificate.NewSerial());
+    }
+
+    private DateTimeOffset Write(CertificateRequest request, X509Certificate2 issuer, string target, int days)
+    {
+        using X509Certificate2 certificate = Sign(request, issuer, days);
         string pem = certificate.ExportCertificatePem();
-        PrivateFile.Write(Path.Combine(Issued, certificate.SerialNumber + ".crt"), pem);
+        PrivateFile.Write(RecordOf(certificate.SerialNumber), pem);
         PrivateFile.Write(target + ".crt", pem);
-        return end;
+        return certificate.NotAfter.ToUniversalTime();
     }
 }

@@ -9,17 +9,27 @@ internal sealed class ClusterFolder(string root, DateTimeOffset now)
 {
     private const string PasswordFile = "client.p12.password";
 
-    private readonly CertificateAuthority _clientCa = new(Path.Combine(root, "ca", "ca"), now);
-    private readonly CertificateAuthority _peerCa = new(Path.Combine(root, "ca", "peer-ca"), now);
-
     /// <summary>The names that a member cannot have. Its name is also the user name of its certificate.</summary>
     public static IReadOnlyList<string> ReservedNames { get; } = ["ca", "clients", "root"];
+
+    /// <summary>The CA of the client port.</summary>
+    public CertificateAuthority ClientCa { get; } = new(Path.Combine(root, "ca", "ca"), now);
+
+    /// <summary>The CA of the peer port.</summary>
+    public CertificateAuthority PeerCa { get; } = new(Path.Combine(root, "ca", "peer-ca"), now);
+
+    /// <summary>Both CAs, each with the name of the certificate that a member gets from it.</summary>
+    public (CertificateAuthority Authority, string File)[] Authorities => [(ClientCa, "server"), (PeerCa, "peer")];
 
     /// <summary>Whether the folder was initialized.</summary>
     public bool Exists => File.Exists(EndpointsFile);
 
     /// <summary>The names of the members' folders.</summary>
     public string[] Members => NamesIn(root, "server.crt");
+
+    /// <summary>The members that are not revoked.</summary>
+    public string[] ActiveMembers =>
+        Array.FindAll(Members, name => !Authorities.Any(ca => ca.Authority.IsRevoked(OfMember(name, ca.File))));
 
     /// <summary>The names of the clients' folders.</summary>
     public string[] Clients => NamesIn(Path.Combine(root, "clients"), "client.crt");
@@ -32,38 +42,90 @@ internal sealed class ClusterFolder(string root, DateTimeOffset now)
     /// <summary>Returns a client's folder, or a file in it.</summary>
     public string OfClient(string name, string file = "") => Path.Combine(root, "clients", name, file);
 
+    /// <summary>Reads a member's configuration file; null if its folder has none.</summary>
+    public MemberConfiguration? ConfigurationOf(string name) =>
+        OfMember(name, MemberConfiguration.FileName) is var path && File.Exists(path)
+            ? new MemberConfiguration(File.ReadAllText(path), path)
+            : null;
+
     /// <summary>Creates the CAs, unless something that the members need already exists.</summary>
     public void Create(ClusterPlan plan)
     {
         foreach (string name in plan.Members.Select(static member => member.Name).Concat(ReservedNames))
             RequireUnused(name, "Use another --output, or 'etcdnet cert' to add and renew certificates");
-        _clientCa.Create($"EtcdNet client CA {plan.Token}");
-        _peerCa.Create($"EtcdNet peer CA {plan.Token}");
+        ClientCa.Create($"client CA {plan.Token}");
+        PeerCa.Create($"peer CA {plan.Token}");
         PrivateFile.Write(EndpointsFile, string.Join('\n', plan.Members.Select(plan.ClientUrl)));
+    }
+
+    /// <summary>Rebuilds the list of endpoints for new clients, if it was lost with the CAs.</summary>
+    public void RecoverEndpoints()
+    {
+        if (Exists)
+            return;
+        var urls = ActiveMembers.Select(name => ConfigurationOf(name)?.ClientUrl);
+        PrivateFile.Write(EndpointsFile, string.Join('\n', urls));
     }
 
     /// <summary>Writes the certificates, keys and revocation lists of a new or revoked member.</summary>
     public void AddMember(MemberAddress member, int days)
     {
-        if (!_peerCa.IsRevoked(OfMember(member.Name, "peer")))
+        if (!PeerCa.IsRevoked(OfMember(member.Name, "peer")))
             RequireUnused(member.Name);
-        string[] hosts = [.. member.Hosts, "localhost", "127.0.0.1"];
-        foreach ((CertificateAuthority authority, string file) in new[] { (_clientCa, "server"), (_peerCa, "peer") })
+        foreach ((CertificateAuthority authority, string file) in Authorities)
         {
-            authority.Issue(OfMember(member.Name, file), member.Name, hosts, days);
+            authority.Issue(OfMember(member.Name, file), member.Name, member.CertificateHosts, days);
             authority.WriteCertificate(OfMember(member.Name));
             authority.WriteRevocationList(OfMember(member.Name));
         }
     }
 
+    /// <summary>
+    /// Writes the configuration file with which a member joins, based on its previous one or another member's.
+    /// </summary>
+    /// <returns>The members that the file lists.</returns>
+    public string WriteJoiningConfiguration(MemberAddress member)
+    {
+        MemberConfiguration[] others =
+            [.. ActiveMembers.Except([member.Name]).Select(ConfigurationOf).OfType<MemberConfiguration>()];
+        MemberConfiguration model = ConfigurationOf(member.Name) ?? others.FirstOrDefault()
+            ?? throw new FileNotFoundException($"no member's folder has an {MemberConfiguration.FileName}");
+        MemberConfiguration joining = model.For(member).Joining(others);
+        PrivateFile.Write(OfMember(member.Name, MemberConfiguration.FileName), joining.Text);
+        return joining.InitialCluster;
+    }
+
+    /// <summary>Gives a member other hosts, in its certificates and wherever the folder has its URLs.</summary>
+    public MemberConfiguration Move(MemberAddress member, int days)
+    {
+        if (!ActiveMembers.Contains(member.Name))
+            throw new IOException($"{member.Name} has no folder or is revoked; use 'etcdnet cert member'");
+        string own = OfMember(member.Name, MemberConfiguration.FileName);
+        MemberConfiguration before = ConfigurationOf(member.Name)
+            ?? throw new IOException($"{own} is missing; copy it from the member's host");
+        MemberConfiguration after = before.For(member);
+        string[] others = [.. ActiveMembers.Except([member.Name])];
+        if (Array.Find(others, name => ConfigurationOf(name)?.PeerUrls == after.PeerUrls) is { } taken)
+            throw new IOException($"{taken} already has {after.PeerUrls}; move or revoke it first");
+        foreach ((CertificateAuthority authority, string file) in Authorities)
+            authority.Renew(OfMember(member.Name, file), days, member.CertificateHosts);
+        var files = others.Select(name => OfMember(name, MemberConfiguration.FileName))
+            .Concat(Clients.Select(name => OfClient(name, "client.env"))).Append(EndpointsFile);
+        foreach (string file in files.Where(File.Exists))
+            PrivateFile.Write(file, before.ReplaceUrls(File.ReadAllText(file).TrimEnd(), member));
+        // This file is last, because a repeat after an interruption reads the previous address from it.
+        PrivateFile.Write(own, after.Text);
+        return after;
+    }
+
     /// <summary>Writes the certificate, key, browser bundle and variables of a new or revoked client.</summary>
     public void AddClient(string name, int days)
     {
-        if (!_clientCa.IsRevoked(OfClient(name, "client")))
+        if (!ClientCa.IsRevoked(OfClient(name, "client")))
             RequireUnused(name);
-        _clientCa.Issue(OfClient(name, "client"), name, [], days);
+        ClientCa.Issue(OfClient(name, "client"), name, [], days);
         File.Delete(OfClient(name, PasswordFile));
-        _clientCa.WriteCertificate(OfClient(name));
+        ClientCa.WriteCertificate(OfClient(name));
         WriteBundle(name);
         var urls = File.ReadAllText(EndpointsFile).Replace(',', ' ').Split().Where(static url => url.Length > 0);
         string Quoted(string file) => ShellCommand.Quote(Path.GetFullPath(OfClient(name, file)));
@@ -81,11 +143,11 @@ internal sealed class ClusterFolder(string root, DateTimeOffset now)
     {
         if (File.Exists(OfMember(name, "server.crt")))
         {
-            return _clientCa.Renew(OfMember(name, "server"), days) is null
+            return ClientCa.Renew(OfMember(name, "server"), days) is null
                 ? null
-                : _peerCa.Renew(OfMember(name, "peer"), days);
+                : PeerCa.Renew(OfMember(name, "peer"), days);
         }
-        DateTimeOffset? end = _clientCa.Renew(OfClient(name, "client"), days);
+        DateTimeOffset? end = ClientCa.Renew(OfClient(name, "client"), days);
         // The key may have been moved to its owner.
         if (end is not null && File.Exists(OfClient(name, "client.key")))
             WriteBundle(name);
@@ -95,11 +157,11 @@ internal sealed class ClusterFolder(string root, DateTimeOffset now)
     /// <summary>Revokes all certificates with a name, updates the members' folders, and returns the count.</summary>
     public int Revoke(string name)
     {
-        int count = _clientCa.Revoke(name) + _peerCa.Revoke(name);
+        int count = ClientCa.Revoke(name) + PeerCa.Revoke(name);
         foreach (string member in count > 0 ? Members.Append("ca") : [])
         {
-            _clientCa.WriteRevocationList(OfMember(member));
-            _peerCa.WriteRevocationList(OfMember(member));
+            ClientCa.WriteRevocationList(OfMember(member));
+            PeerCa.WriteRevocationList(OfMember(member));
         }
         return count;
     }
@@ -112,7 +174,7 @@ internal sealed class ClusterFolder(string root, DateTimeOffset now)
     ];
 
     private void RequireUnused(string name, string advice =
-        "Use 'etcdnet cert renew'. To replace a key, first use 'etcdnet cert revoke'")
+        "Use 'etcdnet cert renew', or 'cert move' for another host. To replace a key, first use 'etcdnet cert revoke'")
     {
         if (Array.Find([OfMember(name), OfClient(name)], Path.Exists) is { } path)
             throw new IOException($"{path} already exists and is not overwritten. {advice}");

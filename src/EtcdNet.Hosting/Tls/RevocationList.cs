@@ -19,6 +19,9 @@ internal sealed class RevocationList
     /// <summary>nextUpdate of each list in the file that has one. It is reported, but not enforced.</summary>
     public IReadOnlyList<Expiry> Expiries => _expiries;
 
+    /// <summary>The revoked serial numbers in upper-case hex.</summary>
+    public IReadOnlySet<string> Serials => _serials;
+
     /// <summary>Reads one CRL in DER format, or one or more in PEM format.</summary>
     /// <exception cref="TlsFileException">The file has no CRL, or a malformed one.</exception>
     public static RevocationList Read(string path)

@@ -59,7 +59,7 @@ internal static class SharedTrust
     /// Whether the issuer signed the certificate. Validity dates are ignored, because a CA that is not valid today
     /// becomes a risk once it is renewed.
     /// </summary>
-    private static bool IsSignedBy(X509Certificate2 certificate, X509Certificate2 issuer) =>
+    public static bool IsSignedBy(X509Certificate2 certificate, X509Certificate2 issuer) =>
         certificate.Issuer == issuer.Subject
         && new ParsedCertificate(issuer).Key is { } key
         && new ParsedCertificate(certificate).Signature?.IsFrom(key) == true;

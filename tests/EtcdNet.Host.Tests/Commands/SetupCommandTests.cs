@@ -8,7 +8,7 @@ using EtcdNet.Testing.Processes;
 namespace EtcdNet.Host.Tests.Commands;
 
 /// <summary>Tests <c>etcdnet init</c> and <c>etcdnet cert</c> without running members.</summary>
-public sealed class SetupCommandTests : IDisposable
+public sealed partial class SetupCommandTests : IDisposable
 {
     private readonly TempDirectory _directory = new();
 
@@ -47,6 +47,7 @@ public sealed class SetupCommandTests : IDisposable
     [InlineData("a=[::1]:2380", "without scheme or port")]
     [InlineData("a=10.1", "invalid host")]
     [InlineData("a=0.0.0.0", "other hosts reach")]
+    [InlineData("a=*.example", "invalid host")]
     [InlineData("../a=x", "invalid name")]
     [InlineData("root=x", "reserved")]
     [InlineData("a=x A=y c=z", "repeated")]

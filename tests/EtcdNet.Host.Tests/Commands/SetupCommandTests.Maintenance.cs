@@ -1,0 +1,165 @@
+using System.Security.Cryptography.X509Certificates;
+using EtcdNet.Host.Setup;
+using EtcdNet.Hosting.Tls;
+using EtcdNet.Storage.Disk;
+
+namespace EtcdNet.Host.Tests.Commands;
+
+// Rotating the CAs, and adding and moving members.
+public sealed partial class SetupCommandTests
+{
+    private const string Trust = "cert rotate trust";
+    private const string Reissue = "cert rotate reissue --unchecked=a";
+    private const string Drop = "cert rotate drop --unchecked=a";
+
+    [Theory]
+    [InlineData(Trust, "ca/ca.next.crt ca/ca.crt ca/peer-ca.next.key a/ca.crl a/peer-ca.crt clients/root/ca.crt")]
+    [InlineData(Reissue, "ca/ca.key ca/peer-ca.key a/server.crt a/peer.crt clients/root/client.p12")]
+    [InlineData(Drop, "ca/ca.key ca/peer-ca.key a/ca.crt a/peer-ca.crt clients/root/ca.crt")]
+    public async Task A_rotation_step_can_be_interrupted_and_repeated_but_not_skipped(string interrupted, string files)
+    {
+        await SucceedAsync("init a=127.0.0.1", "cert client leaked", "cert revoke leaked");
+        X509Certificate2 leaked = Certificates("clients/leaked/client")[0], old = Certificates("a/peer")[0];
+        string[] steps = [Trust, Reissue, Drop, "cert rotate verify --unchecked=a"];
+        foreach ((string step, string next) in steps.Zip(steps.Skip(1)))
+        {
+            await FailAsync(next, $"First run: etcdnet {step.Split(" --")[0]}");
+            foreach (string file in step == interrupted ? files.Split(' ') : [])
+            {
+                DirectoryInfo obstacle = Directory.CreateDirectory($"{Root}/{file}{DiskExtensions.TemporarySuffix}");
+                await FailAsync(step, file);
+                obstacle.Delete();
+                await FailAsync(next, "an earlier step is not complete");
+                AssertUsable(leaked);
+            }
+            await SucceedAsync(step, step, step == Drop ? Reissue : Trust, "cert renew");
+            AssertUsable(leaked);
+            Assert.Equal(step == Drop ? 1 : 2, Certificates("a/ca").Length);
+            Assert.Equal(step != Drop, IsTrusted(old, "a/peer-ca"));
+        }
+        Assert.Equal(leaked, Certificates("clients/leaked/client")[0]);
+    }
+
+    [Theory]
+    [InlineData(0, "*.key")]
+    [InlineData(0, "*")]
+    [InlineData(1, "peer-*.key")]
+    [InlineData(2, "*.key")]
+    [InlineData(2, "*")]
+    public async Task A_rotation_recovers_from_a_loss_at_any_step(int stepsBefore, string lost)
+    {
+        string[] steps = [Trust, Reissue];
+        await SucceedAsync("init a=127.0.0.1", "cert client leaked", "cert client late", "cert revoke leaked");
+        await SucceedAsync(steps[..stepsBefore]);
+        X509Certificate2 leaked = Certificates("clients/leaked/client")[0];
+        X509Certificate2 late = Certificates("clients/late/client")[0], old = Certificates("a/server")[0];
+        Array.ForEach(Directory.GetFiles($"{Root}/ca", lost, SearchOption.AllDirectories), File.Delete);
+        await FailAsync(Drop, $"First run: etcdnet {Trust}");
+        foreach (string step in (string[])[Trust, "cert revoke late", Reissue, "cert client fresh", Drop])
+        {
+            await SucceedAsync(step);
+            AssertUsable(leaked);
+            Assert.Equal(step != Drop, IsTrusted(old, "a/ca"));
+        }
+        AssertUsable(late);
+        Assert.Single(Certificates("a/peer-ca"));
+        Assert.Equal(leaked, Certificates("clients/leaked/client")[0]);
+        Assert.Equal(late, Certificates("clients/late/client")[0]);
+        Assert.Contains("https://127.0.0.1:2379", ReadFiles()[$"{Root}/clients/fresh/client.env"]);
+    }
+
+    [Fact]
+    public async Task A_rotation_waits_for_a_client_without_a_folder_and_keeps_foreign_cas()
+    {
+        await SucceedAsync("init a=127.0.0.1", "cert client away");
+        Directory.Move($"{Root}/clients/away", _directory.At("away"));
+        X509Certificate2 foreign = Certificates("a/peer")[0];
+        await File.AppendAllTextAsync($"{Root}/a/ca.crt", foreign.ExportCertificatePem());
+        Assert.Contains("away has a valid certificate, but no folder", await SucceedAsync(Trust));
+        await SucceedAsync(Reissue);
+        await FailAsync(Drop, "only from the old CA: away.");
+        Directory.Move(_directory.At("away"), $"{Root}/clients/away");
+        await SucceedAsync(Reissue, Drop);
+        Assert.Equal([Certificates("clients/away/ca").Single(), foreign], Certificates("a/ca"));
+    }
+
+    [Fact]
+    public async Task A_second_init_keeps_the_installed_revocations()
+    {
+        await SucceedAsync("init a=127.0.0.1", "cert revoke root");
+        await RunAsync("init", "a=127.0.0.1", "--install-dir", Root, "--output", _directory.At("new"));
+        Assert.True(RevocationList.Read(_directory.At("new/a/ca.crl")).Has(Certificates("clients/root/client")[0]));
+    }
+
+    [Theory]
+    [InlineData("etcdnet=192.0.2.1", "b=b.example", "")]
+    [InlineData("a=a.example", "b=[2001:db8::2]", "/opt/a/my #1")]
+    [InlineData("data=[2001:db8::1]", "007=192.0.2.2", "/data")]
+    public async Task A_new_or_moved_member_gets_the_settings_that_init_would_write(string a, string b, string install)
+    {
+        (MemberAddress first, MemberAddress added) = (MemberAddress.Parse(a), MemberAddress.Parse(b));
+        MemberAddress moved = first with { Hosts = ["192.0.2.9"] };
+        await RunAsync("init", a, "--peer-port=7", "--install-dir", install, "--output", Root);
+        await File.AppendAllTextAsync($"{Root}/{first.Name}/etcdnet.yml", "log-level: warn\n");
+        await SucceedAsync("cert member gone=192.0.2.8", "cert revoke gone", $"cert member {b}");
+        await FailAsync($"cert move {first.Name}={added.Hosts[0]}", "already has");
+        await FailAsync("cert move gone=192.0.2.7", "is revoked");
+        await SucceedAsync($"cert move {first.Name}=192.0.2.9", $"cert move {first.Name}=192.0.2.9");
+
+        AssertSettings([moved], "new");
+        AssertSettings([moved, added], "existing");
+        Assert.Contains("https://192.0.2.9:2379", ReadFiles()[$"{Root}/clients/root/client.env"]);
+        using X509Certificate2 peer = CertificateAuthority.ReadPair($"{Root}/{first.Name}/peer");
+        Assert.Equal((true, false), (peer.MatchesHostname("192.0.2.9"), peer.MatchesHostname(first.Hosts[0])));
+
+        void AssertSettings(MemberAddress[] members, string state) => Assert.Equal(
+            Lines(new ClusterPlan(members, 2379, 7, install.Length > 0 ? install : null).ConfigurationOf(members[^1])
+                .Replace("state: new", $"state: {state}") + "\nlog-level: warn\n"),
+            Lines(ReadFiles()[$"{Root}/{members[^1].Name}/etcdnet.yml"]));
+
+        static IEnumerable<string> Lines(string text) =>
+            text.Replace("\"", "").Split('\n').Where(static line => !line.Contains("-token:"));
+    }
+
+    [Fact]
+    public async Task A_member_gets_certificates_without_a_change_of_configuration()
+    {
+        await SucceedAsync("init a=127.0.0.1");
+        string path = $"{Root}/a/etcdnet.yml", before = ReadFiles()[path];
+        await SucceedAsync("cert revoke a", "cert member a=127.0.0.1");
+        Assert.Equal(before, ReadFiles()[path]);
+        File.Delete(path);
+        Assert.Contains("write the member's configuration file yourself", await SucceedAsync("cert member b=::1"));
+    }
+
+    private X509Certificate2[] Certificates(string stem) => PemFile.ReadCertificates($"{Root}/{stem}.crt");
+
+    private bool IsTrusted(X509Certificate2 certificate, string ca) => CertificateChain.Judge(
+        certificate, [], new TrustStore(Certificates(ca)), CertificateChain.ClientPurpose) is null;
+
+    private void AssertUsable(X509Certificate2 revoked)
+    {
+        Assert.True(IsTrusted(Certificates("clients/root/client")[0], "a/ca"));
+        Assert.False(IsTrusted(Certificates("clients/root/client")[0], "a/peer-ca"));
+        Assert.True(IsTrusted(Certificates("a/server")[0], "clients/root/ca"));
+        Assert.True(IsTrusted(Certificates("a/peer")[0], "a/peer-ca"));
+        Assert.True(RevocationList.Read($"{Root}/a/ca.crl").Has(revoked));
+    }
+
+    private async Task<string> SucceedAsync(params string[] commands)
+    {
+        string text = "";
+        foreach (string command in commands)
+        {
+            (int code, text) = await RunAsync([.. command.Split(' '), "--output", Root]);
+            Assert.True(code == 0, $"{command}: {text}");
+        }
+        return text;
+    }
+
+    private async Task FailAsync(string command, string cause)
+    {
+        (int code, string text) = await RunAsync([.. command.Split(' '), "--output", Root]);
+        Assert.True(code == 1 && text.Contains(cause, StringComparison.Ordinal), $"{command}: {code}: {text}");
+    }
+}
