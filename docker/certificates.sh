@@ -1,5 +1,5 @@
 #!/bin/sh
-# Generates TLS files with openssl, in tls/ next to this script:
+# Generates TLS files with the image's "etcdnet init" and "etcdnet cert", in tls/ next to this script:
 #   ca.crt, ca.key            the CA; anyone who has ca.key can issue certificates
 #   members/                  for ETCD_TLS_DIR; mounted into the containers
 #   client.crt, client.key    for clients, if client certificates are required
@@ -8,6 +8,7 @@
 # Usage: sh certificates.sh [NAME_OR_ADDRESS…]    names that clients use, in addition to localhost and 127.0.0.1
 set -eu
 cd "$(dirname "$0")"
+image=$(sh image.sh)
 umask 077
 mkdir -p tls/members
 cd tls
@@ -15,38 +16,48 @@ cd tls
 chmod 700 .
 chmod 755 members
 
-names="DNS:etcd,DNS:etcd1,DNS:etcd2,DNS:etcd3,DNS:localhost,IP:127.0.0.1"
-printf '%s\n' "$@" >> names
+# All members share a certificate with the common name "etcd", which is the only name that the peer port accepts.
+hosts=etcd,etcd1,etcd2,etcd3
+touch names
 set -f
-for name in $(sort -u names); do
-  case "$name" in
-    *:*) names="$names,IP:$name" ;;
-    *[!0-9.]*) names="$names,DNS:$name" ;;
-    *) names="$names,IP:$name" ;;
-  esac
-done
+for name in $(sort -u names) "$@"; do hosts="$hosts${name:+,$name}"; done
 
-# Runs a command and shows its output only if it fails.
-quietly() { said=$("$@" 2>&1) || { printf '%s\n' "$said" >&2; exit 1; }; }
+# Files enter and leave the container as lines of "FILE TEXT". Unlike a mount, that makes them the caller's on every
+# kind of engine. An existing CA replaces the one from "init". The image has no programs for copying files.
+generate='
+  etcdnet init unused=localhost > /dev/null
+  previous=
+  while read -r file line; do
+    [ "$file" = "$previous" ] || : > "cluster/ca/$file"
+    printf "%s\n" "$line" >> "cluster/ca/$file"
+    previous=$file
+  done
+  etcdnet cert member "etcd=$1" > /dev/null
+  etcdnet cert client client > /dev/null
+  for pair in ca/ca etcd/server clients/client/client; do
+    for file in $pair.crt $pair.key; do
+      while read -r line; do printf "%s %s\n" "${file##*/}" "$line"; done < "cluster/$file"
+    done
+  done'
+ca=$([ ! -e ca.key ] || awk '{ print FILENAME, $0 }' ca.crt ca.key)
+files=$({ [ -z "$ca" ] || printf '%s\n' "$ca"; } |
+  docker run --rm -i --network none --log-driver none "$image" sh -ec "$generate" sh "$hosts")
 
-# issue COMMON_NAME EXTENSIONS FILE KEY_MODE
-issue() {
-  quietly openssl req -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -keyout new.key -out new.csr -subj "/CN=$1"
-  printf '%s\n' "$2" > new.ext
-  quietly openssl x509 -req -in new.csr -CA ca.crt -CAkey ca.key -CAcreateserial -days 365 -extfile new.ext -out new.crt
-  chmod 644 new.crt
-  chmod "$4" new.key
-  mv -f new.key "$3.key"
-  mv -f new.crt "$3.crt"
-  rm new.csr new.ext
+# save FILE MODE
+save() {
+  printf '%s\n' "$files" | sed -n "s/^${1##*/} //p" > new
+  grep -q -e '-----END' new || { echo "the container did not return $1" >&2; exit 1; }
+  chmod "$2" new
+  mv -f new "$1"
 }
 
 if [ ! -e ca.key ]; then
-  quietly openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -days 3650 -keyout ca.key -out ca.crt -subj "/CN=etcd-ca"
+  save ca.crt 644
+  save ca.key 600
 fi
-chmod 644 ca.crt
-cp ca.crt members/ca.crt
-chmod 644 members/ca.crt
-issue etcd "subjectAltName=$names
-extendedKeyUsage=serverAuth,clientAuth" members/server 644
-issue client "extendedKeyUsage=clientAuth" client 600
+[ $# = 0 ] || printf '%s\n' "$@" >> names
+save members/ca.crt 644
+save members/server.key 644
+save members/server.crt 644
+save client.key 600
+save client.crt 644

@@ -98,7 +98,7 @@ public sealed class DropInTests(DockerEngine engine)
             docker build -f docker/Dockerfile -t {Etcd} --target etcd .
             """));
         await shell.RunAsync($"""
-            sh docker/certificates.sh
+            ETCD_VERSION=test sh docker/certificates.sh
             mkdir {shape}
             cd {shape}
             cp '{DockerEngine.Project}/shapes/{shape}.yaml' compose.yaml

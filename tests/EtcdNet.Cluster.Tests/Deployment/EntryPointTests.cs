@@ -117,12 +117,10 @@ public sealed partial class EntryPointTests : IDisposable
 
     private ComposedService Service(string file, ServerPlace place) => new(file, place, _directory.At($"{place.Name}-data"), $"{Tls}/members");
 
-    /// <summary>Generates certificates with a copy of the script, which writes to its own directory.</summary>
     private async Task MakeCertificatesAsync()
     {
-        Array.ForEach(["openssl", "curl"], static program => Require.Program(program));
-        File.Copy(DockerFolder.PathOf("certificates.sh"), _directory.At("certificates.sh"));
-        CommandResult made = await Command.RunAsync("sh", [_directory.At("certificates.sh")]);
+        Require.Program("curl");
+        CommandResult made = await CertificateScriptTests.RunScriptAsync(_directory);
         Assert.True(made.ExitCode == 0, made.Error);
     }
 }
