@@ -29,7 +29,7 @@ internal static class JoinCheck
             findings.Add(Finding.Problem("join-list-short", Finding.Warning,
                 $"On {Wording.Names(outdated)}, --etcdnet-join omits a majority of the {voters.Length} voting members.",
                 "If the listed members all lose their volumes, they could start a second cluster.",
-                "List all members in --etcdnet-join or its variable, and restart one member at a time.",
+                $"List all members in --etcdnet-join, and restart one member at a time. {Finding.WhereToSet}",
                 $"export ETCD_ETCDNET_JOIN={ShellCommand.Quote(urls)}"));
         }
         if (findings.Count > 0)

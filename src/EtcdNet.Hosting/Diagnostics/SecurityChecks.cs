@@ -116,7 +116,8 @@ internal static class SecurityChecks
                     $"Authentication is enabled, but these members serve clients without TLS: {Wording.Names(plain)}.",
                     "Passwords, tokens and data can be read on the network.",
                     "Restart each member with a certificate, and with https in --listen-client-urls and "
-                    + "--advertise-client-urls.", "export ETCD_CERT_FILE=server.crt ETCD_KEY_FILE=server.key")];
+                    + $"--advertise-client-urls. {Finding.WhereToSet}",
+                    "export ETCD_CERT_FILE=server.crt ETCD_KEY_FILE=server.key")];
         }
         if (responding.All(static member => member.RequiresClientCertificate == true))
             return [Finding.Pass("The members require client certificates.")];

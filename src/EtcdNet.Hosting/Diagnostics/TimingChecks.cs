@@ -53,7 +53,7 @@ internal static class TimingChecks
             $"Most round trips since startup took over {Wording.Duration(RoundTripLimit)}: {string.Join(", ", slow)}.",
             "Every write and linearizable read waits for a round trip, and late heartbeats cause elections.",
             "Check the network and the CPU load. If the distance is intended, restart the members one at a time with "
-            + "at least these settings.",
+            + $"at least these settings. {Finding.WhereToSet}",
             $"export ETCD_HEARTBEAT_INTERVAL={heartbeat:0} ETCD_ELECTION_TIMEOUT={heartbeat * 10:0}")];
     }
 

@@ -91,7 +91,8 @@ internal sealed class JoinedMember : IAsyncDisposable
         var announcements = new Dictionary<string, Task<JoinResponse[]>>();
         while (true)
         {
-            if (_movesTo is { } urls && started.IsCompletedSuccessfully)
+            // Until the new history is stored, only the old URLs show the next start that this may be a copy.
+            if (_movesTo is { } urls && started.IsCompletedSuccessfully && _member.History.IsStored)
                 await MoveAsync(urls, cancellation).ConfigureAwait(false);
             JoinCard own = Card();
             Announce(own, announcements, cancellation);

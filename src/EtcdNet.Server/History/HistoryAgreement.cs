@@ -40,6 +40,9 @@ internal sealed class HistoryAgreement(
     /// <summary>The current record, which is never modified. Thread-safe.</summary>
     public HistoryRecord Record => _record;
 
+    /// <summary>Whether the record is durable.</summary>
+    public bool IsStored => !_needsStoring;
+
     /// <summary>Whether the record may be sent to peers, who remember the instance of a new member.</summary>
     public bool MaySendRecord => _record.IsAdmitted || !_needsStoring;
 
@@ -73,6 +76,9 @@ internal sealed class HistoryAgreement(
         if (!next.Equals(_record))
             Commit(next);
     }
+
+    /// <summary>Replaces the record even if the disk rejects it. <see cref="Flush"/> then stores it later.</summary>
+    public void Replace(HistoryRecord next) => (_needsStoring, _record) = (!store(next), next);
 
     /// <summary>Stores the record if that is still due.</summary>
     public void Flush() => _needsStoring = _needsStoring && !store(_record);

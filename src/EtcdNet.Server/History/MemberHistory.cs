@@ -54,6 +54,9 @@ public sealed class MemberHistory
     /// <inheritdoc cref="HistoryAgreement.Record"/>
     public HistoryRecord Record => _agreement.Record;
 
+    /// <inheritdoc cref="HistoryAgreement.IsStored"/>
+    public bool IsStored => _agreement.IsStored;
+
     /// <summary>Whether the member has caught up with its cluster since it was opened.</summary>
     public bool IsCurrent => _current.Task.IsCompleted;
 
@@ -117,9 +120,12 @@ public sealed class MemberHistory
     });
 
     /// <summary>Begins a new history, because a sole member may be a copy. Call it before the member starts.</summary>
+    /// <remarks>It also takes effect on a full disk. Until <see cref="IsStored"/>, each start must repeat it.</remarks>
     public void BeginAnew()
     {
-        _agreement.Change(static old => HistoryRecords.Alone(new(old.MemberId, old.ClusterId), HistoryRecords.NewId));
+        HistoryRecord next = HistoryRecords.Alone(new(Record.MemberId, Record.ClusterId), HistoryRecords.NewId);
+        next.RivalUrls.Add(Record.RivalUrls);
+        _agreement.Replace(next);
         _reporter.ReportIdentity(Record);
     }
 

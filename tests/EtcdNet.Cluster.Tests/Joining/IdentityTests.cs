@@ -84,6 +84,37 @@ public sealed class IdentityTests
     }
 
     [Fact]
+    public async Task A_copy_that_cannot_store_its_new_history_serves_but_never_in_that_of_the_original()
+    {
+        await using ProcessCluster cluster = await ProcessCluster.CreateAsync(new() { Size = 2, JoinListSize = 2 });
+        (ClusterMember original, ClusterMember copy) = (cluster.Members[0], cluster.Members[1]);
+        await original.StartAsync([.. cluster.JoinFlags, "--etcdnet-join", original.Place.PeerUrl]);
+        var history = await HistorySteps.CommonIdAsync(cluster[0]);
+        await original.StopAsync();
+        await Command.RunAsync("cp", ["-a", original.DataDirectory, copy.DataDirectory]);
+        // A directory in the place of the temporary file makes only the writes of the history fail.
+        var obstacle = Directory.CreateDirectory(Path.Combine(copy.DataDirectory, "member/store/history.tmp"));
+        string[] flags = [.. cluster.JoinFlags, "--etcdnet-join", copy.Place.PeerUrl];
+
+        for (int start = 0; start < 2; start++)
+        {
+            await copy.StartAsync(flags);
+            await cluster[1].LogsAsync("cannot write the history file");
+            await cluster.SucceedAsync(1, "put", "key", "copy");
+            Assert.NotEqual(history, await HistorySteps.CommonIdAsync(cluster[1]));
+        }
+        Assert.DoesNotContain("updated the peer URLs", copy.Log);
+
+        history = await HistorySteps.CommonIdAsync(cluster[1]);
+        obstacle.Delete();
+        await cluster[1].LogsAsync("updated the peer URLs");
+        // The next write makes it durable that the update is committed.
+        await cluster.SucceedAsync(1, "put", "key", "moved");
+        await copy.StartAsync(flags);
+        Assert.Equal(history, await HistorySteps.CommonIdAsync(cluster[1]));
+    }
+
+    [Fact]
     public async Task A_member_starts_under_another_name_for_its_URL_and_moves_after_an_update()
     {
         await using ProcessCluster cluster = await ProcessCluster.StartAsync(new() { JoinListSize = 3 });

@@ -48,9 +48,12 @@ public sealed class DoctorJoinTests
         await cluster.Doctor.CureAsync("join-list-short", async fix =>
         {
             await fix.RunAsync();
-            flags = await FlagsAsync(cluster, fix.Exported["ETCD_ETCDNET_JOIN"]);
-            for (int member = 0; member < 3; member++)
-                await cluster.Members[member].StartAsync(flags);
+            Assert.Contains("remove any flag for the same setting", fix.Finding.Fix);
+            foreach (ClusterMember member in cluster.Members)
+            {
+                member.Place = member.Place with { Environment = fix.Exported };
+                await member.StartAsync(flags[2..]);
+            }
         });
     }
 
