@@ -17,6 +17,7 @@ internal sealed class MemberBackups : IDisposable
     private readonly DatabaseSnapshots _snapshots;
     private readonly DatabaseSnapshots _snapshotsAtShutdown;
     private readonly Func<HistoryIdentity> _history;
+    private readonly StateMachine.StateMachine _machine;
     private readonly TimeProvider _time;
     private readonly ILogger _log;
     private bool _hasRun;
@@ -48,6 +49,7 @@ internal sealed class MemberBackups : IDisposable
         {
             ClusterMembers = () => [.. storage.Machine.Members.Members.Select(static member => member.Name)],
         };
+        _machine = storage.Machine;
         _snapshotsAtShutdown = new DatabaseSnapshots(storage.Machine, RunInline, time, log);
         var memory = new BackupMemory(new MemoryReservation(budget.Internal));
         Schedules = _plan is null ? [] : [.. _plan.Targets.Select(target => Schedule(_plan, target))];
@@ -75,6 +77,7 @@ internal sealed class MemberBackups : IDisposable
         var jobs = new List<Task>();
         foreach (BackupSchedule schedule in Schedules)
         {
+            schedule.Unrestored.HasStartedEmpty = _machine.Store.CurrentRevision <= 1;
             jobs.Add(Task.Run(() => schedule.RunAsync(_snapshots, cancellation), cancellation));
             if (schedule.Archive is { } archive)
                 jobs.Add(Task.Run(() => archive.RunAsync(_plan!.LogInterval, cancellation), cancellation));

@@ -36,6 +36,7 @@ internal sealed class BackupSchedule
         _log = log.ForContext<BackupSchedule>().ForContext("target", target.Location);
         _catalog = new BackupCatalog(plan, owner, target, time, _log);
         _pruner = new BackupPruner(plan, owner, target, _catalog, archive, time, _log);
+        Unrestored = new UnrestoredBackups(owner, target, _log);
     }
 
     /// <summary>The destination.</summary>
@@ -43,6 +44,9 @@ internal sealed class BackupSchedule
 
     /// <summary>Archives the log between backups; null without <c>--backup-log</c>.</summary>
     public LogArchive? Archive { get; }
+
+    /// <summary>Searches the destination for the data that an empty member lacks.</summary>
+    public UnrestoredBackups Unrestored { get; }
 
     /// <summary>Counts the buffers.</summary>
     public BackupMemory Memory { get; init; } = BackupMemory.Unlimited;
@@ -89,6 +93,7 @@ internal sealed class BackupSchedule
                 pause = await StepAsync(snapshots, cancellation).ConfigureAwait(false);
                 _retry.Reset();
                 LastError = null;
+                await Unrestored.SearchAsync(_catalog.Files, Memory, cancellation).ConfigureAwait(false);
             }
             catch (Exception error) when (!cancellation.IsCancellationRequested)
             {

@@ -7,6 +7,7 @@ namespace EtcdNet.Server.Metrics;
 public sealed class BackupMetrics(IMetricFactory factory)
 {
     private static readonly string[] s_labels = ["target"];
+    private static readonly string[] s_historyLabels = ["target", "history"];
 
     private readonly Counter _backups = factory.CreateCounter("etcdnet_backups_total", "Backups that were saved and read back.", s_labels);
     private readonly Counter _failures = factory.CreateCounter("etcdnet_backup_failures_total", "Backups that failed, and will be tried again.", s_labels);
@@ -26,6 +27,10 @@ public sealed class BackupMetrics(IMetricFactory factory)
     private readonly Gauge _gapTime = factory.CreateGauge(
         "etcdnet_backup_log_last_gap_timestamp_seconds", "When the last gap in the archived log was found.", s_labels);
 
+    private readonly Gauge _unrestored = factory.CreateGauge(
+        "etcdnet_backup_unrestored", "1 if the member started empty, but another history's backups have keys.",
+        s_historyLabels);
+
     /// <summary>
     /// Updates the metrics from a backup schedule's events. Series that alerts depend on are exported as 0 before the
     /// first event.
@@ -38,6 +43,9 @@ public sealed class BackupMetrics(IMetricFactory factory)
         _interval.WithLabels(target).Set(schedule.Interval.TotalSeconds);
         schedule.Finished = Note;
         schedule.Found = (backup, bytes) => NoteNewest(target, backup.Time, backup.Revision, bytes);
+        schedule.Unrestored.Finished = backup => _unrestored
+            .WithLabels(target, backup is { History: not 0 } ? $"{backup.History:x16}" : "")
+            .Set(backup is null ? 0 : 1);
         if (schedule.Archive is not { } archive)
             return;
         (Gauge.Child copied, Gauge.Child gapTime) = (_log.WithLabels(target), _gapTime.WithLabels(target));

@@ -1,0 +1,86 @@
+using EtcdNet.Raft;
+using EtcdNet.Server.Consensus.Entries;
+using Serilog;
+
+namespace EtcdNet.Server.Backups;
+
+/// <summary>
+/// Finds out once whether a member started empty although a destination has keys from another history of its cluster.
+/// That is what a lost volume looks like, or a restore to the wrong directory.
+/// </summary>
+internal sealed class UnrestoredBackups(BackupOwner owner, IBackupTarget target, ILogger log)
+{
+    // A history in which no key was written has few log files.
+    private const int LogFilesMax = 256;
+
+    private bool _isDone;
+
+    /// <summary>Whether no key had ever been written when the member began to serve.</summary>
+    public bool HasStartedEmpty { get; set; }
+
+    /// <summary>Called with a backup of the newest such history, or with null if there is none.</summary>
+    public Action<BackupName?> Finished { get; set; } = static _ => { };
+
+    /// <summary>Searches, unless that is done. A failure is logged, and the next call tries again.</summary>
+    /// <param name="files">A listing with all backups of other histories.</param>
+    /// <param name="memory">Counts the buffers.</param>
+    /// <param name="cancellation">Cancels the search.</param>
+    public async Task SearchAsync(IReadOnlyList<string> files, BackupMemory memory, CancellationToken cancellation)
+    {
+        if (_isDone)
+            return;
+        try
+        {
+            BackupName? found =
+                HasStartedEmpty ? await FindAsync(files, memory, cancellation).ConfigureAwait(false) : null;
+            if (found is not null)
+            {
+                log.WithFile(found).Warning("this member started empty, but the backups have keys from another "
+                    + "history of its cluster; if that is not intended, run 'etcdnet doctor'");
+            }
+            _isDone = true;
+            Finished(found);
+        }
+        catch (Exception error) when (!cancellation.IsCancellationRequested)
+        {
+            log.WithError(error).Warning("cannot read the backups of the cluster's other histories");
+        }
+    }
+
+    private static bool IsWrite(Entry entry) => entry is { Type: EntryType.Normal, Data.IsEmpty: false }
+        && EntryReader.Read(entry.Data.Span) is { Put: not null } or { Txn: not null };
+
+    private async Task<BackupName?> FindAsync(
+        IReadOnlyList<string> files, BackupMemory memory, CancellationToken cancellation)
+    {
+        foreach (IGrouping<ulong, BackupName> history in files.Select(BackupName.Parse).OfType<BackupName>()
+            .Where(backup => backup.Cluster == owner.Cluster && backup.History != owner.History)
+            .OrderByDescending(static backup => backup.Time).GroupBy(static backup => backup.History))
+        {
+            if (history.Any(static backup => backup.Revision > 1)
+                || await HasLoggedWriteAsync(history.Key, memory, cancellation).ConfigureAwait(false))
+                return history.First();
+        }
+        return null;
+    }
+
+    /// <summary>Until its second backup, a new cluster has its keys only in the archived log.</summary>
+    private async Task<bool> HasLoggedWriteAsync(ulong history, BackupMemory memory, CancellationToken cancellation)
+    {
+        List<ArchiveFileName> files = [];
+        await target.VisitAsync(name =>
+        {
+            if (files.Count < LogFilesMax && ArchiveFileName.Parse(name) is { } file
+                && (file.Chain.Cluster, file.Chain.History) == (owner.Cluster, history))
+                files.Add(file);
+        }, cancellation).ConfigureAwait(false);
+        using IDisposable held = await memory.HoldAsync(3L * memory.LogFileBytes, cancellation).ConfigureAwait(false);
+        bool hasWrite = false;
+        for (int i = 0; i < files.Count && !hasWrite; i++)
+        {
+            if (await ArchiveFiles.ReadAsync(target, files[i], cancellation).ConfigureAwait(false) is { } entries)
+                LargeStackThread.Run(() => hasWrite = entries.Any(IsWrite));
+        }
+        return hasWrite;
+    }
+}
