@@ -24,6 +24,13 @@ internal static class BackupLocation
     public static bool IsLocation(string argument) =>
         IsS3(argument) || (argument != "-" && Directory.Exists(argument));
 
+    /// <summary>Returns the command's argument, or else the destination in its configuration file.</summary>
+    /// <param name="call">The invocation.</param>
+    /// <param name="usage">The error if there is neither.</param>
+    public static string Argument(CommandCall call, string usage) => call.Words is [var given]
+        ? given
+        : MemberSettings.Read(call)?.FindBackups() ?? throw CommandArguments.Wrong(usage);
+
     /// <summary>Opens a destination with the command's S3 settings.</summary>
     /// <exception cref="ConfigurationException">The bucket or the endpoint is invalid.</exception>
     /// <exception cref="IOException">The directory does not exist.</exception>
@@ -45,5 +52,8 @@ internal static class BackupLocation
     private static bool IsS3(string argument) => argument.StartsWith("s3://", StringComparison.OrdinalIgnoreCase);
 
     private static string Setting(CommandCall call, string flag, string variable) =>
-        call.Flags.IsGiven(flag) ? call.Flags.Text(flag) : call.Terminal.Environment.GetValueOrDefault(variable) ?? "";
+        call.Flags.IsGiven(flag)
+            ? call.Flags.Text(flag)
+            : MemberSettings.Read(call)?.Values.Text(flag)
+                ?? call.Terminal.Environment.GetValueOrDefault(variable, "");
 }

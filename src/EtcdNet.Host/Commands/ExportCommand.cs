@@ -12,16 +12,17 @@ internal static class ExportCommand
         Converts the data directory of a stopped member for etcd 3.5 or later.
         Started on TARGET with the member's flags, etcd continues as the same member of the same cluster. The data directory is left unchanged; never
         start both: they would vote twice.
-        """, StoppedMemberFlags.All, Run);
+        """, StoppedMemberFlags.All, StoppedMemberFlags.Bind(Run));
 
-    private static Task<int> Run(CommandCall call)
+    private static int Run(CommandCall call, string data, string? log)
     {
-        (string data, string? log) = StoppedMemberFlags.Read(call.Flags);
         string target = call.Words[0];
         var progress = new ProgressMeter();
         using var display = new ProgressDisplay(call.Terminal.ErrorStream, progress, TimeProvider.System);
         ExportedMember member = EtcdExport.Run(data, log, target, progress);
         progress.End();
+        if (call.Flags.IsGiven(MemberSettings.Flag.Name))
+            FileOwnership.Assign(target, null, call.Terminal.Error);
         call.Terminal.Output.WriteLine($"{target} holds member {member.MemberId:x} of cluster {member.ClusterId:x} ({member.Members} members) at revision {member.Revision}.");
         bool needs37 = EtcdVersion.IsAtLeast37(member.ClusterVersion);
         call.Terminal.Output.WriteLine(
@@ -37,6 +38,6 @@ internal static class ExportCommand
             call.Terminal.Output.WriteLine(
                 $"For etcd 3.6, delete {target} instead, restart this member, run `etcdnet downgrade enable 3.6`, "
                 + "and export again.");
-        return Task.FromResult(0);
+        return 0;
     }
 }

@@ -119,7 +119,7 @@ internal static class MigrateCommands
             throw new ConfigurationException("migrate run needs a POSIX shell; on Windows, migrate manually");
         FlagValues flags = call.Flags;
         MigrationGoal goal = ReadGoal(flags);
-        (string data, string? log) = StoppedMemberFlags.Read(flags);
+        (string data, string? log) = StoppedMemberFlags.Read(call);
         var location = new MemberLocation(data, log);
         string backups = ReadBackupDirectory(flags, location);
         TimeSpan timeout = flags.Duration("timeout");

@@ -19,32 +19,33 @@ internal static class RecoverCommand
     [
         .. StoppedMemberFlags.All,
         Command.Flag("yes", FlagKind.Bool, "false", "Do not ask for confirmation."),
-    ], Run);
+    ], StoppedMemberFlags.Bind(Run));
 
-    private static Task<int> Run(CommandCall call)
+    private static int Run(CommandCall call, string data, string? log)
     {
-        (string data, string? log) = StoppedMemberFlags.Read(call.Flags);
         using QuorumLossRecovery member = QuorumLossRecovery.Open(data, log);
         CommandTerminal terminal = call.Terminal;
+        // The user may leave the prompt with Ctrl+C.
+        FileOwnership.Keep(data, log, terminal.Error);
         Describe(member, terminal.OutputStream);
         if (member.IsAlone)
         {
             terminal.Output.WriteLine(
                 "It is the only member of its cluster, so there is nothing to recover. Start it.");
-            return Task.FromResult(0);
+            return 0;
         }
         Warn(member, terminal.Output);
         if (!call.Flags.Bool("yes") && !terminal.Confirms("Make this member a cluster of its own?"))
         {
             terminal.Error.WriteLine("Nothing was changed.");
-            return Task.FromResult(1);
+            return 1;
         }
         using var serverLog = ServerLog.ToWriter(terminal.Error, LogEventLevel.Information);
         member.ResetToSingleMember(serverLog.Logger.ForContext<QuorumLossRecovery>());
         terminal.Output.WriteLine("It is a cluster of its own now. Start it with its usual flags, then add "
             + "new members with empty data directories (etcdnet member add).");
         terminal.Output.WriteLine($"{RecoveryHints.WithJoin}.");
-        return Task.FromResult(0);
+        return 0;
     }
 
     private static void Describe(QuorumLossRecovery member, TerminalStream output)

@@ -14,18 +14,20 @@ namespace EtcdNet.Host.Commands;
 /// <summary><c>etcdnet snapshot restore</c>, with the flags of <c>etcdutl snapshot restore</c>.</summary>
 internal static class RestoreCommand
 {
-    public static Command Definition { get; } = new("snapshot restore", "FILE", """
+    public static Command Definition { get; } = new("snapshot restore", "[FILE]", """
         Restores a snapshot file to the data directory of a member of a new cluster.
         For a cluster of several members, run it once per member with the same file, --initial-cluster and --initial-cluster-token, and with the name and peer URLs
         of that member. Then start them with the same --data-dir and --name.
-        Without --data-dir or --initial-cluster, the directories or the cluster are taken from the server's ETCD_*
-        variables, such as those of its container.
+        With --config-file, all of these come from the member's configuration, and FILE defaults to its backups.
+        Otherwise, without --data-dir or --initial-cluster, the directories or the cluster are taken from the server's
+        ETCD_* variables, such as those of its container.
         Never restore a single member of a running cluster; remove it and add it again instead.
         FILE may be compressed with gzip or zip; - reads standard input.
         FILE may also be a directory or s3://BUCKET/PREFIX with scheduled backups. The command then selects the files
         for --to-revision, --to-time or the latest state, and prints the flags to use for the other members.
         """,
     [
+        MemberSettings.Flag,
         Command.Flag("data-dir", FlagKind.Text, "",
             "Data directory to create; must not hold a member. Defaults to that of a server with the same --name."),
         Command.Flag("wal-dir", FlagKind.Text, "", "Separate directory for the write-ahead log; must not hold one."),
@@ -41,12 +43,17 @@ internal static class RestoreCommand
 
     private static async Task<int> Run(CommandCall call)
     {
+        MemberSettings? settings = MemberSettings.Read(call);
+        call = call with { Words = [BackupLocation.Argument(call, "snapshot restore needs FILE")] };
         RestoreTarget? target = LocationRestore.ReadTarget(call.Flags, call.Words[0]);
         RestoreBump bump = RestoreBump.Read(call.Flags, hasLocation: target is not null);
         var progress = new ProgressMeter();
         using var display = new ProgressDisplay(call.Terminal.ErrorStream, progress, TimeProvider.System);
         using var serverLog = ServerLog.ToWriter(display.CreateLineWriter(), LogEventLevel.Information);
-        RestoreDefaults.Apply(call.Flags, call.Terminal.Environment, serverLog.Logger);
+        if (settings is null)
+            RestoreDefaults.Apply(call.Flags, call.Terminal.Environment, serverLog.Logger);
+        else
+            RestoreDefaults.Apply(call.Flags, settings, serverLog.Logger);
         RestorePlan plan = await ReadAsync(call.Words[0], call.Flags, serverLog.Logger).ConfigureAwait(false);
         ILogger log = serverLog.Logger.ForContext(typeof(SnapshotRestore)).With(("path", plan.File), ("data-dir", plan.DataDirectory), ("wal-dir", plan.LogDirectory ?? ""));
         log.Information("restoring snapshot");
@@ -59,11 +66,13 @@ internal static class RestoreCommand
             location is null ? null : DestinationRestore.Run(plan, location, histories, target!, log);
         RestoredMember member = state?.Member ?? SnapshotRestore.Run(plan);
         progress.End();
+        if (settings is not null)
+            FileOwnership.Assign(plan.DataDirectory, plan.LogDirectory, call.Terminal.Error);
         log.With(("cluster-id", $"{member.ClusterId:x}"), ("local-member-id", $"{member.MemberId:x}"), ("revision", member.Revision)).Information("restored snapshot");
         if (state is not null)
             LocationRestore.Report(call.Terminal.Output, target!, state, histories);
         bump.WarnOfReuse(call.Terminal.Error, member, revisions);
-        NextStep.Write(call.Terminal.ErrorStream, Advice(plan, state is null ? "file" : "state"));
+        NextStep.Write(call.Terminal.ErrorStream, Advice(plan, state is null ? "file" : "state", settings));
         return 0;
     }
 
@@ -83,9 +92,11 @@ internal static class RestoreCommand
         }
     }
 
-    private static string Advice(RestorePlan plan, string source)
+    private static string Advice(RestorePlan plan, string source, MemberSettings? settings)
     {
         string others = plan.Cluster.Count > 1 ? $"restore the same {source} for every other member, then " : "";
+        if (settings?.IsDataDirectory(plan.DataDirectory) == true)
+            return $"{others}start this member as usual, with {settings.File}";
         string wal = plan.LogDirectory is { } directory ? $" --wal-dir {NextStep.Quote(directory)}" : "";
         return $"{others}start this member, adding its URL flags: "
             + $"etcdnet --name {NextStep.Quote(plan.Name)} --data-dir {NextStep.Quote(plan.DataDirectory)}{wal}";

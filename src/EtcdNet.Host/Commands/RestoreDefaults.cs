@@ -2,15 +2,14 @@ using EtcdNet.Hosting.Common;
 using EtcdNet.Hosting.Configuration;
 using EtcdNet.Hosting.Configuration.Flags;
 using EtcdNet.Hosting.Logging;
-using EtcdNet.Storage.Disk;
 using Serilog;
 
 namespace EtcdNet.Host.Commands;
 
 /// <summary>
-/// Completes the flags of a restore with the settings of a server that starts in the same environment, as in a
-/// container. With the built-in defaults, that server would miss the restored directory, or each member would become a
-/// cluster of its own.
+/// Completes the flags of a restore with the settings of a server that starts with the same configuration file, or in
+/// the same environment, as in a container. With the built-in defaults, that server would miss the restored directory,
+/// or each member would become a cluster of its own.
 /// </summary>
 internal static class RestoreDefaults
 {
@@ -38,15 +37,12 @@ internal static class RestoreDefaults
                 + $"--{Cluster} and --{PeerUrls}",
                 exitCode: 2);
         }
-        bool isForServer =
-            target.Length == 0 || Paths.AreEqual(FullPath(target), FullPath(OptionsReader.DataDirectory(server)));
+        bool isForServer = target.Length == 0 || MemberSettings.IsDataDirectory(server, target);
         if (isForServer)
             Inherit(flags, server, log, "data-dir", "wal-dir");
         if (flags.IsGiven(Cluster))
             return;
-        string[] discovery = ["discovery", "discovery-srv", "discovery-token"];
-        if (Array.Find(discovery, name => server.Text(name).Length > 0) is { } flag)
-            throw ClusterRequired($"the server finds its peers by discovery ({server.Origin(flag)})");
+        RejectDiscovery(server);
         var members = server.IsGiven(Cluster) ? InitialCluster.Parse(server.Text(Cluster)).Members : null;
         // A copy for a test must not get the identity of a running member, and a replacement must not lose it.
         if (!isForServer && members is { Count: > 1 })
@@ -54,9 +50,43 @@ internal static class RestoreDefaults
             throw ClusterRequired(
                 $"{server.Origin(Cluster)} lists several members, but {target} may not be for one of them");
         }
-        if (!isForServer)
-            return;
+        if (isForServer)
+            InheritCluster(flags, server, log);
+    }
+
+    /// <summary>Sets each missing flag from a configuration file.</summary>
+    /// <exception cref="ConfigurationException">The file's settings are not sufficient.</exception>
+    public static void Apply(FlagValues flags, MemberSettings settings, ILogger log)
+    {
+        settings.CompleteDirectories(flags);
+        if (!settings.IsDataDirectory(flags.Text("data-dir")))
+        {
+            log.With(("config-file", settings.File), ("data-dir", flags.Text("data-dir"))).Warning(
+                "the configuration file names another data directory; change it, or the server will not use this data");
+        }
+        if (!flags.IsGiven(Cluster))
+        {
+            RejectDiscovery(settings.Values);
+            if (settings.Values.Text("etcdnet-join").Length > 0)
+            {
+                throw CommandArguments.Wrong($"--{Cluster} is required because {settings.File} sets etcdnet-join. "
+                    + $"Restore only one member, with --{Cluster} NAME=PEER_URL, and start the others empty");
+            }
+        }
+        InheritCluster(flags, settings.Values, log);
+    }
+
+    private static void RejectDiscovery(FlagValues server)
+    {
+        string[] discovery = ["discovery", "discovery-srv", "discovery-token"];
+        if (Array.Find(discovery, name => server.Text(name).Length > 0) is { } flag)
+            throw ClusterRequired($"the server finds its peers by discovery ({server.Origin(flag)})");
+    }
+
+    private static void InheritCluster(FlagValues flags, FlagValues server, ILogger log)
+    {
         Inherit(flags, server, log, "name", Cluster, Token, PeerUrls);
+        var members = flags.IsGiven(Cluster) ? InitialCluster.Parse(flags.Text(Cluster)).Members : null;
         if (!flags.IsGiven(PeerUrls) && members?.GetValueOrDefault(flags.Text("name")) is { } listed)
             flags.Set(flags.Find(PeerUrls)!, string.Join(',', listed));
         // Like the server, derive a single-member cluster from the inherited name and URLs.
@@ -94,8 +124,6 @@ internal static class RestoreDefaults
 
     private static bool IsInherited(FlagValues flags, string name) =>
         flags.Origin(name).Source is ValueSource.Variable or ValueSource.File;
-
-    private static string FullPath(string path) => Path.TrimEndingDirectorySeparator(Path.GetFullPath(path));
 
     private static ConfigurationException ClusterRequired(string reason) => new(
         $"--{Cluster} is required because {reason}. For a member of a cluster, also set --name and --{PeerUrls}; "

@@ -1,4 +1,3 @@
-using EtcdNet.Hosting.Common;
 using EtcdNet.Hosting.Configuration.Flags;
 
 namespace EtcdNet.Host.Commands;
@@ -8,12 +7,31 @@ internal static class StoppedMemberFlags
 {
     public static Flag[] All { get; } =
     [
-        Command.Flag("data-dir", FlagKind.Text, "", "Data directory of the member. Required."),
+        MemberSettings.Flag with { Help = "The member's configuration file, for the directories that no flag gives." },
+        Command.Flag("data-dir", FlagKind.Text, "", "Data directory of the member. Required without --config-file."),
         Command.Flag("wal-dir", FlagKind.Text, "", "Directory of its write-ahead log, if it runs with --wal-dir."),
     ];
 
     /// <summary>Returns the data directory and the WAL directory, if any.</summary>
-    public static (string Data, string? Log) Read(FlagValues flags) => flags.Text("data-dir") is { Length: > 0 } data
-        ? (data, flags.Text("wal-dir") is { Length: > 0 } log ? log : null)
-        : throw new ConfigurationException("--data-dir is required", exitCode: 2);
+    public static (string Data, string? Log) Read(CommandCall call)
+    {
+        MemberSettings.Read(call)?.CompleteDirectories(call.Flags);
+        return call.Flags.Text("data-dir") is { Length: > 0 } data
+            ? (data, call.Flags.Text("wal-dir") is { Length: > 0 } log ? log : null)
+            : throw CommandArguments.Wrong("--data-dir is required without --config-file");
+    }
+
+    /// <summary>Runs a command on those directories, and keeps the owner of their files.</summary>
+    public static Func<CommandCall, Task<int>> Bind(Func<CommandCall, string, string?, int> run) => call =>
+    {
+        (string data, string? log) = Read(call);
+        try
+        {
+            return Task.FromResult(run(call, data, log));
+        }
+        finally
+        {
+            FileOwnership.Keep(data, log, call.Terminal.Error);
+        }
+    };
 }

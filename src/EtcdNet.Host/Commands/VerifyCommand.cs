@@ -39,8 +39,8 @@ internal static class VerifyCommand
         call.Terminal.OutputStream.WriteDataLine(
             $"{path} is valid: revision {status.Revision}, {ByteSizeFormatter.Of(status.TotalSize)}");
         string arguments = NextStep.Quote(path) + (file.HasChecksum ? "" : " --skip-hash-check");
-        NextStep.Write(
-            call.Terminal.ErrorStream, $"to restore it, run: etcdnet snapshot restore {arguments} --data-dir DIR");
+        NextStep.Write(call.Terminal.ErrorStream, $"to restore it, run: etcdnet snapshot restore {arguments} "
+            + "--data-dir DIR (or --config-file FILE, if the member has one)");
         return Task.FromResult(0);
     }
 }

@@ -14,9 +14,9 @@ public sealed class DoctorClusterTests
     private static readonly string[] s_checks =
     [
         "alarms", "backup-age", "backup-log", "certificate-expiry", "clock-offset", "compaction", "coverage",
-        "divergence", "fault-tolerance", "fsync-latency", "hash", "history", "join", "leader-changes", "learners",
-        "limits", "open-access", "peer-latency", "peer-links", "progress", "quorum", "quota", "slow-watchers",
-        "store-integrity", "version-skew",
+        "divergence", "empty-start", "fault-tolerance", "fsync-latency", "hash", "history", "join", "leader-changes",
+        "learners", "limits", "open-access", "peer-latency", "peer-links", "progress", "quorum", "quota",
+        "slow-watchers", "store-integrity", "version-skew",
     ];
 
     [Theory]

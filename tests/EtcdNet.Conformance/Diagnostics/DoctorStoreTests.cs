@@ -87,6 +87,47 @@ public sealed class DoctorStoreTests
     }
 
     [Fact]
+    public async Task An_empty_start_is_reported_only_if_the_backups_of_the_same_cluster_have_keys()
+    {
+        await using var cluster = await ProcessCluster.CreateAsync(new() { Target = ServerTarget.EtcdNet, Size = 1 });
+        (ClusterMember member, DoctorClient doctor) = (cluster.Members[0], cluster.Doctor);
+        (string backups, string file) = (cluster.At("backups"), cluster.At("member.yml"));
+        string[] flags = ["--backup-interval=1h", "--backup-log", "--backup-dir", backups, "--initial-cluster-token=a"];
+        await File.WriteAllTextAsync(file, $"name: {member}\ndata-dir: {member.DataDirectory}\n"
+            + $"initial-advertise-peer-urls: {member.Place.PeerUrl}\ninitial-cluster-token: a");
+        await member.StartAsync(flags);
+        await doctor.UntilAsync("empty-start", "ok");
+        await StartEmptyAsync("ok");
+        // The only backup of this history is empty, so the key is only in its archived log.
+        await cluster.EtcdctlAsync("put key value");
+        await StartEmptyAsync("ok", "--initial-cluster-token=another");
+        await StartEmptyAsync("error");
+
+        await doctor.CureAsync("started-empty", async fix =>
+        {
+            await member.WipeAsync();
+            await fix.RunAsync(("LOCATION", backups), ("FILE", file));
+            await member.StartAsync(flags);
+        });
+        await doctor.UntilAsync("empty-start", "ok");
+        Assert.Equal("key\nvalue\n", (await doctor.RunAsync("get", "key")).Output);
+
+        await StartEmptyAsync("error");
+        await cluster.EtcdctlAsync("put intended yes");
+        await doctor.UntilAsync("empty-start", "warning", "Clients have written keys since");
+        await member.StartAsync(flags);
+        await doctor.UntilAsync("empty-start", "ok");
+
+        async Task StartEmptyAsync(string severity, params string[] more)
+        {
+            await member.Server.TerminateAsync();
+            await member.WipeAsync();
+            await member.StartAsync([.. flags, .. more]);
+            await doctor.UntilAsync("empty-start", severity);
+        }
+    }
+
+    [Fact]
     public async Task Missing_backups_a_gap_and_an_unusable_destination_are_reported_until_fixed()
     {
         using WallClocks clocks = await WallClocks.CreateAsync(1);

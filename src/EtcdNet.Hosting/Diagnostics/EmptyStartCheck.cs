@@ -1,0 +1,44 @@
+using EtcdNet.Protocol.Etcdnetpb;
+
+namespace EtcdNet.Hosting.Diagnostics;
+
+/// <summary>Checks that no member started empty while its backups have keys from another history.</summary>
+internal static class EmptyStartCheck
+{
+    public static List<DoctorFinding> Backups(ClusterReport report)
+    {
+        if (report.Members.All(static member => member.Metrics is null))
+            return [Finding.Missing(report, "metrics")];
+        // With --etcdnet-join, members start empty beside backups only after the operator has discarded those.
+        MemberReport[] empty = JoinCheck.IsEnabled(report)
+            ? []
+            : [.. report.Members.Where(static member => Unrestored(member) is not null)];
+        if (empty.Length > 0)
+            return [Problem(report, empty)];
+        return [Finding.Pass("No member started empty beside backups that await a restore.", report.Members.Where(
+            static member => member.Metrics?.All(MetricNames.BackupUnrestored).Count
+                < member.Metrics?.All(MetricNames.BackupInterval).Count))];
+    }
+
+    private static MetricValue? Unrestored(MemberReport member) =>
+        member.Metrics?.All(MetricNames.BackupUnrestored).Find(static sample => sample.Value > 0);
+
+    private static DoctorFinding Problem(ClusterReport report, MemberReport[] empty)
+    {
+        // Files without a history ID are selected by their number in the listing.
+        string history = Unrestored(empty[0])!.Label("history") is { Length: > 0 } id ? id : "NUMBER";
+        bool isInUse = report.Members.Any(static member => member.Status?.Header?.Revision > 1);
+        return Finding.Problem("started-empty", isInUse ? Finding.Warning : Finding.Error,
+            $"{Wording.Names(empty)} started empty, but the backups have keys from another history of this cluster."
+                + (isInUse ? " Clients have written keys since, which a restore would lose." : ""),
+            "The earlier keys, users and roles are missing, and authentication may be off. A volume is lost or not "
+            + "mounted, or a restore wrote to another directory.",
+            "If that is intended, write a key and restart the members one at a time. Otherwise stop them. If the old "
+            + "data directories still exist, or other members have the data, use those. If not, move the empty data "
+            + "directories away, run the command on each host with the same backups and the member's configuration "
+            + "file (or its --data-dir, --name and --initial-* flags), and start the members. See \"Restore to a "
+            + "revision or time\" in docs/operations/backup-restore.md.",
+            $"etcdnet snapshot restore LOCATION --config-file FILE --history {ShellCommand.Quote(history)} "
+            + "--bump-revision auto");
+    }
+}

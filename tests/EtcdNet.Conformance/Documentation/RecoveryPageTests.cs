@@ -1,0 +1,40 @@
+using EtcdNet.Conformance.Packages;
+using EtcdNet.Testing.Processes;
+
+namespace EtcdNet.Conformance.Documentation;
+
+/// <summary>Runs the manual's recovery procedures as root on three hosts that <c>etcdnet init</c> has set up.</summary>
+[Trait("needs", "tools")]
+public sealed class RecoveryPageTests
+{
+    [Fact]
+    public async Task Each_procedure_keeps_the_keys_the_owner_of_the_files_and_authentication()
+    {
+        Require.Root();
+        Require.Mounts();
+        Require.Probe("needs network and PID namespaces", "unshare --net --pid --fork --mount-proc ip link set lo up");
+        Require.Program("curl");
+        using var directory = new TempDirectory();
+        foreach (string page in (string[])["secure-cluster", "backup-restore", "migration"])
+        {
+            string[] lines = await File.ReadAllLinesAsync($"{PackageScript.Repository}/docs/operations/{page}.md");
+            foreach (var section in CodeBlock.Read(lines).GroupBy(static block => block.Section.TrimStart('#', ' ')))
+            {
+                foreach ((int index, CodeBlock block) in section.Index())
+                    await File.WriteAllLinesAsync(directory.At($"{section.Key} {index + 1}"), block.Lines);
+            }
+        }
+
+        CommandResult result = await Command.RunAsync(
+            "unshare",
+            [
+                "--net", "--pid", "--fork", "--kill-child", "--mount-proc",
+                $"{PackageScript.Repository}/tests/EtcdNet.Conformance/Documentation/recover-hosts",
+                directory.Path, ServerTarget.EtcdNet.Binary, ServerTarget.Oracle.Binary,
+            ],
+            limit: TimeSpan.FromMinutes(5));
+
+        Assert.True(result.ExitCode == 0, result.Output + result.Error);
+        Assert.Equal("All procedures work.", result.Lines[^1]);
+    }
+}

@@ -1,0 +1,105 @@
+using EtcdNet.Host.Commands;
+using EtcdNet.Host.Tests.Snapshots;
+using EtcdNet.Testing.Processes;
+
+namespace EtcdNet.Host.Tests.Commands;
+
+/// <summary>The offline commands with <c>--config-file</c>. In the texts, ~ is the test's directory.</summary>
+public sealed class MemberSettingsTests : IDisposable
+{
+    private const string Restore = "snapshot restore ~/backup.db";
+    private const string Cluster = "a=http://127.0.0.1:1,b=http://127.0.0.1:2";
+    private const string Member =
+        $"name: b\ndata-dir: ~/data\nwal-dir: ~/log\ninitial-cluster: {Cluster}\ninitial-cluster-token: orders";
+
+    private readonly TempDirectory _directory = new();
+
+    public MemberSettingsTests() => File.WriteAllBytes(_directory.At("backup.db"), SampleSnapshot.Saved);
+
+    public void Dispose() => _directory.Dispose();
+
+    [Theory]
+    [InlineData("", "b http://127.0.0.1:2 (this one)")]
+    [InlineData("--name=a", "a http://127.0.0.1:1 (this one)")]
+    [InlineData("--initial-cluster=b=http://127.0.0.1:3", "b http://127.0.0.1:3 (this one)")]
+    public async Task A_flag_overrides_only_its_own_setting_and_variables_are_ignored(string flags, string member)
+    {
+        await RunAsync(0, Member, $"{Restore} {flags}");
+        Assert.True(Directory.Exists(_directory.At("data/member")) && Directory.Exists(_directory.At("log/wal")));
+        Assert.Contains(member, await RunAsync(0, Member, "recover --yes"));
+    }
+
+    [Fact]
+    public async Task A_restore_to_another_directory_warns_and_leaves_those_of_the_member_alone()
+    {
+        string output = await RunAsync(0, Member, $"{Restore} --data-dir=~/copy --wal-dir=");
+        Assert.Contains("names another data directory", output);
+        Assert.Equal([_directory.At("copy")], Directory.GetDirectories(_directory.Path));
+    }
+
+    [Theory]
+    [InlineData(2, "name: b", Restore, "--data-dir is required because")]
+    [InlineData(2, "data-dir: relative", "recover", "no absolute path for data-dir")]
+    [InlineData(2, Member, $"{Restore} --data-dir=", "--data-dir must not be empty")]
+    [InlineData(2, Member, "export ~/out --data-dir=~/copy", "--wal-dir is required")]
+    [InlineData(2, Member + "\netcdnet-join: http://127.0.0.1:1", Restore, "Restore only one member")]
+    [InlineData(2, "data-dir: ~/data\ndiscovery-srv: cluster.test", Restore, "by discovery")]
+    [InlineData(2, Member, "snapshot restore", "has no backup destination")]
+    [InlineData(2, "backup-dir: ~\nbackup-s3-bucket: b/p", "snapshot list", "name ~ or s3://b/p")]
+    [InlineData(1, "backup-dir: ~", "snapshot list", "no scheduled backups in ~")]
+    [InlineData(1, Member + "\nbackup-dir: ~", "snapshot restore", "there are no backups")]
+    [InlineData(1, "backup-s3-bucket: b\nbackup-s3-endpoint: file", "snapshot list", "(set to \"file\")")]
+    [InlineData(1, "backup-s3-endpoint: file", "snapshot list s3://b --backup-s3-endpoint=flag", "(set to \"flag\")")]
+    [InlineData(1, "name: [", Restore, "member.yml")]
+    public async Task Unusable_settings_fail_before_any_change(int code, string file, string command, string error)
+    {
+        Assert.Contains(Expand(error), await RunAsync(code, file, command));
+        Assert.Empty(Directory.GetDirectories(_directory.Path));
+    }
+
+    [Fact]
+    public async Task Root_gives_away_the_files_of_the_member_and_no_others()
+    {
+        Require.Root();
+        const string OfRoot = "find . ! -uid 54321 -o ! -gid 54322 | LC_ALL=C sort | xargs";
+        await ShellAsync("chown 54321:54322 . && mkdir log && touch log/notes");
+        Assert.DoesNotContain("belongs to root", await RunAsync(0, Member, Restore));
+        Assert.Equal("./backup.db ./log/notes ./member.yml\n", await ShellAsync(OfRoot));
+
+        await ShellAsync("ln backup.db data/member/store/hard && ln -s \"$PWD/log\" data/member/store/soft");
+        await RunAsync(0, Member, "recover --yes");
+        await RunAsync(0, Member, "export ~/out");
+        Assert.Equal(
+            "./backup.db ./data/member/store/hard ./data/member/store/soft ./log/notes ./member.yml\n",
+            await ShellAsync(OfRoot));
+        Assert.Contains("belongs to root", await RunAsync(0, Member, "export ~/new/out"));
+    }
+
+    private string Expand(string text) => text.Replace("~", _directory.Path, StringComparison.Ordinal);
+
+    private async Task<string> ShellAsync(string script)
+    {
+        var result = await Testing.Processes.Command.RunAsync("env", ["-C", _directory.Path, "sh", "-c", script]);
+        Assert.True(result.ExitCode == 0, result.Error);
+        return result.Output;
+    }
+
+    private async Task<string> RunAsync(int expected, string file, string command)
+    {
+        await File.WriteAllTextAsync(_directory.At("member.yml"), Expand(file));
+        Dictionary<string, string> variables = new()
+        {
+            ["ETCD_CONFIG_FILE"] = _directory.At("missing.yml"),
+            ["ETCD_DATA_DIR"] = _directory.At("variable"),
+            ["ETCD_NAME"] = "variable",
+            ["ETCD_BACKUP_S3_ENDPOINT"] = "variable",
+        };
+        using var output = new StringWriter();
+        using TextWriter shared = TextWriter.Synchronized(output);
+        int code = await CommandRunner.RunAsync(
+            [.. $"{command.Trim()} --config-file ~/member.yml".Split(' ').Select(Expand)],
+            new CommandTerminal(variables, TextReader.Null, shared, shared));
+        Assert.True(code == expected, $"exit code {code}: {output}");
+        return output.ToString();
+    }
+}
