@@ -30,6 +30,7 @@ internal static class RevertCommand
             "A snapshot file, a backup directory or s3://BUCKET/PREFIX to read instead of the cluster's history."),
         Command.Switch("yes", "Do not ask for confirmation."),
         Command.Switch("all-keys", "Allow the empty prefix, which selects all keys."),
+        MemberSettings.Flag with { Help = "A member's configuration file, for the S3 settings of --source." },
         .. BulkCall.WriteFlags,
         .. LocationRestore.Flags.Where(static flag => flag.Name != "to-index"),
     ]);

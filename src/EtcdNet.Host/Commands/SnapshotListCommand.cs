@@ -10,12 +10,14 @@ namespace EtcdNet.Host.Commands;
 /// <summary><c>etcdnet snapshot list</c>, which shows what a backup destination can restore.</summary>
 internal static class SnapshotListCommand
 {
-    public static Command Definition { get; } = new("snapshot list", "LOCATION", """
+    public static Command Definition { get; } = new("snapshot list", "[LOCATION]", """
         Lists the revisions and times that scheduled backups can restore, and any gaps.
         LOCATION is a directory or s3://BUCKET/PREFIX. Only file names are read, so damage is not detected.
+        Without LOCATION, it lists the destination in --config-file.
         A + after a revision means that the archived log may reach later revisions.
         """,
     [
+        MemberSettings.Flag,
         .. BackupLocation.Flags,
         Command.Flag("write-out", FlagKind.Choice, "table", "Output format: table or json.")
             with { Choices = ["table", "json"] },
@@ -24,7 +26,8 @@ internal static class SnapshotListCommand
     private static async Task<int> RunAsync(CommandCall call)
     {
         using var log = ServerLog.ToWriter(call.Terminal.Error, LogEventLevel.Information);
-        using IBackupTarget location = BackupLocation.Open(call, call.Words[0], log.Logger);
+        using IBackupTarget location =
+            BackupLocation.Open(call, BackupLocation.Argument(call, "snapshot list needs LOCATION"), log.Logger);
         IReadOnlyList<BackupRange> ranges =
             BackupRanges.In(await location.ListAsync(CancellationToken.None).ConfigureAwait(false));
         if (ranges.Count == 0)
