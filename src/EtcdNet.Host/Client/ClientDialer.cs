@@ -58,7 +58,8 @@ internal static class ClientDialer
         {
             Cause = last,
             IsLogin = options.LogsIn,
-            IsTransient = true,
+            // Some rejections of a login, such as that of a user without a password, have no status code.
+            IsTransient = last is not { StatusCode: StatusCode.Unknown } || ClientFailure.IsUnavailable(last),
         };
     }
 

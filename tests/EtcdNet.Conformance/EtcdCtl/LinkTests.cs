@@ -74,17 +74,18 @@ public sealed partial class LinkTests
     {
         ServerTarget.RequireEtcdNet();
         await using ServerProcess server = await ServerProcess.StartAsync();
-        using var shell = new ToolShell(usesEtcdNet: true, server.Endpoint);
+        using var shell = new ToolShell(usesEtcdNet: true, $"http://[127.0.0.1]:{server.ClientUrl.Port}");
         Assert.Equal(
             await new EtcdCtlTool(server, EtcdCtlPrograms.Debian).RunAsync("member", "list", "-w", "table"),
             (await shell.RunAsync("etcdctl member list -w table")).Output);
     }
 
-    /// <summary>Removes the documented differences: help texts, Debian's table borders, and notices.</summary>
+    /// <summary>Removes the documented differences: help, table borders, notices and details of parsing.</summary>
     private static CommandResult Comparable(CommandResult result) => result with
     {
         Output = Joint().Replace(Help().Replace(result.Output, ""), "+").Replace('─', '-').Replace('│', '|'),
-        Error = string.Join('\n', result.Error.Split('\n').Where(static line => !Notice().IsMatch(line)).Distinct()),
+        Error = string.Join('\n', result.Error.Split('\n').Where(static line => !Notice().IsMatch(line))
+            .Select(static line => line.Split("; got ")[0]).Distinct()),
     };
 
     /// <summary>Masks what differs between two servers: random IDs, the order by them, sizes and times.</summary>

@@ -186,8 +186,10 @@ internal sealed class EndpointCommands(AdminCall call)
         if (!call.Flags.Bool(s_cluster.Name))
         {
             IReadOnlyList<string> typed = call.Flags.List("endpoints");
-            return [.. call.Options.Endpoints.Select(url => (typed.FirstOrDefault(
-                text => url.Text == $"{url.Scheme}://{text}" || (_isLink && text == $"{url.Text}/"), url.Text), url))];
+            if (_isLink && call.Flags.Text("discovery-srv").Length == 0)
+                return [.. typed.Distinct().Zip(call.Options.Endpoints)];
+            return [.. call.Options.Endpoints.Select(url =>
+                (typed.FirstOrDefault(text => url.Text == $"{url.Scheme}://{text}", url.Text), url))];
         }
         // Credentials for a TLS endpoint must not go to a plaintext URL that a member advertises.
         bool needsTls = call.Options.Endpoints.Any(static url => url.IsTls) && (!_isLink || call.Options.LogsIn);
