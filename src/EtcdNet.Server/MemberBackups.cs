@@ -64,6 +64,9 @@ internal sealed class MemberBackups : IDisposable
         }
     }
 
+    /// <summary>Confirms that the member is up to date, for the marks in the archived log.</summary>
+    public required IReadIndexGate Reads { get; init; }
+
     /// <summary>One schedule for each destination.</summary>
     public IReadOnlyList<BackupSchedule> Schedules { get; }
 
@@ -76,8 +79,10 @@ internal sealed class MemberBackups : IDisposable
         foreach (BackupSchedule schedule in Schedules)
         {
             jobs.Add(Task.Run(() => schedule.RunAsync(_snapshots, cancellation), cancellation));
-            if (schedule.Archive is { } archive)
-                jobs.Add(Task.Run(() => archive.RunAsync(_plan!.LogInterval, cancellation), cancellation));
+            if (schedule.Archive is not { } archive)
+                continue;
+            jobs.Add(archive.Clock.RunAsync(Reads, cancellation));
+            jobs.Add(Task.Run(() => archive.RunAsync(_plan!.LogInterval, cancellation), cancellation));
         }
         try
         {
@@ -138,7 +143,7 @@ internal sealed class MemberBackups : IDisposable
         {
             try
             {
-                await schedule.Archive!.CopyAsync(limit).ConfigureAwait(false);
+                await schedule.Archive!.CopyAsync(isFinal: true, limit).ConfigureAwait(false);
                 if (_hasRun)
                     await schedule.EnsureLogHasBackupAsync(_snapshotsAtShutdown, limit).ConfigureAwait(false);
                 return;

@@ -11,11 +11,12 @@ using Google.Protobuf;
 namespace EtcdNet.Host.Commands;
 
 /// <summary>One invocation of diff, revert, dump or load. Lines written to <c>Log</c> appear above the bar.</summary>
-internal sealed record BulkCall(CommandCall Call, LiveKeys Cluster, ProgressMeter Progress, TextWriter Log)
+internal sealed record BulkCall(
+    CommandCall Call, ClusterClient Client, LiveKeys Cluster, ProgressMeter Progress, TextWriter Log)
 {
     private const int ShownKeysMax = 20;
 
-    private const string LeasesHelp = "keep: give a key its former lease, or leave it out if that has ended; "
+    private const string LeasesHelp = "keep: give a key its former lease, or omit it and fail if that has ended; "
         + "skip: leave out all keys with leases; detach: write them without a lease.";
 
     /// <summary>The flags of the commands that write.</summary>
@@ -43,8 +44,13 @@ internal sealed record BulkCall(CommandCall Call, LiveKeys Cluster, ProgressMete
             using var client = new ClusterClient(options with { ResponseBytesMax = KeyScan.ResponseBytesMax });
             var progress = new ProgressMeter();
             using var display = new ProgressDisplay(call.Terminal.ErrorStream, progress, TimeProvider.System);
-            await run(new(call, new LiveKeys(client, progress), progress, display.CreateLineWriter()))
-                .ConfigureAwait(false);
+            TextWriter log = display.CreateLineWriter();
+            var keys = new LiveKeys(client, progress)
+            {
+                OnRejected = (key, reason) =>
+                    log.Write($"Rejected {TerminalText.Escape(key.Span)}: {TerminalText.Escape(reason)}\n"),
+            };
+            await run(new(call, client, keys, progress, log)).ConfigureAwait(false);
             return 0;
         }
     }
@@ -76,11 +82,11 @@ internal sealed record BulkCall(CommandCall Call, LiveKeys Cluster, ProgressMete
     /// <summary>Creates an empty plan.</summary>
     public WritePlan CreatePlan() => new(Cluster, Leases, change =>
     {
-        if (Flags.Bool("dry-run"))
+        if (Flags.Bool("dry-run") || Leases == LeaseRule.Keep)
             Note($"Left out because of its lease: {TerminalText.Escape(change.Key.Span)}");
     });
 
-    /// <summary>Prints a plan, and returns whether there is anything to apply.</summary>
+    /// <summary>Prints a plan, and returns whether there is anything to apply. If not, omitted keys fail it.</summary>
     public bool Show(WritePlan plan)
     {
         Progress.End();
@@ -96,18 +102,21 @@ internal sealed record BulkCall(CommandCall Call, LiveKeys Cluster, ProgressMete
         {
             Print(Leases == LeaseRule.Skip
                 ? $"Keys left out because of their leases: {plan.LeftOut}."
-                : $"Keys left out because their leases do not exist: {plan.LeftOut}. --dry-run lists them. With "
+                : $"Keys left out because their leases do not exist: {plan.LeftOut}. With "
                     + "--leases detach, all keys are written without leases and never expire.");
         }
         if (isDryRun || plan.Counts.Total == 0)
             Print("Nothing was changed.");
+        if (isDryRun ? Cluster.Rejected > 0 : plan.Counts.Total == 0)
+            RequireAllKeys(plan, skipped: 0);
         return !isDryRun && plan.Counts.Total > 0;
     }
 
-    /// <summary>Applies a plan, and fails unless all of it was applied.</summary>
+    /// <summary>Applies a plan, and fails unless every requested key was written.</summary>
     public async Task ApplyAsync(WritePlan plan)
     {
         var written = new ChangeCounts();
+        long skipped = 0;
         string Unfinished() => $"Confirmed so far: {written}. Repeat the command to plan the rest.";
         using var interrupt = PosixSignalRegistration.Create(PosixSignal.SIGINT, _ => Note(Unfinished()));
         Progress.Begin("writing the keys", plan.Bytes);
@@ -115,6 +124,7 @@ internal sealed record BulkCall(CommandCall Call, LiveKeys Cluster, ProgressMete
         {
             await Cluster.WriteAsync(plan.Read(), (change, isWritten) =>
             {
+                skipped += isWritten ? 0 : 1;
                 if (isWritten)
                     written.Add(change);
                 else
@@ -127,10 +137,25 @@ internal sealed record BulkCall(CommandCall Call, LiveKeys Cluster, ProgressMete
         }
         Progress.End();
         Print($"Done: {written}.");
-        if (written.Total < plan.Counts.Total)
+        RequireAllKeys(plan, skipped);
+    }
+
+    private void RequireAllKeys(WritePlan plan, long skipped)
+    {
+        List<string> causes = [];
+        if (skipped > 0)
         {
-            throw new IOException("keys skipped because they changed or their lease ended after the plan: "
-                + $"{plan.Counts.Total - written.Total}. Check them first, because a new plan would include them");
+            causes.Add($"keys skipped because they changed or their lease ended after the plan: {skipped}. Check them "
+                + "first, because a new plan would include them");
         }
+        if (Cluster.Rejected > 0)
+            causes.Add($"keys that the cluster rejected: {Cluster.Rejected}. Remove the cause and repeat the command");
+        if (plan.LeftOut > 0 && Leases == LeaseRule.Keep)
+        {
+            causes.Add($"keys left out because their leases do not exist: {plan.LeftOut}. Use --leases detach to "
+                + "write them, or --leases skip to omit keys with leases");
+        }
+        if (causes.Count > 0)
+            throw new IOException(string.Join('\n', causes));
     }
 }

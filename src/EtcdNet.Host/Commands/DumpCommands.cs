@@ -1,6 +1,8 @@
 using EtcdNet.Host.Undo;
 using EtcdNet.Hosting.Configuration.Flags;
+using EtcdNet.Server.Migration;
 using EtcdNet.Storage.Disk;
+using EtcdNet.Storage.Snapshots;
 
 namespace EtcdNet.Host.Commands;
 
@@ -20,6 +22,7 @@ internal static class DumpCommands
     [
         Command.Switch("overwrite", "Allow changes to existing keys."),
         Command.Switch("empty-values", "Accept output of etcdctl in which all values are empty."),
+        Command.Switch("skip-encoding-check", "Accept input whose text looks garbled by a wrong code page."),
         .. BulkCall.WriteFlags,
     ]);
 
@@ -43,28 +46,28 @@ internal static class DumpCommands
         // After an accident, an earlier dump may be the only copy of the keys.
         if (Path.Exists(path))
             throw new IOException($"{path} already exists and is not overwritten");
+        // The slow part goes to an unlinked file, which not even kill -9 leaves behind.
+        using FileStream scratch = ScratchFile.Create(Path.GetDirectoryName(path)!, "the keys");
+        long count = await write(bytes => scratch.Write(bytes.Span)).ConfigureAwait(false);
+        Publish(scratch, path);
+        return count;
+    }
+
+    private static void Publish(FileStream content, string path)
+    {
         FileDisk disk = FileDisk.Create();
-        string partial = path + ".part";
-        try
+        string partial = $"{path}.{Environment.ProcessId}.part";
+        using var cleanup = new ExitCleanup(() => File.Delete(partial));
+        using (IDiskFile file = disk.Open(partial, DiskOpenMode.Create))
         {
-            long count, length = 0;
-            using (IDiskFile file = disk.Open(partial, DiskOpenMode.Create))
-            {
-                count = await write(bytes =>
-                {
-                    file.Write(length, bytes.Span);
-                    length += bytes.Length;
-                }).ConfigureAwait(false);
-                file.Sync();
-            }
-            disk.RenameDurably(partial, path);
-            return count;
+            byte[] buffer = new byte[1 << 20];
+            content.Position = 0;
+            while (content.Read(buffer) is > 0 and var read)
+                file.Write(content.Position - read, buffer.AsSpan(0, read));
+            file.Sync();
         }
-        finally
-        {
-            if (File.Exists(partial))
-                File.Delete(partial);
-        }
+        File.Move(partial, path, overwrite: false);
+        disk.SyncDirectory(Path.GetDirectoryName(path)!);
     }
 
     private static async Task LoadAsync(BulkCall call)
@@ -78,6 +81,11 @@ internal static class DumpCommands
         call.Progress.Begin("comparing the keys");
         await call.Cluster.CompareAsync(reader.Read(), plan.AddAsync).ConfigureAwait(false);
         call.Note($"Keys in the input: {reader.Count}.");
+        if (reader.IsGarbled && !call.Flags.Bool("skip-encoding-check"))
+        {
+            throw new IOException("the text in the input was garbled by a wrong code page, as in PowerShell's > and |. "
+                + "Use the original dump, or jq with -a. If the text is right, add --skip-encoding-check");
+        }
         if (reader.MayLackValues && !call.Flags.Bool("empty-values"))
             throw new IOException("the input has no values, as with --keys-only. If that is right, add --empty-values");
         if (reader.IsPartial)

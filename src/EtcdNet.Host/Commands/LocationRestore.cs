@@ -13,7 +13,9 @@ internal static class LocationRestore
     public static Flag[] Flags =>
     [
         Command.Flag("to-time", FlagKind.Text, "",
-            "Restore the last state archived before this time, such as 2026-12-20T03:15:00Z or \"5 minutes ago\"."),
+            "Restore the state at this time, such as 2026-12-20T03:15:00Z or \"5 minutes ago\"."),
+        Command.Switch("allow-incomplete",
+            "Accept an older state if the backups do not prove that they cover the time, or have lost later writes."),
         Command.Flag("to-index", FlagKind.UInt, "0",
             "With --to-revision: the last log entry to apply, as printed by the restore of the first member."),
         Command.Flag("cluster-id", FlagKind.Text, "", "Use only the backups of this cluster (see snapshot list)."),
@@ -55,6 +57,7 @@ internal static class LocationRestore
             History = number,
             HistoryId = id,
             Member = flags.Text("member"),
+            AllowsIncomplete = flags.Bool("allow-incomplete"),
         };
     }
 
@@ -79,19 +82,19 @@ internal static class LocationRestore
         RestoreSource source = state.Source;
         if (target.Revision == 0)
         {
-            // A backlog that ends before the backup is written later than the backup, but adds nothing to it.
-            bool isFromLog = source.Log.Count > 0 && source.LastIndex >= state.Index
-                && source.Log[^1].Time > source.Backup.Time;
-            DateTimeOffset saved = isFromLog ? source.Log[^1].Time : source.Backup.Time;
+            DateTimeOffset saved = source.SavedAt(state.Index);
             output.WriteLine($"This state was saved at {RestoreTarget.Format(saved)} by the clock of "
                 + $"{source.Backup.Member}.");
             if (target.Time is { } time)
             {
-                output.WriteLine($"Precision: no write after {RestoreTarget.Format(time)} is included. Writes of the "
-                    + $"{Math.Ceiling((time - saved).TotalSeconds)}s before it may be missing, or more if the member "
-                    + "or its archive was lagging.");
+                double seconds = Math.Max(1, Math.Ceiling((time - saved).TotalSeconds));
+                output.WriteLine($"Precision: no write after {RestoreTarget.Format(time)} is included. "
+                    + (state.IsComplete
+                        ? "Every write until one second before it is included."
+                        : $"Writes of the {seconds}s before it may be missing, or more if the member or its archive "
+                            + "was lagging."));
             }
-            if (state.HasSkippedFiles)
+            if (!state.IsComplete && (state.HasSkippedFiles || target.Time is null))
                 output.WriteLine("Warning: damaged or missing files were skipped, and may have had later writes.");
         }
         BackupHistory history = state.History;

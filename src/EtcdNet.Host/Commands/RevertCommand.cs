@@ -7,10 +7,12 @@ using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.Mvccpb;
 using EtcdNet.Server.Backups;
 using EtcdNet.Server.Migration;
+using EtcdNet.StateMachine.Cluster;
 using EtcdNet.StateMachine.Errors;
 using EtcdNet.StateMachine.Mvcc;
 using EtcdNet.Storage.Bolt;
 using EtcdNet.Storage.Snapshots;
+using Google.Protobuf;
 using Grpc.Core;
 using Serilog.Events;
 
@@ -29,6 +31,7 @@ internal static class RevertCommand
         Command.Flag("source", FlagKind.Text, "",
             "A snapshot file, a backup directory or s3://BUCKET/PREFIX to read instead of the cluster's history."),
         Command.Switch("yes", "Do not ask for confirmation."),
+        Command.Switch("allow-foreign", "Accept a source that may belong to another cluster or history."),
         Command.Switch("all-keys", "Allow the empty prefix, which selects all keys."),
         .. BulkCall.WriteFlags,
         .. LocationRestore.Flags.Where(static flag => flag.Name != "to-index"),
@@ -66,34 +69,48 @@ internal static class RevertCommand
         ResponseHeader cluster = await call.Cluster.HeaderAsync(call.Prefix).ConfigureAwait(false);
         using BackupKeys? backups = target is null ? null : new();
         using SnapshotKeys? snapshot = target is null && source.Length > 0 ? new() : null;
-        IAsyncEnumerable<KeyValue> wanted;
+        var origin = new SourceOrigin(call.Cluster, call.Prefix);
+        // Naming another cluster is as deliberate as the flag.
+        bool checksOrigin = source.Length > 0 && !call.Flags.Bool("allow-foreign")
+            && !(target is { Cluster: > 0 } && target.Cluster != cluster.ClusterId);
+        IEnumerable<ByteString> sample =
+            checksOrigin ? await origin.SampleAsync(cluster.Revision).ConfigureAwait(false) : [];
+        SourceState? state;
         try
         {
-            wanted = snapshot is not null ? Scan(call, snapshot, revision)
-                : backups is null ? call.Cluster.ScanAsync(call.Prefix, revision!.Value)
-                : Scan(call, await RestoreAsync(call, backups, target!, cluster.ClusterId).ConfigureAwait(false));
+            state = snapshot is not null ? await ReadAsync(call, snapshot, sample, cluster).ConfigureAwait(false)
+                : backups is null ? null
+                : await RestoreAsync(call, backups, target!, cluster.ClusterId).ConfigureAwait(false);
         }
         catch (Exception error) when (error is InvalidDataException or OutOfMemoryException)
         {
             throw new IOException($"{source}: {error.Message}", error);
         }
+        if (state is not null)
+            call.Note($"Using revision {state.Revision} from {source}.");
         long current = (await call.Cluster.HeaderAsync(call.Prefix).ConfigureAwait(false)).Revision;
         call.Note($"Cluster {cluster.ClusterId:x} is at revision {current}.");
         call.Progress.Begin("comparing the keys");
+        if (checksOrigin && await origin.FindDoubtAsync(state!, current).ConfigureAwait(false) is { } doubt)
+        {
+            throw new IOException($"{source} may belong to another cluster, or to a history that a restore replaced: "
+                + $"{doubt}. Nothing was changed. To use it anyway, add --allow-foreign, first with --dry-run");
+        }
+        IAsyncEnumerable<KeyValue> wanted = state?.Scan() ?? call.Cluster.ScanAsync(call.Prefix, revision!.Value);
         IAsyncEnumerable<KeyValue> existing = call.Cluster.ScanAsync(call.Prefix, current);
         await foreach (KeyChange change in KeyChange.BetweenAsync(existing, wanted).ConfigureAwait(false))
             await plan.AddAsync(change).ConfigureAwait(false);
         return current;
     }
 
-    private static async Task<MvccStore> RestoreAsync(
+    private static async Task<SourceState> RestoreAsync(
         BulkCall call, BackupKeys keys, RestoreTarget target, ulong cluster)
     {
         string source = call.Flags.Text("source");
         using var log = ServerLog.ToWriter(call.Log, LogEventLevel.Warning);
         using IBackupTarget location = BackupLocation.Open(call.Call, source, log.Logger);
         var histories = BackupHistory.In(await location.ListAsync(default).ConfigureAwait(false));
-        return keys.Open(source, call.Progress, plan =>
+        MvccStore store = keys.Open(source, call.Progress, plan =>
         {
             RestoredState state = DestinationRestore.Run(plan, location, histories, target, log.Logger);
             call.Progress.End();
@@ -101,40 +118,45 @@ internal static class RevertCommand
             // A relative time and the latest state move, and could be after the mistake next time.
             if (target.Revision == 0)
                 call.Print($"To repeat this revert, use --to-revision {state.Revision} without --to-time.");
-            if (state.History.Cluster != cluster && target.Cluster == 0)
+            if (state.History.Cluster != cluster && target.Cluster == 0 && !call.Flags.Bool("allow-foreign"))
             {
                 throw new IOException($"the backups are not of this cluster ({cluster:x}). To use them anyway, add "
                     + $"--cluster-id {state.History.Cluster:x}");
             }
         });
-    }
-
-    private static IAsyncEnumerable<KeyValue> Scan(BulkCall call, SnapshotKeys keys, long? revision)
-    {
-        string source = call.Flags.Text("source");
-        using SnapshotFile file = SnapshotInput.Open(source, Path.GetTempPath(), call.Progress);
-        call.Note($"Using revision {keys.Collect(file, call.Prefix, revision)} from {source}.");
-        return keys.ReadAsync();
-    }
-
-    private static IAsyncEnumerable<KeyValue> Scan(BulkCall call, MvccStore store)
-    {
-        long revision = store.CurrentRevision;
-        call.Note($"Using revision {revision} from {call.Flags.Text("source")}.");
         store.ResponseBytesMax = KeyScan.ResponseBytesMax;
-        return KeyScan.ReadAsync(RangeAsync, call.Prefix, revision, call.Progress);
+        long revision = store.CurrentRevision;
+        return new SourceState(
+            revision, HasSameIds: true,
+            () => KeyScan.ReadAsync(request => Task.FromResult(Range(request)), call.Prefix, revision, call.Progress),
+            key => Range(new RangeRequest { Key = key }).Kvs.FirstOrDefault());
 
-        Task<RangeResponse> RangeAsync(RangeRequest request)
+        RangeResponse Range(RangeRequest request)
         {
             try
             {
-                return Task.FromResult(store.Range(request));
+                return store.Range(request);
             }
             catch (EtcdException error)
             {
                 throw new ClientCallException((StatusCode)error.Code, $"cannot read the backup: {error.Message}");
             }
         }
+    }
+
+    private static async Task<SourceState> ReadAsync(
+        BulkCall call, SnapshotKeys keys, IEnumerable<ByteString> sample, ResponseHeader cluster)
+    {
+        using SnapshotFile file = SnapshotInput.Open(call.Flags.Text("source"), Path.GetTempPath(), call.Progress);
+        foreach (ByteString key in sample)
+            keys.Others[key] = null;
+        long revision = keys.Collect(file, call.Prefix, call.Revision("to-revision"));
+        // A snapshot has no cluster ID, but that is derived from the IDs of the first members.
+        bool hasSameIds = keys.Members.Contains(cluster.MemberId)
+            || MemberIds.OfCluster(keys.Members) == cluster.ClusterId
+            || (await call.Client.ReadAsync<MemberListResponse>("Cluster/MemberList", new MemberListRequest())
+                .ConfigureAwait(false)).Members.Any(member => keys.Members.Contains(member.ID));
+        return new SourceState(revision, hasSameIds, keys.ReadAsync, key => keys.Others[key]);
     }
 
     /// <summary>Returns the opposite command, with the same connection settings but without a password.</summary>

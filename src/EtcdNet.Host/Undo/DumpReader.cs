@@ -16,10 +16,12 @@ internal sealed class DumpReader(Stream input)
     private const int EntryBytesMax = 256 << 20;
 
     private readonly HashSet<long> _keyHashes = [];
+    private readonly EncodingCheck _encoding = new();
     private byte[] _buffer = new byte[1 << 16];
     private Memory<byte> _unread;
     private JsonReaderState _state = new(new() { AllowTrailingCommas = true, AllowMultipleValues = true });
     private string _field = "";
+    private bool _isAtCheck;
     private bool _isAtEnd;
     private bool _isRecognized;
 
@@ -31,6 +33,9 @@ internal sealed class DumpReader(Stream input)
 
     /// <summary>Whether the input looks like the output of etcdctl with <c>--keys-only</c>.</summary>
     public bool MayLackValues { get; private set; }
+
+    /// <summary>Whether a wrong conversion has changed the text. It is known after the last key.</summary>
+    public bool IsGarbled => _encoding.IsGarbled;
 
     /// <summary>Removes gzip compression and a byte order mark, and converts UTF-16 to UTF-8.</summary>
     public static async Task<Stream> DecodeAsync(Stream raw, bool mayBeCompressed = true)
@@ -59,7 +64,7 @@ internal sealed class DumpReader(Stream input)
             yield return pair;
     }
 
-    private static KeyValue Parse(JsonElement entry, bool isEtcdctl)
+    private KeyValue Parse(JsonElement entry, bool isEtcdctl)
     {
         // etcdctl omits an empty value.
         ByteString? key = null, value = isEtcdctl ? ByteString.Empty : null;
@@ -75,6 +80,8 @@ internal sealed class DumpReader(Stream input)
                 lease = isEtcdctl ? content.GetInt64() : Convert.ToInt64(content.GetString(), 16);
             else if (!isEtcdctl)
                 throw new FormatException($"unknown field \"{name}\"");
+            if (!isEtcdctl && name is "key" or "value")
+                _encoding.AddText(name == "key" ? key! : value!);
         }
         return key is { IsEmpty: false } && value is not null
             ? new KeyValue { Key = key, Value = value, Lease = lease }
@@ -133,8 +140,15 @@ internal sealed class DumpReader(Stream input)
             if (_field == "format" && json.GetString() != DumpWriter.Format)
                 throw new FormatException($"unsupported format \"{json.GetString()}\"");
             IsPartial |= _field == "more" && json.GetBoolean();
-            _isRecognized |= _field == "header"
-                || (_field is "keys" or "kvs" && json.TokenType == JsonTokenType.EndArray);
+            _isRecognized |= _field is "keys" or "kvs" && json.TokenType == JsonTokenType.EndArray;
+        }
+        else if (_field == "header")
+        {
+            if (_isAtCheck)
+                _encoding.AddCheck(json.GetString());
+            _isAtCheck = json.TokenType == JsonTokenType.PropertyName && json.ValueTextEquals(EncodingCheck.Field);
+            // etcdctl prints only its header if there are no keys.
+            _isRecognized |= json.TokenType == JsonTokenType.PropertyName && !_isAtCheck;
         }
         else if (json.CurrentDepth == 2 && _field is "keys" or "kvs")
         {

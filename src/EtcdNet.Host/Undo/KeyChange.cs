@@ -18,9 +18,9 @@ internal readonly record struct KeyChange(KeyValue? Before, KeyValue? After)
     public static KeyChange Of(Event change) =>
         new(change.PrevKv, change.Type == Event.Types.EventType.Put ? change.Kv : null);
 
-    /// <summary>Returns the differences between two sequences that are sorted by key.</summary>
+    /// <summary>Returns the differences between two sequences that are sorted by key, or all their keys.</summary>
     public static async IAsyncEnumerable<KeyChange> BetweenAsync(
-        IAsyncEnumerable<KeyValue> before, IAsyncEnumerable<KeyValue> after)
+        IAsyncEnumerable<KeyValue> before, IAsyncEnumerable<KeyValue> after, bool all = false)
     {
         await using var left = before.ConfigureAwait(false).GetAsyncEnumerator();
         await using var right = after.ConfigureAwait(false).GetAsyncEnumerator();
@@ -29,7 +29,7 @@ internal readonly record struct KeyChange(KeyValue? Before, KeyValue? After)
         {
             int order = !hasLeft ? 1 : !hasRight ? -1 : left.Current.Key.Span.SequenceCompareTo(right.Current.Key.Span);
             var change = new KeyChange(order <= 0 ? left.Current : null, order >= 0 ? right.Current : null);
-            if (change.IsDifferent)
+            if (all || change.IsDifferent)
                 yield return change;
             if (order <= 0)
                 hasLeft = await left.MoveNextAsync();

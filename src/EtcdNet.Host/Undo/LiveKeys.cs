@@ -21,6 +21,12 @@ internal sealed class LiveKeys(ClusterClient client, ProgressMeter progress)
     private readonly Dictionary<long, bool> _leases = [];
     private int _batchKeys = 128;
 
+    /// <summary>Receives, instead of the usual report, each key that the cluster rejects, and the reason.</summary>
+    public required Action<ByteString, string> OnRejected { get; init; }
+
+    /// <summary>The number of keys that were rejected because of a limit or a permission.</summary>
+    public long Rejected { get; private set; }
+
     /// <summary>Returns the current revision and the cluster ID. It needs only permission to read the prefix.</summary>
     public async Task<ResponseHeader> HeaderAsync(ByteString prefix) =>
         (await RangeAsync(KeyScan.First(prefix, 0)).ConfigureAwait(false)).Header;
@@ -148,7 +154,8 @@ internal sealed class LiveKeys(ClusterClient client, ProgressMeter progress)
 
         async Task SendAsync(KeyChange[] batch)
         {
-            TxnResponse response = await TrySendAsync(batch, send).ConfigureAwait(false);
+            if (await TrySendAsync(batch, send).ConfigureAwait(false) is not { } response)
+                return;
             if (!response.Succeeded && batch.Length > 1)
             {
                 await SendAsync(batch[..(batch.Length / 2)]).ConfigureAwait(false);
@@ -163,7 +170,8 @@ internal sealed class LiveKeys(ClusterClient client, ProgressMeter progress)
         }
     }
 
-    private async Task<TxnResponse> TrySendAsync(KeyChange[] batch, Func<KeyChange[], Task<TxnResponse>> send)
+    /// <summary>Returns null if the batch is a single key that the cluster rejects.</summary>
+    private async Task<TxnResponse?> TrySendAsync(KeyChange[] batch, Func<KeyChange[], Task<TxnResponse>> send)
     {
         try
         {
@@ -174,7 +182,14 @@ internal sealed class LiveKeys(ClusterClient client, ProgressMeter progress)
             && !IsThrottled(error) && !Is(error, EtcdError.NoSpace))
         {
             if (batch is [var only])
-                throw new ClientCallException(error.StatusCode, $"key {only.Key.ToStringUtf8()}: {error.Message}");
+            {
+                // Other invalid arguments, such as a wrong password, would fail for every key.
+                if (error.StatusCode == StatusCode.InvalidArgument && !Is(error, EtcdError.RequestTooLarge))
+                    throw;
+                Rejected++;
+                OnRejected(only.Key, error.Message);
+                return null;
+            }
             if (Is(error, EtcdError.TooManyOps))
                 _batchKeys = Math.Min(_batchKeys, batch.Length / 2);
             return new TxnResponse { Succeeded = false };

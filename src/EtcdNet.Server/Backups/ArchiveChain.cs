@@ -71,6 +71,13 @@ internal sealed record ArchiveChain(BackupName Backup, ulong Next, ulong HeldFro
         return [];
     }
 
+    /// <summary>
+    /// The entries of a file that only carries marks. It repeats those from the last archived request on, so that the
+    /// chain can be resumed from it too. Empty if the WAL never had that request.
+    /// </summary>
+    public IReadOnlyList<Entry> ReadIdleFile(Wal wal) =>
+        HeldFrom < wal.Reader.FirstIndex ? [] : wal.Reader.Read(HeldFrom, Next, ulong.MaxValue);
+
     private static List<Entry> ReadFirstFile(Wal wal, EntryId last)
     {
         var entries = new List<Entry>();

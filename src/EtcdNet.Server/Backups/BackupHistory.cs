@@ -28,6 +28,9 @@ public sealed record BackupHistory(ulong Cluster, int Number, IReadOnlyList<Rest
     /// <summary>The time of the newest backup.</summary>
     public DateTimeOffset LastBackupTime => Sources[^1].Backup.Time;
 
+    /// <summary>The last file of each chain of the history, including chains whose backups are gone.</summary>
+    internal IReadOnlyList<ArchiveFileName> LogEnds { get; init; } = [];
+
     /// <summary>Finds the histories in a listing, from the file names only. Other files are ignored.</summary>
     public static IReadOnlyList<BackupHistory> In(IReadOnlyList<string> files)
     {
@@ -39,7 +42,16 @@ public sealed record BackupHistory(ulong Cluster, int Number, IReadOnlyList<Rest
         List<RestoreSource> sources =
             [.. backups.GroupBy(OwnerOf).SelectMany(owned => SourcesOf([.. owned], [.. chains[owned.Key]]))];
         sources.Sort(static (one, other) => Compare(one.Backup, other.Backup));
-        return [.. sources.GroupBy(static source => $"{source.Backup.Cluster:x}").SelectMany(OfCluster)];
+        BackupHistory[] all =
+            [.. sources.GroupBy(static source => $"{source.Backup.Cluster:x}").SelectMany(OfCluster)];
+        ArchiveFileName[] ends = [.. chains.SelectMany(static owned => owned).Select(static chain => chain[^1])];
+        return Array.ConvertAll(all, history => history with
+        {
+            // If histories share an ID, the names do not show to which one a chain without a backup belongs.
+            LogEnds = all.Count(other => other.Cluster == history.Cluster && other.Id == history.Id) > 1 ? []
+                : Array.FindAll(ends, file => file.Chain.Cluster == history.Cluster && file.Chain.History == history.Id
+                    && (history.Id != 0 || file.Time >= history.LastBackupTime)),
+        });
     }
 
     /// <summary>
@@ -48,6 +60,12 @@ public sealed record BackupHistory(ulong Cluster, int Number, IReadOnlyList<Rest
     /// </summary>
     public string SelectorAmong(IEnumerable<BackupHistory> all) =>
         Id != 0 && all.Count(other => other.Cluster == Cluster && other.Id == Id) == 1 ? $"{Id:x16}" : $"{Number}";
+
+    /// <summary>Returns a file whose name shows that the history continued after a state, or null.</summary>
+    internal string? FindFileAfter(ulong index, long revision) =>
+        Sources.LastOrDefault(source => source.Backup.Revision > revision)?.Backup.ToString()
+        ?? Sources.SelectMany(static source => source.Log.TakeLast(1)).Concat(LogEnds)
+            .FirstOrDefault(file => file.Last > index)?.ToString();
 
     private static string OwnerOf(BackupName backup) => $"{backup.Writer}_{backup.Cluster:x}";
 

@@ -37,7 +37,8 @@ internal sealed class LogArchive : IDisposable
     private bool _isResumed;
     private int _backupsBeforeResume;
     private ArchiveChain? _chain;
-    private PendingFile? _pending;
+    private ArchiveFile? _pending;
+    private ArchiveFileName? _lastWritten;
     private DateTimeOffset _latestTime;
     private long _announced;
     private long _confirmed;
@@ -51,7 +52,11 @@ internal sealed class LogArchive : IDisposable
         (_owner, _target, _wal, _status, _time) = (owner, target, wal, status, time);
         _log = log.ForContext<LogArchive>().ForContext("target", target.Location);
         _hold = NewHold(0);
+        Clock = new LogClock(status, time);
     }
+
+    /// <summary>Supplies the marks for the files. The caller runs it.</summary>
+    public LogClock Clock { get; }
 
     /// <summary>Counts the buffers.</summary>
     public BackupMemory Memory { get; init; } = BackupMemory.Unlimited;
@@ -99,7 +104,11 @@ internal sealed class LogArchive : IDisposable
 
     /// <summary>Archives all applied entries. After a restart it first finds where the archived log ends.</summary>
     /// <exception cref="IOException">The destination failed.</exception>
-    public Task CopyAsync(CancellationToken cancellation) => ExclusivelyAsync(async () =>
+    public Task CopyAsync(CancellationToken cancellation) => CopyAsync(isFinal: false, cancellation);
+
+    /// <summary>Archives all applied entries. The final copy also saves the marks of an idle period.</summary>
+    /// <exception cref="IOException">The destination failed.</exception>
+    public Task CopyAsync(bool isFinal, CancellationToken cancellation) => ExclusivelyAsync(async () =>
     {
         if (!_isResumed)
         {
@@ -109,7 +118,7 @@ internal sealed class LogArchive : IDisposable
         }
         DateTimeOffset began = _time.GetUtcNow();
         ulong applied = _status.Current.AppliedIndex;
-        while (await CopyNextFileAsync(applied, cancellation).ConfigureAwait(false))
+        while (await CopyNextFileAsync(applied, isFinal, cancellation).ConfigureAwait(false))
             cancellation.ThrowIfCancellationRequested();
         if (!NeedsBackup)
             Copied(began);
@@ -160,7 +169,9 @@ internal sealed class LogArchive : IDisposable
     public Task TryWriteFirstFileAsync(CancellationToken cancellation) =>
         Volatile.Read(ref _chain)?.Base is null
             ? Task.CompletedTask
-            : TryAsync(() => ExclusivelyAsync(() => CopyNextFileAsync(0, cancellation), cancellation), cancellation);
+            : TryAsync(
+                () => ExclusivelyAsync(() => CopyNextFileAsync(0, isFinal: false, cancellation), cancellation),
+                cancellation);
 
     /// <summary>Records that a backup is verified, so that it and the log archived after it can be restored.</summary>
     public void Confirm(BackupName backup)
@@ -201,7 +212,11 @@ internal sealed class LogArchive : IDisposable
     public bool IsNeededToResume(ArchiveFileName file)
     {
         lock (_gate)
-            return !_isResumed || (_chain is { } chain && file.Chain == chain.Backup && file.Last >= chain.HeldFrom);
+        {
+            // The files of an idle period repeat the same request, so the last one is enough.
+            return !_isResumed || (_chain is { } chain && file.Chain == chain.Backup && file.Last >= chain.HeldFrom
+                && file.After >= (_lastWritten?.After ?? 0));
+        }
     }
 
     /// <summary>
@@ -247,9 +262,9 @@ internal sealed class LogArchive : IDisposable
         {
             try
             {
-                if (await ArchiveFiles.ReadAsync(_target, piece, cancellation).ConfigureAwait(false) is not { } entries)
+                if (await ArchiveFiles.ReadAsync(_target, piece, cancellation).ConfigureAwait(false) is not { } file)
                     continue;
-                chain = ArchiveChain.Resume(piece.Chain, entries, _wal);
+                chain = ArchiveChain.Resume(piece.Chain, file.Entries, _wal);
                 break;
             }
             catch (IOException error)
@@ -262,16 +277,17 @@ internal sealed class LogArchive : IDisposable
     }
 
     /// <summary>Writes one file. Returns false if there was nothing to write.</summary>
-    private async Task<bool> CopyNextFileAsync(ulong applied, CancellationToken cancellation)
+    private async Task<bool> CopyNextFileAsync(ulong applied, bool isFinal, CancellationToken cancellation)
     {
-        if (NextFile(applied) is not { } file)
+        if (NextFile(applied, isFinal) is not { } file)
             return false;
         // The entries, the encoded file and the destination's copy.
-        long bytes = 3L * LogArchiveSegment.SizeOf(file.Entries);
+        long bytes = 3L * LogArchiveSegment.SizeOf(file.Entries, file.Marks.Count);
         using IDisposable held = await Memory.HoldAsync(bytes, cancellation).ConfigureAwait(false);
-        await ArchiveFiles.WriteAsync(_target, file.Name, file.Entries, cancellation).ConfigureAwait(false);
+        await ArchiveFiles.WriteAsync(_target, file, cancellation).ConfigureAwait(false);
         lock (_gate)
         {
+            _lastWritten = file.Name;
             if (_pending == file)
                 MoveTo(ArchiveChain.After(file.Name.Chain, file.Entries));
         }
@@ -282,7 +298,7 @@ internal sealed class LogArchive : IDisposable
     /// Returns the next file to write. A failed file is retried under the same name, so that failures do not accumulate
     /// files.
     /// </summary>
-    private PendingFile? NextFile(ulong applied)
+    private ArchiveFile? NextFile(ulong applied, bool isFinal)
     {
         ArchiveChain? chain;
         lock (_gate)
@@ -293,15 +309,21 @@ internal sealed class LogArchive : IDisposable
         }
         try
         {
-            IReadOnlyList<Entry> entries =
-                chain.ReadNextFile(_wal, Math.Min(applied, _wal.Reader.LastIndex), Memory.LogFileBytes);
+            applied = Math.Min(applied, _wal.Reader.LastIndex);
+            IReadOnlyList<Entry> entries = chain.ReadNextFile(_wal, applied, Memory.LogFileBytes);
+            bool isIdle = entries.Count == 0;
+            if (isIdle && IsIdleFileDue(isFinal))
+                entries = chain.ReadIdleFile(_wal);
             lock (_gate)
             {
                 if (entries.Count == 0 || _chain != chain)
                     return null;
                 DateTimeOffset time = BackupName.WholeSeconds(NotBefore(_time.GetUtcNow()));
                 var name = new ArchiveFileName(chain.Backup, entries[0].Index, entries[^1].Index, time, _announced);
-                return _pending = new PendingFile(name, entries);
+                // An idle log can end with entries that are no requests, such as that of an election.
+                List<TimeMark> marks = Clock.Take().ConvertAll(mark =>
+                    isIdle && mark.Index <= applied ? mark with { Index = Math.Min(mark.Index, name.Last) } : mark);
+                return _pending = new ArchiveFile(name, entries, marks);
             }
         }
         catch (Exception error) when (error is LogCompactedException or IOException)
@@ -312,6 +334,19 @@ internal sealed class LogArchive : IDisposable
                     ReportGap(error is IOException ? error.Message : EntriesGone);
             }
             return null;
+        }
+    }
+
+    /// <summary>
+    /// Without writes, the marks are saved after each backup and at shutdown. The file needs a later time than the last
+    /// one, which it might otherwise replace.
+    /// </summary>
+    private bool IsIdleFileDue(bool isFinal)
+    {
+        lock (_gate)
+        {
+            return Clock.HasMarks && (isFinal || Math.Min(_confirmed, _announced) > (_lastWritten?.After ?? 0))
+                && BackupName.WholeSeconds(_time.GetUtcNow()) > _latestTime;
         }
     }
 
@@ -376,6 +411,4 @@ internal sealed class LogArchive : IDisposable
             return false;
         }
     }
-
-    private sealed record PendingFile(ArchiveFileName Name, IReadOnlyList<Entry> Entries);
 }

@@ -18,6 +18,9 @@ internal sealed class RestorePlanner(BackupHistory history, RestoreTarget target
     /// <summary>The revision that the source from <see cref="Next"/> must reach to be the best one.</summary>
     public long RevisionMin { get; private set; }
 
+    /// <summary>The last entry before the target's time. It can be in a file that was written later.</summary>
+    public ulong IndexAtTime { get; init; }
+
     /// <summary>Returns the best remaining source, without log files that are too late, or null.</summary>
     public RestoreSource? Next()
     {
@@ -100,9 +103,12 @@ internal sealed class RestorePlanner(BackupHistory history, RestoreTarget target
         if (source.Chain is not { } chain)
             return source;
         if (!_usableLogs.TryGetValue(chain, out ArchiveFileName[]? log))
-            _usableLogs[chain] = log = [.. source.Log.Where(file => target.Time is not { } t || file.WrittenBy <= t)];
+            _usableLogs[chain] = log = [.. source.Log.Where(BeginsInTime)];
         return source with { Log = log };
     }
+
+    private bool BeginsInTime(ArchiveFileName file) =>
+        target.Time is not { } time || file.WrittenBy <= time || file.First <= IndexAtTime;
 
     private sealed record Position(ulong Index, long Revision);
 }

@@ -14,4 +14,13 @@ public sealed record RestoreSource(BackupName Backup, IReadOnlyList<ArchiveFileN
 
     /// <summary>A time before which all writes in the backup and in its log were made.</summary>
     public DateTimeOffset End => Log.Count > 0 && Log[^1].WrittenBy > CapturedBy ? Log[^1].WrittenBy : CapturedBy;
+
+    /// <summary>
+    /// Returns when the state at an index was saved. A backlog that ends before the backup is written later than the
+    /// backup, but adds nothing to it.
+    /// </summary>
+    public DateTimeOffset SavedAt(ulong index) =>
+        Log.FirstOrDefault(file => file.Last >= index) is { } first && first.Time > Backup.Time
+            ? first.Time
+            : Backup.Time;
 }

@@ -17,6 +17,9 @@ public sealed record RestoreTarget
     /// <summary>The time after which no write may be restored, or null.</summary>
     public DateTimeOffset? Time { get; init; }
 
+    /// <summary>Whether a state is acceptable that may be older than <see cref="Time"/> or the latest state.</summary>
+    public bool AllowsIncomplete { get; init; }
+
     /// <summary>The cluster whose files to use, or 0 for any.</summary>
     public ulong Cluster { get; init; }
 
@@ -44,7 +47,11 @@ public sealed record RestoreTarget
             .. all.Where(history => Cluster == 0 || history.Cluster == Cluster)
                 .Where(history => History == 0 || history.Number == History)
                 .Where(history => HistoryId == 0 || history.Id == HistoryId)
-                .Select(history => history with { Sources = [.. history.Sources.Where(IsOfMember)] })
+                .Select(history => history with
+                {
+                    Sources = [.. history.Sources.Where(source => IsOfMember(source.Backup))],
+                    LogEnds = [.. history.LogEnds.Where(file => IsOfMember(file.Chain))],
+                })
                 .Where(static history => history.Sources.Count > 0),
         ];
         if (selected.Length == 0)
@@ -76,7 +83,7 @@ public sealed record RestoreTarget
             + (isNewest ? " (began last)" : "");
     }
 
-    private bool IsOfMember(RestoreSource source) => Member.Length == 0 || source.Backup.IsOf(Member);
+    private bool IsOfMember(BackupName backup) => Member.Length == 0 || backup.IsOf(Member);
 
     private bool MayBeIn(BackupHistory history) => Time is { } time
         ? time >= history.Start && time <= history.End

@@ -100,8 +100,11 @@ public sealed record BootstrapPlan(string Text)
             if (all.LastOrDefault(one => IdOf(one.Sources[0].Backup) == choice.Restore) is not { } history
                 || history.End + (backups!.WithLog ? TimeSpan.FromMinutes(1) : backups.Interval) < bestEnd)
                 continue;
-            RestoreTarget point =
-                new() { Cluster = history.Cluster, History = history.Number, Revision = choice.Revision };
+            RestoreTarget point = new()
+            {
+                Cluster = history.Cluster, History = history.Number, Revision = choice.Revision,
+                AllowsIncomplete = true,
+            };
             long safe = new RevisionBump(all).SafeRevision;
             bestEnd = history.End;
             string until = choice.Revision > 0 ? $"revision {choice.Revision}" : RestoreTarget.Format(history.End);

@@ -1,4 +1,3 @@
-using System.Runtime.InteropServices;
 using EtcdNet.StateMachine.Mvcc;
 using EtcdNet.Storage.Disk;
 using EtcdNet.Storage.Progress;
@@ -9,13 +8,11 @@ namespace EtcdNet.Server.Migration;
 public sealed class BackupKeys : IDisposable
 {
     private readonly string _directory = Directory.CreateTempSubdirectory("etcdnet-revert-").FullName;
-    private readonly PosixSignalRegistration[] _signals;
+    private readonly ExitCleanup _cleanup;
     private StoppedMember? _member;
 
     /// <summary>Creates the temporary directory, which is also removed if a signal ends the process.</summary>
-    public BackupKeys() => _signals = Array.ConvertAll(
-        [PosixSignal.SIGINT, PosixSignal.SIGTERM, PosixSignal.SIGHUP],
-        signal => PosixSignalRegistration.Create(signal, _ => Remove()));
+    public BackupKeys() => _cleanup = new ExitCleanup(() => Directory.Delete(_directory, recursive: true));
 
     /// <summary>Lets <c>restore</c> run a plan for the temporary member, and returns that member's store.</summary>
     public MvccStore Open(string file, ProgressMeter progress, Action<RestorePlan> restore)
@@ -38,19 +35,6 @@ public sealed class BackupKeys : IDisposable
     public void Dispose()
     {
         _member?.Dispose();
-        Remove();
-        Array.ForEach(_signals, static signal => signal.Dispose());
-    }
-
-    private void Remove()
-    {
-        try
-        {
-            Directory.Delete(_directory, recursive: true);
-        }
-        catch (Exception error) when (error is IOException or UnauthorizedAccessException)
-        {
-            // A signal raced with the restore or with Dispose. Anything that remains is private to the user.
-        }
+        _cleanup.Dispose();
     }
 }

@@ -11,6 +11,7 @@ namespace EtcdNet.Server.Migration;
 /// <summary>
 /// Restores a member from a backup destination. It reads only the files that it needs, and tries other files if they
 /// are damaged. A failure to read is not treated as damage, so that a network error cannot select an older state.
+/// A state that may lack requested writes is rejected before the member is created.
 /// </summary>
 public static class DestinationRestore
 {
@@ -30,16 +31,21 @@ public static class DestinationRestore
         BackupHistory history = target.SelectFrom(histories);
         // Reject an occupied data directory before downloading anything.
         NewDataDirectory.Begin(FileDisk.Create, plan.DataDirectory, plan.LogDirectory, isForEtcd: false).Dispose();
-        var planner = new RestorePlanner(history, target);
+        TimeCoverage? coverage = target.Time is { } time ? new TimeCoverage(history, time) : null;
+        coverage?.ReadAsync(destination, CancellationToken.None).GetAwaiter().GetResult();
+        var planner = new RestorePlanner(history, target) { IndexAtTime = coverage?.LastIndex ?? 0 };
         var failures = new List<string>();
         bool hasDamage = false;
         while (planner.Next() is { } source)
         {
-            var attempt = new Attempt(plan, destination, source, target, planner.RevisionMin);
+            var attempt = new Attempt(plan, destination, source, target, planner.RevisionMin, history, coverage);
             try
             {
                 RestoredMember member = attempt.Run();
-                return new RestoredState(member, history, source, attempt.Revision, attempt.Index, hasDamage);
+                return new RestoredState(member, history, source, attempt.Revision, attempt.Index, hasDamage)
+                {
+                    IsComplete = attempt.IsComplete,
+                };
             }
             catch (InvalidDataException error) when (attempt.Stage != RestoreStage.Writing)
             {
@@ -67,8 +73,11 @@ public static class DestinationRestore
 
     /// <summary>Restores from one source, and records how far it got.</summary>
     private sealed class Attempt(
-        RestorePlan plan, IBackupTarget destination, RestoreSource source, RestoreTarget target, long revisionMin)
+        RestorePlan plan, IBackupTarget destination, RestoreSource source, RestoreTarget target, long revisionMin,
+        BackupHistory history, TimeCoverage? coverage)
     {
+        public bool IsComplete { get; private set; }
+
         public RestoreStage Stage { get; private set; }
 
         public ulong Index { get; private set; }
@@ -112,11 +121,36 @@ public static class DestinationRestore
                 throw new InvalidDataException($"entry {Index} has revision {Revision}, not {target.Revision}; check "
                     + "--to-revision and --to-index, and that every member is restored from the same history");
             }
+            string? doubt = target.Revision > 0 ? null : FindDoubt(machine);
+            IsComplete = doubt is null;
+            if (!IsComplete && !target.AllowsIncomplete)
+            {
+                throw new InvalidDataException($"{doubt}.\nThe closest available state is revision {Revision}, which "
+                    + $"{source.Backup.Member} saved at {RestoreTarget.Format(source.SavedAt(Index))}. Nothing was "
+                    + "changed.\nUse the backups of another member or --to-revision, or add --allow-incomplete to "
+                    + "accept that state and lose any writes after it");
+            }
+        }
+
+        /// <summary>Returns why the state may be older than the requested time or the latest state, or null.</summary>
+        private string? FindDoubt(StateMachine.StateMachine machine)
+        {
+            if (coverage is null)
+            {
+                return history.FindFileAfter(Index, Revision) is { } later
+                    ? $"files are damaged or missing, so the latest state cannot be reached: {later} has later writes"
+                    : null;
+            }
+            return coverage.Covers(Index, Revision, [.. machine.Members.Members.Select(static member => member.Name)])
+                ? null
+                : $"the backups do not prove that they have all writes until {RestoreTarget.Format(target.Time!.Value)}"
+                    + ". Files are damaged, missing or not yet written, or their member was down, cut off or lagging, "
+                    + "ran without --backup-log, or ran EtcdNet 0.2.0 or earlier";
         }
 
         private IEnumerable<Entry> EntriesAfter(ulong index)
         {
-            ulong last = target.Index > 0 ? target.Index : ulong.MaxValue;
+            ulong last = target.Index > 0 ? target.Index : coverage?.LastIndex ?? ulong.MaxValue;
             ArchiveFileName[] files = [.. source.Log.Where(file => file.First <= last)];
             if (Array.Find(files, file => !file.IsOf(source.Backup, index)) is { } older)
                 throw new InvalidDataException($"{older} is older than the backup and belongs to another cluster");
@@ -124,7 +158,7 @@ public static class DestinationRestore
         }
 
         private IReadOnlyList<Entry> Download(ArchiveFileName file) =>
-            ArchiveFiles.ReadAsync(destination, file, CancellationToken.None).GetAwaiter().GetResult()
+            ArchiveFiles.ReadAsync(destination, file, CancellationToken.None).GetAwaiter().GetResult()?.Entries
             ?? throw new InvalidDataException($"{file} is corrupt");
     }
 }
@@ -140,6 +174,9 @@ public sealed record RestoredState(
     RestoredMember Member, BackupHistory History, RestoreSource Source, long Revision, ulong Index,
     bool HasSkippedFiles)
 {
+    /// <summary>Whether this is the requested state. See <see cref="RestoreTarget.AllowsIncomplete"/>.</summary>
+    public bool IsComplete { get; init; }
+
     /// <summary>The amount by which the revision was increased, or 0.</summary>
     public long Bump => Member.Revision - Revision;
 }

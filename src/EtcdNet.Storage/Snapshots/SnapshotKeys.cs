@@ -16,6 +16,12 @@ public sealed class SnapshotKeys : IDisposable
     // A deletion has the length 0.
     private readonly List<(byte[] Key, long Offset, int Length)> _versions = [];
 
+    /// <summary>Further keys to look up. <see cref="Collect"/> sets those that exist at the revision.</summary>
+    public Dictionary<ByteString, KeyValue?> Others { get; } = [];
+
+    /// <summary>The IDs of the members in the collected file.</summary>
+    public IReadOnlyList<ulong> Members { get; private set; } = [];
+
     /// <summary>Verifies a file and collects its keys. Returns the revision, which is the latest by default.</summary>
     /// <exception cref="InvalidDataException">The file is damaged or does not have the revision.</exception>
     public long Collect(SnapshotFile file, ByteString prefix, long? requested)
@@ -25,6 +31,7 @@ public sealed class SnapshotKeys : IDisposable
         if (file.IsPlainDatabase)
             throw new InvalidDataException("the file has no checksum; use one from 'etcdnet snapshot save'");
         file.VerifyChecksum();
+        Members = [.. state.Small.Members.Select(static member => member.ID)];
         long oldest = Math.Max(1, state.Small.CompactRevision), newest = oldest;
         Revision previous = default;
         foreach (BoltPair row in file.BeginPass("reading the snapshot").Pairs("key"))
@@ -40,7 +47,11 @@ public sealed class SnapshotKeys : IDisposable
             if (key.IsEmpty || revision == previous || (!isTombstone && pair.ModRevision != revision.Main))
                 throw new InvalidDataException($"the database is damaged at revision {revision}");
             previous = revision;
-            if (revision.Main > requested || !key.Span.StartsWith(prefix.Span))
+            if (revision.Main > requested)
+                continue;
+            if (Others.ContainsKey(key))
+                Others[key] = isTombstone ? null : pair;
+            if (!key.Span.StartsWith(prefix.Span))
                 continue;
             _versions.Add((key.ToByteArray(), _records.Position, isTombstone ? 0 : row.Value.Length));
             _records.Write(row.Value.Span);

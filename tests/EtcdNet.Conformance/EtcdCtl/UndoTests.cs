@@ -75,7 +75,7 @@ public sealed class UndoTests : IAsyncLifetime, IDisposable
     }
 
     [Theory]
-    [InlineData("keep", "k-live k-plain", "k-plain")]
+    [InlineData("keep", "failed 1\nfailed 1\nk-live k-plain", "k-plain")]
     [InlineData("skip", "k-lock k-plain", "k-plain")]
     [InlineData("detach", "k-dead k-live k-plain", "k-dead k-live k-plain")]
     public async Task The_lease_rule_selects_the_keys(string rule, string reverted, string afterExpiry)
@@ -86,7 +86,7 @@ public sealed class UndoTests : IAsyncLifetime, IDisposable
             live=$(etcdctl lease grant 600 | cut -d' ' -f2); dead=$(etcdctl lease grant 600 | cut -d' ' -f2)
             etcdctl put k-live 1 --lease $live; etcdctl put k-dead 1 --lease $dead; etcdctl put k-plain 1
             etcdctl del --prefix k; etcdctl lease revoke $dead; etcdctl put k-lock 1 --lease $live
-            etcdnet revert k --to-revision 4 --yes --leases {rule}
+            for run in 1 2; do etcdnet revert k --to-revision 4 --yes --leases {rule} || echo failed $? >&3; done
             etcdctl get --prefix k --keys-only | xargs >&3
             etcdctl lease revoke $live
             etcdctl get --prefix k --keys-only | xargs >&3
@@ -143,6 +143,59 @@ public sealed class UndoTests : IAsyncLifetime, IDisposable
         await FailAsync("LC_ALL=C sed s/k3/k4/g backup.db | etcdnet revert k --source -", "its SHA-256 is");
     }
 
+    [Theory]
+    [InlineData("other", "true", "IDs differ")]
+    [InlineData("etcd-cluster", "true", "has no key with the prefix")]
+    [InlineData("etcd-cluster", "etcdctl put name production", "about the key name")]
+    public async Task A_foreign_snapshot_needs_a_flag_but_the_clusters_own_does_not(
+        string token, string firstWrite, string doubt)
+    {
+        ServerPlace place = ServerPlace.OnLoopback("same");
+        LinkPrograms();
+        await StartAsync(place, token);
+        await RunAsync("etcdctl put name staging; etcdctl snapshot save foreign.db");
+        await _server!.DisposeAsync();
+        await StartAsync(place, "etcd-cluster");
+        await RunAsync($"""
+            {firstWrite}; etcdctl put k 1; etcdctl snapshot save own.db; etcdctl del k; etcdctl put k2 1
+            etcdctl compaction 4; etcdnet revert k --source own.db --yes
+            """);
+        await FailAsync("etcdnet revert k --source foreign.db --yes", doubt);
+        Assert.Equal("k\n1\n", await RunAsync("etcdctl get --prefix k"));
+        await RunAsync("etcdnet revert k --source foreign.db --yes --allow-foreign");
+        Assert.Empty(await RunAsync("etcdctl get --prefix k"));
+    }
+
+    [Theory]
+    [MemberData(nameof(Servers))]
+    public async Task A_value_that_is_too_large_does_not_block_the_other_keys(bool isEtcd)
+    {
+        await StartAsync(isEtcd, "--max-request-bytes=10000");
+        await FailAsync("""
+            printf '{"keys":[{"key":"a","value":"%20000s"},{"key":"b","value":"%900000s"},{"key":"c","value":"1"}]}' |
+              etcdnet load
+            """, "keys that the cluster rejected: 2.");
+        Assert.Equal("c\n1\n", await RunAsync("etcdctl get --prefix ''"));
+    }
+
+    [Fact]
+    public async Task A_killed_dump_leaves_no_file()
+    {
+        await StartAsync(isEtcd: false);
+        Directory.CreateDirectory(_files.At("out"));
+        // This endpoint never responds. With --rev, the command connects after it has opened its file.
+        using var silent = new System.Net.Sockets.TcpListener(System.Net.IPAddress.Loopback, 0);
+        silent.Start();
+        await using Command shell = Start($"""
+            ETCDCTL_ENDPOINTS={silent.LocalEndpoint} etcdnet dump k out/dump.json --rev 1 &
+            read || kill -9 $!; wait $!
+            """);
+        using var connection = await silent.AcceptSocketAsync().WaitAsync(s_limit);
+        shell.Input.Close();
+        Assert.Equal(137, (await shell.FinishAsync(s_limit)).ExitCode);
+        Assert.Empty(Directory.GetFileSystemEntries(_files.At("out")));
+    }
+
     [Fact]
     public async Task A_page_that_is_too_large_is_read_in_parts()
     {
@@ -155,7 +208,7 @@ public sealed class UndoTests : IAsyncLifetime, IDisposable
     }
 
     [Fact]
-    public async Task An_interrupted_revert_can_be_repeated()
+    public async Task A_revert_writes_the_permitted_keys_and_can_be_repeated()
     {
         await StartAsync(isEtcd: false, "--bcrypt-cost=4");
         await LoadAsync(400, static _ => 8);
@@ -163,15 +216,15 @@ public sealed class UndoTests : IAsyncLifetime, IDisposable
         await RunAsync("""
             etcdctl get --prefix k > expected; etcdctl del --prefix k
             etcdctl user add root:r; etcdctl user add app:secret; etcdctl role add app; etcdctl user grant-role app app
-            etcdctl role grant-permission app read k l; etcdctl role grant-permission app write k0 k0200
+            etcdctl role grant-permission app read k l; etcdctl role grant-permission app write k0010 l
             etcdctl auth enable
             """);
-        await FailAsync(revert, "Confirmed so far: 200 added");
+        await FailAsync(revert, "keys that the cluster rejected: 10.");
         string printed = await RunAsync($"""
             etcdctl --user root:r role grant-permission app readwrite k l; {revert}
             etcdctl --user root:r get --prefix k | cmp - expected; cat printed
             """);
-        Assert.Contains("Done: 200 added", printed, StringComparison.Ordinal);
+        Assert.Contains("Done: 10 added", printed, StringComparison.Ordinal);
         Assert.DoesNotContain("secret", printed, StringComparison.Ordinal);
     }
 
@@ -189,10 +242,21 @@ public sealed class UndoTests : IAsyncLifetime, IDisposable
 
     private async Task StartAsync(bool isEtcd, params string[] flags)
     {
+        LinkPrograms();
+        _server = await ServerProcess.StartAsync(isEtcd ? ServerTarget.Oracle : ServerTarget.EtcdNet, null, flags);
+    }
+
+    private async Task StartAsync(ServerPlace place, string token)
+    {
+        _server = ServerProcess.Create(ServerTarget.EtcdNet, place, null, "--initial-cluster-token", token);
+        await _server.StartAsync();
+    }
+
+    private void LinkPrograms()
+    {
         ServerTarget.RequireEtcdNet();
         File.CreateSymbolicLink(_files.At("etcdnet"), ServerTarget.EtcdNet.Binary);
         File.CreateSymbolicLink(_files.At("etcdctl"), EtcdCtlPrograms.Newer);
-        _server = await ServerProcess.StartAsync(isEtcd ? ServerTarget.Oracle : ServerTarget.EtcdNet, null, flags);
     }
 
     private async Task LoadAsync(int count, Func<int, int> sizeOf)

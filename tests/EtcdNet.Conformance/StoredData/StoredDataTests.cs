@@ -134,9 +134,16 @@ public sealed class StoredDataTests
         Assert.Contains("--to-revision 13 --to-index 16", output, StringComparison.Ordinal);
         Assert.DoesNotContain("Precision:", output, StringComparison.Ordinal);
 
-        // The first log file was written at 18:18:49, and the second ten seconds later.
-        output = await Commands.EtcdNetCommand.SucceedAsync("snapshot", "restore", directory.At("backups"),
-            "--data-dir", directory.At("earlier"), "--to-time", "2026-12-26T19:18:53+01:00");
+        // The first log file was written at 18:18:49, and the second ten seconds later. They do not date the writes.
+        string[] restore =
+        [
+            "snapshot", "restore", directory.At("backups"), "--data-dir", directory.At("earlier"),
+            "--to-time", "2026-12-26T19:18:53+01:00",
+        ];
+        CommandResult refused = await Commands.EtcdNetCommand.RunAsync(restore);
+        Assert.Equal(1, refused.ExitCode);
+        Assert.Contains("which old saved at 2026-12-26T18:18:49Z", refused.Error, StringComparison.Ordinal);
+        output = await Commands.EtcdNetCommand.SucceedAsync([.. restore, "--allow-incomplete"]);
         Assert.Contains(
             "This state was saved at 2026-12-26T18:18:49Z by the clock of old.\n"
             + "Precision: no write after 2026-12-26T18:18:53Z is included. Writes of the 4s before it may be missing",

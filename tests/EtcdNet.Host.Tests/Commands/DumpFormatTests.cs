@@ -26,6 +26,7 @@ public sealed class DumpFormatTests
             ];
             List<byte> dump = [];
             await DumpWriter.WriteAsync(StreamAsync(pairs), 7, bytes => dump.AddRange(bytes.Span));
+            Assert.True(Ascii.IsValid(dump.ToArray()));
             string text = Encoding.UTF8.GetString([.. dump]).Replace("\n", "\r\n", StringComparison.Ordinal);
             foreach (Encoding encoding in (Encoding[])[Encoding.UTF8, Encoding.Unicode, Encoding.BigEndianUnicode])
             {
@@ -52,6 +53,32 @@ public sealed class DumpFormatTests
     {
         var error = await Assert.ThrowsAsync<InvalidDataException>(() => ReadAsync(Encoding.Latin1.GetBytes(text)));
         Assert.Contains(cause, error.Message, StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData(437, true)]
+    [InlineData(866, true)]
+    [InlineData(932, true)]
+    [InlineData(1252, true)]
+    [InlineData(20127, true)]
+    [InlineData(437, false)]
+    [InlineData(850, false)]
+    public async Task Unescaped_text_is_accepted_unless_a_code_page_has_garbled_it(int codePage, bool hasCheck)
+    {
+        KeyValue[] pairs = [new() { Key = ByteString.CopyFrom(97), Value = ByteString.CopyFromUtf8("Z\u00fcrich") }];
+        List<byte> dump = [];
+        await DumpWriter.WriteAsync(StreamAsync(pairs), 7, bytes => dump.AddRange(bytes.Span));
+        // This is the output of jq, or without the check that of 0.2.0.
+        string text = System.Text.RegularExpressions.Regex.Unescape(Encoding.ASCII.GetString([.. dump]));
+        text = hasCheck ? text : text.Split(",\"header\"")[0] + "}";
+        Assert.Equal(pairs, await ReadAsync(Encoding.UTF8.GetBytes(text)));
+        Assert.Equal(pairs, await ReadAsync(Encoding.Unicode.GetBytes(text)));
+
+        Encoding page = CodePagesEncodingProvider.Instance.GetEncoding(codePage) ?? Encoding.GetEncoding(codePage);
+        using var garbled = new MemoryStream(Encoding.Convert(page, Encoding.UTF8, Encoding.UTF8.GetBytes(text)));
+        var reader = new DumpReader(garbled);
+        Assert.NotEqual(pairs, reader.Read().ToArray());
+        Assert.True(reader.IsGarbled);
     }
 
     [Fact]
@@ -98,6 +125,9 @@ public sealed class DumpFormatTests
     private static async Task<KeyValue[]> ReadAsync(byte[] bytes)
     {
         using Stream input = await DumpReader.DecodeAsync(new MemoryStream(bytes));
-        return [.. new DumpReader(input).Read()];
+        var reader = new DumpReader(input);
+        KeyValue[] pairs = [.. reader.Read()];
+        Assert.False(reader.IsGarbled);
+        return pairs;
     }
 }

@@ -3,6 +3,7 @@ using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Raft;
 using EtcdNet.Server.Backups;
 using EtcdNet.Server.Consensus;
+using EtcdNet.StateMachine.Errors;
 using EtcdNet.Storage.Disk;
 using EtcdNet.Storage.Records;
 using EtcdNet.Storage.WriteAhead;
@@ -33,6 +34,9 @@ internal sealed class BackupWorld : IAsyncDisposable
     }
 
     public FaultyTarget Target { get; init; } = new();
+
+    /// <summary>The member and the cluster in the file names.</summary>
+    public BackupOwner Writer { get; init; } = Owner;
 
     public BackupRetention Retention { get; init; }
 
@@ -76,7 +80,7 @@ internal sealed class BackupWorld : IAsyncDisposable
     {
         await StopAsync();
         _stop = new CancellationTokenSource();
-        var owner = new BackupOwner(Owner.Member, Owner.Cluster) { History = History };
+        var owner = new BackupOwner(Writer.Member, Writer.Cluster) { History = History };
         if (WithLog)
         {
             Archive = new LogArchive(owner, Target, Wal, _state, Time, Log.Logger)
@@ -86,7 +90,7 @@ internal sealed class BackupWorld : IAsyncDisposable
                 Copied = _ => CopiedRevision = Revision,
             };
         }
-        var plan = new BackupPlan("m", Hour, Retention, [Target], WithLog)
+        var plan = new BackupPlan(Writer.Member, Hour, Retention, [Target], WithLog)
         {
             Compress = Compress,
             ClusterMembers = () => Members,
@@ -138,6 +142,11 @@ internal sealed class BackupWorld : IAsyncDisposable
     public Task IdleAsync() => Deadline.UntilAsync(() => Time.ActiveTimers == 1, "the schedule to wait");
 
     public Task CopyAsync() => Archive.CopyAsync(CancellationToken.None);
+
+    /// <summary>Lets the archive date its log. A member that is cut off gets no confirmation.</summary>
+    public Task MarkAsync(bool isCutOff = false) => Archive.Clock.MarkAsync(
+        new FakeConsensus { OnWait = () => isCutOff ? throw EtcdError.Timeout.ToException() : default },
+        CancellationToken.None);
 
     public void Put(int bytes = 10) => Apply(new InternalRaftRequest
     {

@@ -49,7 +49,8 @@ public sealed class DestinationRestoreTests
     {
         await using BackupWorld world = await CreateAsync();
         world.Target.Damage(world.Target.ArchiveFiles[^1]);
-        RestoredState latest = Restore(world, new RestoreTarget());
+        Assert.Throws<InvalidDataException>(() => Restore(world, new RestoreTarget()));
+        RestoredState latest = Restore(world, new RestoreTarget { AllowsIncomplete = true });
         Assert.Equal((world.Revision - 1, true), (latest.Revision, latest.HasSkippedFiles));
         var error = Assert.Throws<InvalidDataException>(
             () => Restore(world, new RestoreTarget { Revision = world.Revision }));
@@ -62,6 +63,80 @@ public sealed class DestinationRestoreTests
         await using BackupWorld world = await CreateAsync();
         world.Target.Always(Fault.ReadFails);
         Assert.Throws<IOException>(() => Restore(world, new RestoreTarget()));
+    }
+
+    [Fact]
+    public async Task A_log_whose_backup_is_gone_shows_that_a_state_is_not_the_latest()
+    {
+        await using BackupWorld world = await CreateAsync();
+        world.Put();
+        world.InstallSnapshot();
+        await world.RunHoursAsync(1);
+        Assert.True(world.Target.Files.TryRemove($"{world.Target.Backups[^1]}", out _));
+        var error = Assert.Throws<InvalidDataException>(() => Restore(world, new RestoreTarget()));
+        Assert.Contains($"{world.Target.ArchiveFiles[^1]} has later writes", error.Message, StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_time_while_the_member_was_down_is_restored_only_if_it_missed_no_write(bool hasMissedWrite)
+    {
+        await using BackupWorld world = await CreateAsync();
+        await world.MarkAsync();
+        long revision = world.Revision;
+        var target = new RestoreTarget { Time = world.Time.GetUtcNow().AddSeconds(2) };
+        await world.PassAsync(TimeSpan.FromSeconds(3));
+        await world.StartAsync();
+        world.ApplyEmpty();
+        world.Apply(hasMissedWrite
+            ? new() { AuthRoleAdd = new() { Name = "role" } }
+            : new() { Compaction = new() { Revision = 1 } });
+        await world.MarkAsync();
+        world.Put();
+        await world.CopyAsync();
+
+        RestoredState state = Restore(world, target with { AllowsIncomplete = true });
+        Assert.Equal((revision, !hasMissedWrite), (state.Revision, state.IsComplete));
+        Assert.Equal(hasMissedWrite, Record.Exception(() => Restore(world, target)) is InvalidDataException);
+    }
+
+    [Fact]
+    public async Task An_idle_period_stays_restorable_with_a_bounded_number_of_files()
+    {
+        await using var world = new BackupWorld { WithLog = true, Retention = new BackupRetention(2, default) };
+        await world.StartAsync();
+        world.ApplyEmpty();
+        for (int half = 0; half < 13; half++)
+        {
+            await world.PassAsync(BackupWorld.Hour / 2);
+            await world.MarkAsync();
+            await world.CopyAsync();
+        }
+        Assert.Equal(2, world.Target.ArchiveFiles.Length);
+        Assert.True(Restore(world, new RestoreTarget { Time = world.Time.GetUtcNow().AddHours(-1) }).IsComplete);
+        await world.Archive.CopyAsync(isFinal: true, CancellationToken.None);
+        Assert.True(Restore(world, new RestoreTarget { Time = world.Time.GetUtcNow() }).IsComplete);
+
+        await world.StartAsync();
+        world.Put();
+        await world.CopyAsync();
+        Assert.Equal(0, world.Gaps);
+        world.AssertRestorableFrom(world.Target.Backups[0]);
+    }
+
+    [Theory]
+    [InlineData("a", true)]
+    [InlineData("a,changed", false)]
+    [InlineData("a,early", false)]
+    [InlineData("a,absent", false)]
+    public void Without_marks_every_member_must_have_saved_the_same_revision_later(string members, bool isCovered)
+    {
+        DateTimeOffset time = DateTimeOffset.UnixEpoch.AddHours(1);
+        string Backup(string member, int minutes, long revision) =>
+            $"{new BackupName(member, time.AddMinutes(minutes), 0xc7, 1, revision)}";
+        var histories = BackupHistory.In([Backup("early", -5, 7), Backup("a", 5, 7), Backup("changed", 5, 8)]);
+        Assert.Equal(isCovered, new TimeCoverage(Assert.Single(histories), time).Covers(20, 7, members.Split(',')));
     }
 
     private static RestoredState Restore(BackupWorld world, RestoreTarget target)
