@@ -66,6 +66,9 @@ internal sealed class MemberBackups : IDisposable
         }
     }
 
+    /// <summary>Confirms that the member is up to date, for the marks in the archived log.</summary>
+    public required IReadIndexGate Reads { get; init; }
+
     /// <summary>One schedule for each destination.</summary>
     public IReadOnlyList<BackupSchedule> Schedules { get; }
 
@@ -79,8 +82,10 @@ internal sealed class MemberBackups : IDisposable
         {
             schedule.Unrestored.HasStartedEmpty = _machine.Store.CurrentRevision <= 1;
             jobs.Add(Task.Run(() => schedule.RunAsync(_snapshots, cancellation), cancellation));
-            if (schedule.Archive is { } archive)
-                jobs.Add(Task.Run(() => archive.RunAsync(_plan!.LogInterval, cancellation), cancellation));
+            if (schedule.Archive is not { } archive)
+                continue;
+            jobs.Add(archive.Clock.RunAsync(Reads, cancellation));
+            jobs.Add(Task.Run(() => archive.RunAsync(_plan!.LogInterval, cancellation), cancellation));
         }
         try
         {
@@ -141,7 +146,7 @@ internal sealed class MemberBackups : IDisposable
         {
             try
             {
-                await schedule.Archive!.CopyAsync(limit).ConfigureAwait(false);
+                await schedule.Archive!.CopyAsync(isFinal: true, limit).ConfigureAwait(false);
                 if (_hasRun)
                     await schedule.EnsureLogHasBackupAsync(_snapshotsAtShutdown, limit).ConfigureAwait(false);
                 return;
