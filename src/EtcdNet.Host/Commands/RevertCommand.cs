@@ -155,7 +155,7 @@ internal static class RevertCommand
         // A snapshot has no cluster ID, but that is derived from the IDs of the first members.
         bool hasSameIds = keys.Members.Contains(cluster.MemberId)
             || MemberIds.OfCluster(keys.Members) == cluster.ClusterId
-            || (await call.Client.ReadAsync<MemberListResponse>("Cluster/MemberList", new MemberListRequest())
+            || (await call.Client.ReadAsync(EtcdMethods.MemberList, new MemberListRequest())
                 .ConfigureAwait(false)).Members.Any(member => keys.Members.Contains(member.ID));
         return new SourceState(revision, hasSameIds, keys.ReadAsync, key => keys.Others[key]);
     }
