@@ -11,6 +11,9 @@ internal static partial class SetupCommands
         ClusterFolder folder = Open(call, static found => found.Exists || found.Members.Length > 0);
         var rotation = new CaRotation(folder);
         int days = Days(call);
+        // A repeated step of the last rotation looks the same as a new rotation whose first step was skipped.
+        if (call.Words[0] is "reissue" or "drop" && rotation.Stage == RotationStage.Dropped)
+            Warn(call, "the last rotation is complete, so this replaces no CA. A new one starts with the step 'trust'");
         switch (call.Words[0])
         {
             case "trust":

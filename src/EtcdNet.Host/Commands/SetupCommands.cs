@@ -55,7 +55,11 @@ internal static partial class SetupCommands
         string name, string words, string help, Action<CommandCall, ClusterFolder> run, params Flag[] flags) =>
         new(name, words, help, [s_output, .. flags], call =>
         {
-            run(call, Open(call, folder => name == "init" || folder.Exists));
+            ClusterFolder folder = Open(call, found => name == "init" || found.Exists);
+            // The records in ca may be from a backup that is older than the members' lists.
+            if (name != "init")
+                KeepRevocations(call, folder, folder.Members.Select(member => folder.OfMember(member)));
+            run(call, folder);
             return Task.FromResult(0);
         });
 
@@ -85,7 +89,7 @@ internal static partial class SetupCommands
             throw CommandArguments.Wrong("--client-port and --peer-port must differ");
         int days = Days(call);
         folder.Create(plan);
-        KeepRevocations(call, plan, folder);
+        KeepRevocations(call, folder, members.Select(member => plan.PathOf(member, "")).Distinct());
         foreach (MemberAddress member in members)
         {
             folder.AddMember(member, days);
@@ -112,10 +116,10 @@ internal static partial class SetupCommands
             """);
     }
 
-    /// <summary>The new lists will overwrite any that are installed here, which must not undo a revocation.</summary>
-    private static void KeepRevocations(CommandCall call, ClusterPlan plan, ClusterFolder folder)
+    /// <summary>New lists will overwrite those in the directories, which must not undo a revocation.</summary>
+    private static void KeepRevocations(CommandCall call, ClusterFolder folder, IEnumerable<string> directories)
     {
-        foreach (string installed in plan.Members.Select(member => plan.PathOf(member, "")).Distinct())
+        foreach (string installed in directories)
         {
             try
             {
@@ -124,7 +128,7 @@ internal static partial class SetupCommands
             }
             catch (IOException error)
             {
-                Warn(call, $"the new revocation lists lack the entries of the installed ones: {error.Message}");
+                Warn(call, $"new revocation lists may lack the entries of an unreadable one: {error.Message}");
             }
         }
     }

@@ -83,6 +83,26 @@ public sealed partial class SetupCommandTests
         Assert.Equal([Certificates("clients/away/ca").Single(), foreign], Certificates("a/ca"));
     }
 
+    [Theory]
+    [InlineData("cert renew", "a")]
+    [InlineData("cert revoke root", "a")]
+    [InlineData("cert member b=127.0.0.2", "b")]
+    public async Task Records_from_an_older_backup_do_not_undo_a_revocation(string command, string member)
+    {
+        await SucceedAsync("init a=127.0.0.1", "cert client leaked", "cert revoke leaked");
+        Directory.Delete($"{Root}/ca/ca.revoked", recursive: true);
+        await SucceedAsync(command);
+        Assert.True(RevocationList.Read($"{Root}/{member}/ca.crl").Has(Certificates("clients/leaked/client")[0]));
+    }
+
+    [Fact]
+    public async Task A_second_rotation_without_its_first_step_says_that_it_replaces_nothing()
+    {
+        Assert.DoesNotContain("replaces no CA", await SucceedAsync("init a=127.0.0.1", Trust, Reissue, Drop));
+        Assert.Contains("replaces no CA", await SucceedAsync(Reissue));
+        Assert.Contains("replaces no CA", await SucceedAsync(Drop));
+    }
+
     [Fact]
     public async Task A_second_init_keeps_the_installed_revocations()
     {
