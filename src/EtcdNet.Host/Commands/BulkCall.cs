@@ -46,10 +46,16 @@ internal sealed record BulkCall(
             var progress = new ProgressMeter();
             using var display = new ProgressDisplay(call.Terminal.ErrorStream, progress, TimeProvider.System);
             TextWriter log = display.CreateLineWriter();
+            long rejected = 0;
             var keys = new LiveKeys(client, progress)
             {
                 OnRejected = (key, reason) =>
-                    log.Write($"Rejected {TerminalText.Escape(key.Span)}: {TerminalText.Escape(reason)}\n"),
+                {
+                    if (++rejected <= ShownKeysMax)
+                        log.Write($"Rejected {TerminalText.Escape(key.Span)}: {TerminalText.Escape(reason)}\n");
+                    else if (rejected == ShownKeysMax + 1)
+                        log.Write("Further rejected keys are only counted.\n");
+                },
             };
             await run(new(call, client, keys, progress, log)).ConfigureAwait(false);
             return 0;

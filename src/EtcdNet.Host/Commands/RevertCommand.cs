@@ -70,7 +70,7 @@ internal static class RevertCommand
         ResponseHeader cluster = await call.Cluster.HeaderAsync(call.Prefix).ConfigureAwait(false);
         using BackupKeys? backups = target is null ? null : new();
         using SnapshotKeys? snapshot = target is null && source.Length > 0 ? new() : null;
-        var origin = new SourceOrigin(call.Cluster, call.Prefix);
+        var origin = new SourceOrigin(call.Cluster, call.Prefix, isRevisionGiven: revision is not null);
         // Naming another cluster is as deliberate as the flag.
         bool checksOrigin = source.Length > 0 && !call.Flags.Bool("allow-foreign")
             && !(target is { Cluster: > 0 } && target.Cluster != cluster.ClusterId);

@@ -32,6 +32,22 @@ internal sealed class LiveKeys(ClusterClient client, ProgressMeter progress)
     public IAsyncEnumerable<KeyValue> ScanAsync(ByteString prefix, long revision) =>
         KeyScan.ReadAsync(RangeAsync, prefix, revision, progress);
 
+    /// <summary>Reads the current keys that do not have a prefix.</summary>
+    public async IAsyncEnumerable<KeyValue> ScanOutsideAsync(ByteString prefix)
+    {
+        ByteString end = KeyScan.First(prefix, 0).RangeEnd;
+        await foreach (var pair in KeyScan.ReadAsync(SkipAsync, ByteString.Empty, 0, progress).ConfigureAwait(false))
+        {
+            if (!pair.Key.Span.StartsWith(prefix.Span))
+                yield return pair;
+        }
+
+        Task<RangeResponse> SkipAsync(RangeRequest request) =>
+            !request.Key.Span.StartsWith(prefix.Span) ? RangeAsync(request)
+            : end.Span is [0] ? Task.FromResult(new RangeResponse())
+            : RangeAsync(new RangeRequest(request) { Key = end });
+    }
+
     /// <summary>Whether a lease existed when this client first checked it.</summary>
     public async Task<bool> HasLeaseAsync(long id)
     {

@@ -18,7 +18,7 @@ internal sealed record SourceState(
 /// clusters can share them. The keys are therefore compared too: even after a compaction, the revisions of a live key
 /// show whether it existed at the source's revision, and whether it had the same value.
 /// </summary>
-internal sealed class SourceOrigin(LiveKeys cluster, ByteString prefix)
+internal sealed class SourceOrigin(LiveKeys cluster, ByteString prefix, bool isRevisionGiven)
 {
     private const int SampleKeysMax = 80;
     private const int SampleBytesMax = 4 << 20;
@@ -26,14 +26,14 @@ internal sealed class SourceOrigin(LiveKeys cluster, ByteString prefix)
     private readonly List<KeyValue> _sample = [];
     private long _sampledAfter;
 
-    /// <summary>Selects some keys regardless of the prefix, because the mistake may have left none under it.</summary>
+    /// <summary>Selects some keys outside the prefix, because the mistake may have left none under it.</summary>
     public async Task<IEnumerable<ByteString>> SampleAsync(long current)
     {
         _sampledAfter = current;
         try
         {
             long bytes = 0;
-            await foreach (KeyValue pair in cluster.ScanAsync(ByteString.Empty, revision: 0).ConfigureAwait(false))
+            await foreach (KeyValue pair in cluster.ScanOutsideAsync(prefix).ConfigureAwait(false))
             {
                 _sample.Add(pair);
                 if (_sample.Count == SampleKeysMax || (bytes += pair.CalculateSize()) > SampleBytesMax)
@@ -72,7 +72,8 @@ internal sealed class SourceOrigin(LiveKeys cluster, ByteString prefix)
         // Some common keys are not enough here: a cluster that began as a copy of this one has them too.
         if (!source.HasSameIds)
             return hasHistory && hasKeys ? null : "its cluster and member IDs differ from this cluster's";
-        return hasHistory || hasKeys || _sample.Exists(live => live.CreateRevision <= revision)
+        // Every cluster was once empty, so an empty prefix in the history confirms only a revision that the user chose.
+        return (hasHistory && isRevisionGiven) || hasKeys || _sample.Exists(live => live.CreateRevision <= revision)
             ? null
             : "it has no key with the prefix, and none was found that it shares with this cluster";
 

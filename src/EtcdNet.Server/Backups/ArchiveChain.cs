@@ -73,10 +73,11 @@ internal sealed record ArchiveChain(BackupName Backup, ulong Next, ulong HeldFro
 
     /// <summary>
     /// The entries of a file that only carries marks. It repeats those from the last archived request on, so that the
-    /// chain can be resumed from it too. Empty if the WAL never had that request.
+    /// chain can be resumed from it too, and includes later elections, so that the logs of all members end at the same
+    /// entry. Empty if the WAL never had that request.
     /// </summary>
-    public IReadOnlyList<Entry> ReadIdleFile(Wal wal) =>
-        HeldFrom < wal.Reader.FirstIndex ? [] : wal.Reader.Read(HeldFrom, Next, ulong.MaxValue);
+    public IReadOnlyList<Entry> ReadIdleFile(Wal wal, ulong applied) =>
+        HeldFrom < wal.Reader.FirstIndex ? [] : wal.Reader.Read(HeldFrom, Math.Max(Next, applied + 1), ulong.MaxValue);
 
     private static List<Entry> ReadFirstFile(Wal wal, EntryId last)
     {

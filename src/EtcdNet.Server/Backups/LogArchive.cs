@@ -311,19 +311,15 @@ internal sealed class LogArchive : IDisposable
         {
             applied = Math.Min(applied, _wal.Reader.LastIndex);
             IReadOnlyList<Entry> entries = chain.ReadNextFile(_wal, applied, Memory.LogFileBytes);
-            bool isIdle = entries.Count == 0;
-            if (isIdle && IsIdleFileDue(isFinal))
-                entries = chain.ReadIdleFile(_wal);
+            if (entries.Count == 0 && IsIdleFileDue(isFinal))
+                entries = chain.ReadIdleFile(_wal, applied);
             lock (_gate)
             {
                 if (entries.Count == 0 || _chain != chain)
                     return null;
                 DateTimeOffset time = BackupName.WholeSeconds(NotBefore(_time.GetUtcNow()));
                 var name = new ArchiveFileName(chain.Backup, entries[0].Index, entries[^1].Index, time, _announced);
-                // An idle log can end with entries that are no requests, such as that of an election.
-                List<TimeMark> marks = Clock.Take().ConvertAll(mark =>
-                    isIdle && mark.Index <= applied ? mark with { Index = Math.Min(mark.Index, name.Last) } : mark);
-                return _pending = new ArchiveFile(name, entries, marks);
+                return _pending = new ArchiveFile(name, entries, Clock.Take());
             }
         }
         catch (Exception error) when (error is LogCompactedException or IOException)

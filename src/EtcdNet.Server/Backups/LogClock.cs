@@ -23,6 +23,7 @@ internal sealed class LogClock(IConsensusStatus status, TimeProvider time)
     private readonly Lock _gate = new();
     private List<TimeMark> _marks = [];
     private DateTimeOffset _latest;
+    private (ulong Index, DateTimeOffset Time, long Timestamp)? _idleSince;
 
     public bool HasMarks
     {
@@ -46,6 +47,7 @@ internal sealed class LogClock(IConsensusStatus status, TimeProvider time)
     public async Task MarkAsync(IReadIndexGate reads, CancellationToken cancellation)
     {
         DateTimeOffset began = time.GetUtcNow();
+        long timestamp = time.GetTimestamp();
         try
         {
             await reads.WaitAsync(cancellation).ConfigureAwait(false);
@@ -60,6 +62,11 @@ internal sealed class LogClock(IConsensusStatus status, TimeProvider time)
         {
             // A clock that is set back must not date new entries before older ones.
             _latest = now > _latest ? now : _latest;
+            // A clock that jumps ahead must not extend an idle period over the writes that follow.
+            if (_idleSince is not { } since || since.Index != index)
+                _idleSince = since = (index, began, timestamp);
+            DateTimeOffset limit = since.Time + time.GetElapsedTime(since.Timestamp, timestamp);
+            began = began < limit ? began : limit;
             if (_marks is [.., var last] && last.Index == index)
                 _marks[^1] = last with { CompleteAt = began };
             else if (_marks.Count < MarksMax)

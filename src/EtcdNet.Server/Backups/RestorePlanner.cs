@@ -15,6 +15,9 @@ internal sealed class RestorePlanner(BackupHistory history, RestoreTarget target
     // Positions that attempts have reached. All members of a history have the same revision at the same index.
     private readonly List<Position> _reached = [];
 
+    // The highest index at which a restored state was incomplete.
+    private ulong? _incompleteAt;
+
     /// <summary>The revision that the source from <see cref="Next"/> must reach to be the best one.</summary>
     public long RevisionMin { get; private set; }
 
@@ -40,7 +43,7 @@ internal sealed class RestorePlanner(BackupHistory history, RestoreTarget target
         }
         RevisionMin = sources[0].Backup.Revision;
         // Compare logs by index and not by time, because a member that was cut off keeps saving an old state.
-        ulong highest = HighestIndexInBackups(sources);
+        ulong highest = Math.Min(HighestIndexInBackups(sources), _incompleteAt ?? ulong.MaxValue);
         RestoreSource best = sources[0];
         foreach (RestoreSource source in sources)
         {
@@ -67,6 +70,15 @@ internal sealed class RestorePlanner(BackupHistory history, RestoreTarget target
         _reached.Add(new Position(index, revision));
         if (target.Revision > 0)
             _excluded.Add(source.Backup);
+    }
+
+    /// <summary>Reports that a state is incomplete, and returns whether another source may get further.</summary>
+    public bool ReportIncomplete(RestoreSource source, ulong index)
+    {
+        if (index <= _incompleteAt)
+            return false;
+        _incompleteAt = index;
+        return Next()?.Backup != source.Backup;
     }
 
     private static int NewestFirst(RestoreSource one, RestoreSource other)

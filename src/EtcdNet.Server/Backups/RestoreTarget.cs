@@ -61,7 +61,9 @@ public sealed record RestoreTarget
         BackupHistory[] matching = Array.FindAll(selected, MayBeIn);
         if (matching.Length > 1)
             throw Failure("the cluster was restored or recreated, and its histories differ; select one", matching);
-        return matching.Length == 1 ? matching[0] : throw Failure(DescribeMiss(selected), selected);
+        return matching.FirstOrDefault()
+            ?? selected.Where(history => AllowsIncomplete && history.End < Time).MaxBy(static history => history.End)
+            ?? throw Failure(DescribeMiss(selected), selected);
 
         InvalidDataException Failure(string reason, IEnumerable<BackupHistory> histories) =>
             new($"{reason}:" + string.Concat(histories.Select(history => Describe(history, all))));
@@ -95,9 +97,10 @@ public sealed record RestoreTarget
             return $"no backup has revision {Revision}, and no earlier backup has a log that can reach it";
         if (Array.TrueForAll(histories, history => time < history.Start))
             return $"{Format(time)} is before the earliest time that can be restored";
-        return Array.TrueForAll(histories, history => time > history.End)
-            ? $"{Format(time)} is after the last backup or log file; omit --to-time to restore the latest state"
-            : $"{Format(time)} is between two histories of the cluster; omit --to-time and select one to restore its "
-                + "last state";
+        string place = Array.TrueForAll(histories, history => time > history.End)
+            ? "after the last backup or log file"
+            : "between two histories of the cluster";
+        return $"{Format(time)} is {place}. Use the backups of another member, or add --allow-incomplete to accept "
+            + "the last state before that time and lose any writes after it";
     }
 }

@@ -58,15 +58,28 @@ internal sealed class TimeCoverage(BackupHistory history, DateTimeOffset time)
     /// <param name="members">The names of its members.</param>
     public bool Covers(ulong index, long revision, string[] members)
     {
-        // A restart or an election in an idle period adds entries before the next mark.
-        while (_withoutEffect.Contains(index + 1))
-            index++;
-        if (_marks.Count > 0)
-            return _marks.Exists(mark => mark.Index <= index && mark.CompleteAt >= time - Precision);
+        index = LastWithSameState(index);
+        if (_marks.Exists(mark => mark.Index <= index && mark.CompleteAt >= time - Precision))
+            return true;
+        // Marks also notice changes of leases, users and roles, so they decide unless the log began after the time.
+        if (_marks.Count > 0 && LastIndex > 0)
+            return false;
         // A member applies a write before it acknowledges it. No key changed if all still had the revision afterwards.
         return index >= LastIndex && members.Length > 0 && Array.TrueForAll(members, member => history.Sources.Any(
             source => source.Backup.IsOf(member) && source.Backup.Time >= time - Precision
                 && source.Backup.Revision == revision));
+    }
+
+    /// <summary>Returns whether, by some member's clock, the state at an index has a write after the time.</summary>
+    public bool IsTooLate(ulong index) => _marks.Exists(mark =>
+        mark.CompleteAt - time > Precision && mark.Index < index && LastWithSameState(mark.Index) < index);
+
+    // A restart or an election in an idle period adds entries before the next mark.
+    private ulong LastWithSameState(ulong index)
+    {
+        while (_withoutEffect.Contains(index + 1))
+            index++;
+        return index;
     }
 
     /// <summary>Whether an entry is routine work that changes no key, lease, user or role.</summary>

@@ -38,7 +38,7 @@ public static class DestinationRestore
         bool hasDamage = false;
         while (planner.Next() is { } source)
         {
-            var attempt = new Attempt(plan, destination, source, target, planner.RevisionMin, history, coverage);
+            var attempt = new Attempt(plan, destination, source, target, planner, history, coverage);
             try
             {
                 RestoredMember member = attempt.Run();
@@ -73,7 +73,7 @@ public static class DestinationRestore
 
     /// <summary>Restores from one source, and records how far it got.</summary>
     private sealed class Attempt(
-        RestorePlan plan, IBackupTarget destination, RestoreSource source, RestoreTarget target, long revisionMin,
+        RestorePlan plan, IBackupTarget destination, RestoreSource source, RestoreTarget target, RestorePlanner planner,
         BackupHistory history, TimeCoverage? coverage)
     {
         public bool IsComplete { get; private set; }
@@ -113,15 +113,23 @@ public static class DestinationRestore
                 (Index, Revision) = (machine.ConsistentIndex, machine.Store.CurrentRevision);
             }
             Stage = RestoreStage.CheckingEnd;
-            if (target.Index > 0 ? Index < target.Index : Revision < revisionMin)
+            if (target.Index > 0 ? Index < target.Index : Revision < planner.RevisionMin)
                 throw new InvalidDataException($"the archived log ends at revision {Revision} (entry {Index})");
+            string? doubt = target.Revision > 0 ? null : FindDoubt(machine);
+            if (doubt is not null && planner.ReportIncomplete(source, Index))
+                throw new InvalidDataException($"it ends at entry {Index}, and another log is longer");
             Stage = RestoreStage.Writing;
             if (target.Index > 0 && Revision != target.Revision)
             {
                 throw new InvalidDataException($"entry {Index} has revision {Revision}, not {target.Revision}; check "
                     + "--to-revision and --to-index, and that every member is restored from the same history");
             }
-            string? doubt = target.Revision > 0 ? null : FindDoubt(machine);
+            if (coverage?.IsTooLate(Index) == true)
+            {
+                throw new InvalidDataException($"the members' clocks disagree about whether revision {Revision} is "
+                    + "after the time. Nothing was changed.\nSelect a member with a correct clock with --member, or "
+                    + "use --to-revision");
+            }
             IsComplete = doubt is null;
             if (!IsComplete && !target.AllowsIncomplete)
             {

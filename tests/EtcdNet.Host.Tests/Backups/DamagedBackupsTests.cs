@@ -56,6 +56,47 @@ public sealed class DamagedBackupsTests(ITestOutputHelper output)
         Assert.InRange(successes, rounds / 4, rounds * 9 / 10);
     }
 
+    [Fact]
+    public async Task A_source_empties_a_prefix_only_if_it_shares_a_key_or_the_revision_is_given()
+    {
+        await using EtcdMember live = await EtcdMember.StartAsync();
+        _endpoint = live.ClientUrl;
+        using var folder = new TempDirectory();
+        await ClientAsync("snapshot", "save", folder.At("empty.db"));
+        await ClientAsync("put", "other", "1");
+        await ClientAsync("snapshot", "save", folder.At("own.db"));
+        // These keys sort first and could fill the sample.
+        var keys = Enumerable.Range(0, 300).Select(static i => $$"""{"key":"/{{i}}","value":"1"}""");
+        await File.WriteAllTextAsync(folder.At("dump"), $$"""{"keys":[{{string.Join(',', keys)}}]}""");
+        await ClientAsync("load", folder.At("dump"));
+
+        Assert.Equal(1, (await RunAsync(WithEndpoint("revert", "/", "--source", folder.At("empty.db"), "--yes"))).Code);
+        await ClientAsync("revert", "/", "--source", folder.At("empty.db"), "--to-revision=1", "--dry-run");
+        await ClientAsync("revert", "", "--all-keys", "--source", folder.At("own.db"), "--dry-run");
+        await ClientAsync("revert", "/", "--source", folder.At("own.db"), "--yes");
+        Assert.Equal("other\n1\n", await ClientAsync("get", "--prefix", ""));
+    }
+
+    [Fact]
+    public async Task Only_the_first_rejected_keys_are_listed()
+    {
+        await using EtcdMember live = await EtcdMember.StartAsync();
+        _endpoint = live.ClientUrl;
+        using var folder = new TempDirectory();
+        var keys = Enumerable.Range(0, 30).Select(static i => $$"""{"key":"/{{i}}","value":"1"}""");
+        await File.WriteAllTextAsync(folder.At("dump"), $$"""{"keys":[{{string.Join(',', keys)}}]}""");
+        await ClientAsync("user", "add", "root:r");
+        await ClientAsync("user", "add", "app:a");
+        await ClientAsync("auth", "enable");
+
+        using var error = new StringWriter();
+        var terminal = new CommandTerminal(new Dictionary<string, string>(), TextReader.Null, TextWriter.Null, error);
+        string[] load = WithEndpoint("load", folder.At("dump"), "--user=app:a");
+        Assert.Equal(1, await CommandRunner.RunAsync(load, terminal));
+        Assert.Equal(20, error.ToString().AsSpan().Count("Rejected /"));
+        Assert.Contains("the cluster rejected: 30.", error.ToString(), StringComparison.Ordinal);
+    }
+
     /// <summary>Selects some folders, and removes and truncates some of their files.</summary>
     private IEnumerable<KeyValuePair<string, byte[]>> Mix(Random random)
     {

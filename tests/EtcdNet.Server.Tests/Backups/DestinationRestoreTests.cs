@@ -1,5 +1,6 @@
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Server.Backups;
+using EtcdNet.Server.Consensus;
 using EtcdNet.Server.Migration;
 using EtcdNet.Testing.Processes;
 using Serilog.Core;
@@ -114,6 +115,7 @@ public sealed class DestinationRestoreTests
             await world.CopyAsync();
         }
         Assert.Equal(2, world.Target.ArchiveFiles.Length);
+        Assert.Equal(world.Wal.LastIndex, world.Target.ArchiveFiles[^1].Last);
         Assert.True(Restore(world, new RestoreTarget { Time = world.Time.GetUtcNow().AddHours(-1) }).IsComplete);
         await world.Archive.CopyAsync(isFinal: true, CancellationToken.None);
         Assert.True(Restore(world, new RestoreTarget { Time = world.Time.GetUtcNow() }).IsComplete);
@@ -137,6 +139,91 @@ public sealed class DestinationRestoreTests
             $"{new BackupName(member, time.AddMinutes(minutes), 0xc7, 1, revision)}";
         var histories = BackupHistory.In([Backup("early", -5, 7), Backup("a", 5, 7), Backup("changed", 5, 8)]);
         Assert.Equal(isCovered, new TimeCoverage(Assert.Single(histories), time).Covers(20, 7, members.Split(',')));
+    }
+
+    [Fact]
+    public async Task A_slow_clock_does_not_restore_a_later_write()
+    {
+        await using BackupWorld right = Member("right"), slow = Member("slow");
+        var target = new RestoreTarget { Time = right.Time.GetUtcNow().AddSeconds(15) };
+        foreach (BackupWorld world in new[] { right, slow })
+        {
+            await world.StartAsync();
+            await world.PassAsync(TimeSpan.FromSeconds(world == slow ? 10 : 20));
+            await world.MarkAsync();
+            world.Put();
+            await world.MarkAsync();
+            await world.PassAsync(TimeSpan.FromSeconds(10));
+            await world.MarkAsync();
+            await world.CopyAsync();
+        }
+        CopyFiles(slow, right);
+        var error = Assert.Throws<InvalidDataException>(() => Restore(right, target));
+        Assert.Contains("clocks disagree", error.Message, StringComparison.Ordinal);
+        Assert.Equal(2, Restore(right, target with { Member = "right" }).Revision);
+    }
+
+    [Fact]
+    public async Task A_clock_jump_does_not_extend_an_idle_mark()
+    {
+        var time = new JumpingTime();
+        var clock = new LogClock(new ConsensusState(1, 1), time);
+        for (int i = 0; i < 2; i++, time.Hours++)
+        {
+            await clock.MarkAsync(new FakeConsensus(), CancellationToken.None);
+            Assert.Equal(DateTimeOffset.UnixEpoch, Assert.Single(clock.Take()).CompleteAt);
+        }
+    }
+
+    [Fact]
+    public async Task A_time_after_the_last_file_needs_the_flag()
+    {
+        await using BackupWorld world = await CreateAsync();
+        var target = new RestoreTarget { Time = world.Time.GetUtcNow().AddHours(1) };
+        Assert.Throws<InvalidDataException>(() => Restore(world, target));
+        RestoredState state = Restore(world, target with { AllowsIncomplete = true });
+        Assert.Equal((world.Revision, false), (state.Revision, state.IsComplete));
+    }
+
+    [Fact]
+    public async Task A_newer_backup_of_a_cut_off_member_does_not_hide_the_complete_one()
+    {
+        await using BackupWorld complete = Member("a"), cutOff = Member("b");
+        await Task.WhenAll(complete.StartAsync(), cutOff.StartAsync());
+        complete.Apply(new() { AuthRoleAdd = new() { Name = "role" } });
+        await complete.CopyAsync();
+        await complete.PassAsync(BackupWorld.Hour);
+        await cutOff.PassAsync(2 * BackupWorld.Hour, steps: 2);
+        CopyFiles(cutOff, complete);
+        Assert.Equal(complete.Wal.LastIndex, Restore(complete, new RestoreTarget()).Index);
+    }
+
+    [Fact]
+    public async Task A_log_that_began_later_does_not_disable_the_proof_by_backups()
+    {
+        await using BackupWorld before = new(), after = Member("m");
+        DateTimeOffset time = before.Time.GetUtcNow().AddMinutes(30);
+        await before.StartAsync();
+        await before.PassAsync(BackupWorld.Hour);
+        CopyFiles(before, after);
+        after.Time.Advance(3 * BackupWorld.Hour);
+        after.Put();
+        await after.StartAsync();
+        after.Put();
+        await after.MarkAsync();
+        await after.CopyAsync();
+        var coverage = new TimeCoverage(Assert.Single(BackupHistory.In([.. after.Target.Files.Keys])), time);
+        await coverage.ReadAsync(after.Target, CancellationToken.None);
+        Assert.NotEmpty(after.Target.ArchiveFiles);
+        Assert.True(coverage.Covers(1, 2, ["m"]));
+    }
+
+    private static BackupWorld Member(string name) => new() { WithLog = true, Writer = new BackupOwner(name, 0xc7) };
+
+    private static void CopyFiles(BackupWorld from, BackupWorld to)
+    {
+        foreach ((string name, byte[] bytes) in from.Target.Files)
+            to.Target.Files[name] = bytes;
     }
 
     private static RestoredState Restore(BackupWorld world, RestoreTarget target)
@@ -166,5 +253,14 @@ public sealed class DestinationRestoreTests
         world.Apply(new InternalRaftRequest { LeaseGrant = new LeaseGrantRequest { ID = 7, TTL = 30 } });
         await world.CopyAsync();
         return world;
+    }
+
+    private sealed class JumpingTime : TimeProvider
+    {
+        public int Hours { get; set; }
+
+        public override DateTimeOffset GetUtcNow() => DateTimeOffset.UnixEpoch.AddHours(Hours);
+
+        public override long GetTimestamp() => 0;
     }
 }
