@@ -44,8 +44,8 @@ internal sealed class RestorePlanner(BackupHistory history, RestoreTarget target
         RestoreSource best = sources[0];
         foreach (RestoreSource source in sources)
         {
-            if (source.LastIndex > highest && !EndsTooEarly(source))
-                (best, highest) = (source, source.LastIndex);
+            if (EndOf(source) > highest && !EndsTooEarly(source))
+                (best, highest) = (source, EndOf(source));
         }
         return best;
     }
@@ -94,9 +94,13 @@ internal sealed class RestorePlanner(BackupHistory history, RestoreTarget target
         return highest;
     }
 
+    /// <summary>Returns the entry at which a replay of the source stops.</summary>
+    private ulong EndOf(RestoreSource source) =>
+        IndexAtTime > 0 ? Math.Min(IndexAtTime, source.LastIndex) : source.LastIndex;
+
     private bool EndsTooEarly(RestoreSource source) =>
         source.Backup.Revision < RevisionMin
-        && _reached.Exists(position => position.Index >= source.LastIndex && position.Revision < RevisionMin);
+        && _reached.Exists(position => position.Index >= EndOf(source) && position.Revision < RevisionMin);
 
     private RestoreSource WithUsableLog(RestoreSource source)
     {

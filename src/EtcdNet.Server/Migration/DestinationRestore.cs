@@ -1,9 +1,6 @@
-using EtcdNet.Raft;
 using EtcdNet.Server.Backups;
 using EtcdNet.Storage;
-using EtcdNet.Storage.Bolt;
 using EtcdNet.Storage.Disk;
-using EtcdNet.Storage.Snapshots;
 using Serilog;
 
 namespace EtcdNet.Server.Migration;
@@ -38,7 +35,7 @@ public static class DestinationRestore
         bool hasDamage = false;
         while (planner.Next() is { } source)
         {
-            var attempt = new Attempt(plan, destination, source, target, planner.RevisionMin, history, coverage);
+            var attempt = new RestoreAttempt(plan, destination, source, target, planner.RevisionMin, history, coverage);
             try
             {
                 RestoredMember member = attempt.Run();
@@ -61,105 +58,6 @@ public static class DestinationRestore
             }
         }
         throw new InvalidDataException("no backup can restore the requested state:" + string.Concat(failures));
-    }
-
-    private enum RestoreStage
-    {
-        ReadingBackup,
-        ReplayingLog,
-        CheckingEnd,
-        Writing,
-    }
-
-    /// <summary>Restores from one source, and records how far it got.</summary>
-    private sealed class Attempt(
-        RestorePlan plan, IBackupTarget destination, RestoreSource source, RestoreTarget target, long revisionMin,
-        BackupHistory history, TimeCoverage? coverage)
-    {
-        public bool IsComplete { get; private set; }
-
-        public RestoreStage Stage { get; private set; }
-
-        public ulong Index { get; private set; }
-
-        public long Revision { get; private set; }
-
-        public RestoredMember Run()
-        {
-            string name = source.Backup.ToString(), scratch = SnapshotRestore.NearestExisting(plan.DataDirectory);
-            using SnapshotFile file = destination is DirectoryTarget
-                ? SnapshotInput.Open(Path.Combine(destination.Location, name), scratch, plan.Progress)
-                : SnapshotInput.Open(
-                    new ChunkStream(destination, name, CancellationToken.None), name, scratch, plan.Progress);
-            return SnapshotRestore.Run(plan, file, Advance);
-        }
-
-        private void Advance(StateMachine.StateMachine machine)
-        {
-            (Index, Revision) = (machine.ConsistentIndex, machine.Store.CurrentRevision);
-            if (Revision != source.Backup.Revision)
-                throw new InvalidDataException($"the backup has revision {Revision}, which differs from its name");
-            if (target.Index > 0 && Index > target.Index)
-                throw new InvalidDataException($"the backup is already at entry {Index}, after entry {target.Index}");
-            Stage = RestoreStage.ReplayingLog;
-            try
-            {
-                long stop = target is { Revision: > 0, Index: 0 } ? target.Revision : long.MaxValue;
-                if (Revision != stop)
-                    _ = new LogReplay(machine, plan.Progress).TryReach(stop, EntriesAfter(Index));
-            }
-            finally
-            {
-                (Index, Revision) = (machine.ConsistentIndex, machine.Store.CurrentRevision);
-            }
-            Stage = RestoreStage.CheckingEnd;
-            if (target.Index > 0 ? Index < target.Index : Revision < revisionMin)
-                throw new InvalidDataException($"the archived log ends at revision {Revision} (entry {Index})");
-            Stage = RestoreStage.Writing;
-            if (target.Index > 0 && Revision != target.Revision)
-            {
-                throw new InvalidDataException($"entry {Index} has revision {Revision}, not {target.Revision}; check "
-                    + "--to-revision and --to-index, and that every member is restored from the same history");
-            }
-            string? doubt = target.Revision > 0 ? null : FindDoubt(machine);
-            IsComplete = doubt is null;
-            if (!IsComplete && !target.AllowsIncomplete)
-            {
-                throw new InvalidDataException($"{doubt}.\nThe closest available state is revision {Revision}, which "
-                    + $"{source.Backup.Member} saved at {RestoreTarget.Format(source.SavedAt(Index))}. Nothing was "
-                    + "changed.\nUse the backups of another member or --to-revision, or add --allow-incomplete to "
-                    + "accept that state and lose any writes after it");
-            }
-        }
-
-        /// <summary>Returns why the state may be older than the requested time or the latest state, or null.</summary>
-        private string? FindDoubt(StateMachine.StateMachine machine)
-        {
-            if (coverage is null)
-            {
-                return history.FindFileAfter(Index, Revision) is { } later
-                    ? $"files are damaged or missing, so the latest state cannot be reached: {later} has later writes"
-                    : null;
-            }
-            return coverage.Covers(Index, Revision, [.. machine.Members.Members.Select(static member => member.Name)])
-                ? null
-                : $"the backups do not prove that they have all writes until {RestoreTarget.Format(target.Time!.Value)}"
-                    + ". Files are damaged, missing or not yet written, or their member was down, cut off or lagging, "
-                    + "ran without --backup-log, or ran EtcdNet 0.2.0 or earlier";
-        }
-
-        private IEnumerable<Entry> EntriesAfter(ulong index)
-        {
-            ulong last = target.Index > 0 ? target.Index : coverage?.LastIndex ?? ulong.MaxValue;
-            ArchiveFileName[] files = [.. source.Log.Where(file => file.First <= last)];
-            if (Array.Find(files, file => !file.IsOf(source.Backup, index)) is { } older)
-                throw new InvalidDataException($"{older} is older than the backup and belongs to another cluster");
-            return LogReplay.Read(files, index, Download).TakeWhile(entry => entry.Index <= last);
-        }
-
-        private IReadOnlyList<Entry> Download(ArchiveFileName file) =>
-            ArchiveFiles.ReadAsync(destination, file, CancellationToken.None).GetAwaiter().GetResult()?.Entries
-            ?? throw new InvalidDataException($"{file} is corrupt");
     }
 }
 

@@ -113,6 +113,17 @@ public sealed class RestorePlannerTests
     }
 
     [Fact]
+    public void A_log_that_the_time_cuts_off_before_a_newer_backup_is_tried_once()
+    {
+        BackupName old = Backup("a", 0, 1, 1), newer = Backup("b", 50, 1, 26);
+        BackupHistory history = Assert.Single(BackupHistory.In([$"{old}", Log(old, 1, 90, 300, 1), $"{newer}"]));
+        var planner = new RestorePlanner(history, new RestoreTarget { Time = At(200) }) { IndexAtTime = 20 };
+        RestoreSource first = planner.Next()!;
+        planner.ReportEnd(first, 20, RevisionAt(20));
+        Assert.Equal((old, newer), (first.Backup, planner.Next()!.Backup));
+    }
+
+    [Fact]
     public void Several_clusters_need_a_selection()
     {
         BackupName backup = Backup("a", 0, 1, 5);
