@@ -14,13 +14,8 @@ namespace EtcdNet.Host.Commands;
 internal sealed record Command(string Name, string Words, string Help, IReadOnlyList<Flag> Flags, Func<CommandCall, Task<int>> RunAsync)
 {
     /// <summary>Maps one-letter flags to their long names.</summary>
-    public static FrozenDictionary<string, string> Letters { get; } = new Dictionary<string, string>
-    {
-        ["d"] = "discovery-srv",
-        ["i"] = "interactive",
-        ["l"] = "listen",
-        ["w"] = "write-out",
-    }.ToFrozenDictionary();
+    public static FrozenDictionary<string, string> Letters { get; } =
+        ((string[])["discovery-srv", "interactive", "listen", "write-out"]).ToFrozenDictionary(name => name[..1]);
 
     /// <summary>Whether the command also accepts all server flags, parsed as the server parses them.</summary>
     public bool TakesServerFlags { get; init; }

@@ -89,8 +89,9 @@ internal static class CommandArguments
         values.Set(flag, isRepeated && isLink && flag.Name == "endpoints" ? $"{values.Text(flag.Name)},{text}" : text);
     }
 
-    private static ConfigurationException Unknown(Command command, string name) =>
-        Wrong($"unknown flag: --{name}{DidYouMean.Hint(name, command.Flags.Select(static flag => flag.Name), "--")}");
+    private static ConfigurationException Unknown(Command command, string name) => Wrong(
+        $"unknown flag: --{name}{DidYouMean.Hint(name, command.Flags.Select(static flag => flag.Name), "--")}"
+        + (command.Words.Contains("COMMAND", StringComparison.Ordinal) ? "\nPut -- before a COMMAND with flags." : ""));
 
     /// <summary>Returns the error for an invalid command line.</summary>
     public static ConfigurationException Wrong(string message) => new(message, exitCode: 2);

@@ -88,7 +88,8 @@ internal static class CommandRunner
     private static Flag? FindClientFlag(string name)
     {
         string longName = Command.Letters.GetValueOrDefault(name) ?? name;
-        return Array.Find(ClientCommand.EtcdctlFlags(), flag => flag.Name == longName);
+        // Before a command, --debug is the server's flag.
+        return Array.Find(ClientCommand.EtcdctlFlags(), flag => flag.Name == longName && longName != "debug");
     }
 
     /// <summary>Runs a command whose arguments have been parsed.</summary>

@@ -31,7 +31,7 @@ internal static class LocationRestore
         if (!BackupLocation.IsLocation(source))
         {
             if (Array.Find(Flags, flag => flags.IsGiven(flag.Name)) is { } given)
-                throw Invalid($"--{given.Name} requires a directory or s3://BUCKET/PREFIX, not {source}");
+                throw Invalid($"--{given.Name} requires an existing directory or s3://BUCKET/PREFIX, not {source}");
             return null;
         }
         long revision = flags.Integer("to-revision");

@@ -182,6 +182,8 @@ internal static partial class SetupCommands
                     etcdnet member add {member.Name} --learner --peer-urls {urls}
                 2. Install the folder on {member.Hosts[0]} as for the other members, and start the member.
                 3. Run 'etcdnet member promote' with the ID from step 1.
+                4. Set the same initial-cluster on the other members, because a restore reads it. They need no restart.
+                5. Add the member's client URL to ca/endpoints in this folder, and to each client.env.
                 """);
         }
         catch (Exception error) when (error is ConfigurationException or FileNotFoundException)

@@ -100,7 +100,8 @@ public sealed record RestoreTarget
         string place = Array.TrueForAll(histories, history => time > history.End)
             ? "after the last backup or log file"
             : "between two histories of the cluster";
-        return $"{Format(time)} is {place}. Use the backups of another member, or add --allow-incomplete to accept "
-            + "the last state before that time and lose any writes after it";
+        return $"{Format(time)} is {place}. After a recent write, wait 15 seconds and repeat the command. Otherwise "
+            + "use the backups of another member, or add --allow-incomplete to accept the last state before that time "
+            + "and lose any writes after it";
     }
 }

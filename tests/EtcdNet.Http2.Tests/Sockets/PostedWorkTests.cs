@@ -109,8 +109,8 @@ public sealed class PostedWorkTests
         var clock = new WorkClock();
         using var loop = new SocketLoop(name, time: clock);
         Endless[] items = [.. Enumerable.Range(0, 30).Select(_ => new Endless(loop, clock))];
-        foreach (Endless item in items)
-            loop.Post(item);
+        // The work starts after the loop has handled its wake-up event, which would otherwise wait behind it.
+        loop.Post(new Noted(() => loop.PostLast(new Noted(() => Array.ForEach(items, loop.Post)))));
         int most = 0;
         await Eventually.TrueAsync(
             () =>

@@ -11,12 +11,12 @@ namespace EtcdNet.Host.Commands.Etcdctl;
 internal static class EtcdctlFields
 {
     /// <summary>Returns the lines of a response; null if etcdctl has no such format for it.</summary>
-    public static IEnumerable<string>? LinesOf(object? response) => response switch
+    public static IEnumerable<string>? LinesOf(object? response)
     {
-        List<Field[]> endpoints => endpoints.SelectMany(static fields => OfEndpoint(fields).Append("")),
-        IMessage message when BodyOf(message) is { } body => Header(message).Concat(body),
-        _ => null,
-    };
+        if (response is List<Field[]> endpoints)
+            return endpoints.SelectMany(static fields => OfEndpoint(fields).Append(""));
+        return response is IMessage message && BodyOf(message) is { } body ? Header(message).Concat(body) : null;
+    }
 
     /// <summary>Returns the header of a response.</summary>
     public static ResponseHeader HeaderOf(IMessage response) =>
