@@ -111,7 +111,8 @@ internal sealed class MemberComponents : IDisposable
         Snapshots = new DatabaseSnapshots(machine, core.Applier.Run, time, log, core.Stopped);
         Backups = new MemberBackups(
             options, storage, SnapshotsForBackups(machine, core, time, log), core.State,
-            () => storage.History.Identity, Memory, time, log) { Reads = core.Reads };
+            () => storage.History.Identity, Memory, time, log)
+        { Reads = core.Reads };
         _serving = CancellationTokenSource.CreateLinkedTokenSource(stopping, core.State.Divergence.Found);
         Services = MakeServices(options, machine, core, time, log, _serving.Token);
         Receiver = new PeerReceiver(

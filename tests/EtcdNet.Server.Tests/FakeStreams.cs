@@ -31,7 +31,8 @@ internal class FakeResponses<T> : IResponseStream<T>
 
     public int Waiting => _received.Reader.Count;
 
-    public void CloseWindow() => Volatile.Write(ref _closed, new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously));
+    public void CloseWindow() =>
+        Volatile.Write(ref _closed, new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously));
 
     public void OpenWindow() => Interlocked.Exchange(ref _closed, null)?.SetResult();
 

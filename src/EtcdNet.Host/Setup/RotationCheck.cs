@@ -14,8 +14,19 @@ internal sealed class RotationCheck(ClusterFolder folder, RotationStage stage)
 {
     private static readonly TimeSpan s_timeout = TimeSpan.FromSeconds(30);
 
+    // A member checks some of its files for changes only once a second.
+    private static readonly TimeSpan s_reloadTime = TimeSpan.FromSeconds(1.5);
+
     /// <summary>Describes each member that lacks a file or cannot be checked, except for the skipped ones.</summary>
     public async Task<List<string>> FindProblemsAsync(IReadOnlyList<string> skipped)
+    {
+        if (await CheckAllAsync(skipped).ConfigureAwait(false) is [])
+            return [];
+        await Task.Delay(s_reloadTime).ConfigureAwait(false);
+        return await CheckAllAsync(skipped).ConfigureAwait(false);
+    }
+
+    private async Task<List<string>> CheckAllAsync(IReadOnlyList<string> skipped)
     {
         // A port that restricts common names most likely allows the administrator's.
         using X509Certificate2 certificate = folder.ClientCa.IssueTemporary("root");

@@ -78,7 +78,8 @@ internal sealed class UnrestoredBackups(BackupOwner owner, IBackupTarget target,
         bool hasWrite = false;
         for (int i = 0; i < files.Count && !hasWrite; i++)
         {
-            if (await ArchiveFiles.ReadAsync(target, files[i], cancellation).ConfigureAwait(false) is { Entries: var entries })
+            if (await ArchiveFiles.ReadAsync(target, files[i], cancellation)
+                .ConfigureAwait(false) is { Entries: var entries })
                 LargeStackThread.Run(() => hasWrite = entries.Any(IsWrite));
         }
         return hasWrite;

@@ -97,6 +97,29 @@ public sealed class ClientFailoverTests
     }
 
     [Fact]
+    public async Task An_interrupted_revert_says_what_is_confirmed()
+    {
+        await using WebApplication members = await StartAsync(static async context =>
+        {
+            if (context.Request.Path != "/etcdserverpb.KV/Range")
+            {
+                End(context, "14", "etcdserver: request timed out");
+                return;
+            }
+            using var body = new MemoryStream();
+            await context.Request.Body.CopyToAsync(body);
+            var response = new RangeResponse { Header = new() { Revision = 3 } };
+            if (RangeRequest.Parser.ParseFrom(body.ToArray()[5..]).Revision == 2)
+                response.Kvs.Add(new KeyValue { Key = ByteString.CopyFromUtf8("k") });
+            await SendAsync(context, response);
+            End(context, "0", "");
+        });
+        (int code, _, string error) = await RunAsync(["revert", "k", "--to-revision=2", "--yes", .. FlagsOf(members)]);
+        Assert.Equal(1, code);
+        Assert.Matches("may have been applied.*\nConfirmed so far: 0 ", error);
+    }
+
+    [Fact]
     public async Task A_keep_alive_survives_an_expired_token_and_a_failed_member()
     {
         (string Status, long Ttl)[] script = [("0", 24), ("16", 0), ("14", 0), ("0", 0)];
