@@ -14,7 +14,7 @@ internal sealed class RotationCheck(ClusterFolder folder, RotationStage stage)
 {
     private static readonly TimeSpan s_timeout = TimeSpan.FromSeconds(30);
 
-    // A member checks some of its files for changes only once a second.
+    // A member's metrics show its previous files during a reload, and for a second after it found one unreadable.
     private static readonly TimeSpan s_reloadTime = TimeSpan.FromSeconds(1.5);
 
     /// <summary>Describes each member that lacks a file or cannot be checked, except for the skipped ones.</summary>

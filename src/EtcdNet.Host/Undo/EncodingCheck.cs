@@ -26,7 +26,7 @@ internal sealed class EncodingCheck
     private bool? _isIntact;
     private bool _hasOtherThanAscii;
 
-    /// <summary>Whether the input is damaged. One without the known text, as from 0.2.0, is judged by itself.</summary>
+    /// <summary>Whether the input is damaged. One without the known text, as from 0.2.0, is checked alone.</summary>
     public bool IsGarbled => !_isIntact ?? (_hasOtherThanAscii && _pages.Count > 0);
 
     /// <summary>Records what has become of the known text.</summary>
