@@ -9,6 +9,7 @@ using EtcdNet.Server.Consensus.Stalls;
 using EtcdNet.Server.Policies;
 using EtcdNet.Server.Serving;
 using EtcdNet.StateMachine.Errors;
+using Google.Protobuf;
 using Grpc.Core;
 
 namespace EtcdNet.Host.Client;
@@ -84,16 +85,18 @@ internal sealed class ClusterClient(ClientOptions options) : IDisposable
     }
 
     /// <summary>Makes a call that is safe to repeat.</summary>
-    public Task<TResponse> ReadAsync<TRequest, TResponse>(
-        Method<TRequest, TResponse> method, TRequest request, CancellationToken cancellation = default)
-        where TRequest : class
-        where TResponse : class => RunAsync(member => member.CallAsync(method, request, cancellation), cancellation);
+    public async Task<TResponse> ReadAsync<TRequest, TResponse>(
+        UnaryMethod<TRequest, TResponse> method, TRequest request, CancellationToken cancellation = default)
+        where TRequest : class, IMessage, new()
+        where TResponse : class, IMessage, new() =>
+        (TResponse)await SendAsync(method, request, isWrite: false, cancellation).ConfigureAwait(false);
 
     /// <summary>Makes a call that must take effect at most once.</summary>
-    public Task<TResponse> WriteAsync<TRequest, TResponse>(Method<TRequest, TResponse> method, TRequest request)
-        where TRequest : class
-        where TResponse : class =>
-        WaitAsync(member => member.CallAsync(method, request, default), isWrite: true, default);
+    public async Task<TResponse> WriteAsync<TRequest, TResponse>(
+        UnaryMethod<TRequest, TResponse> method, TRequest request)
+        where TRequest : class, IMessage, new()
+        where TResponse : class, IMessage, new() =>
+        (TResponse)await SendAsync(method, request, isWrite: true, default).ConfigureAwait(false);
 
     /// <summary>Runs an operation that is safe to repeat from its start on another connection.</summary>
     public Task<T> RunAsync<T>(Func<ClientConnection, Task<T>> operation, CancellationToken cancellation = default) =>
@@ -119,6 +122,10 @@ internal sealed class ClusterClient(ClientOptions options) : IDisposable
         _endpoints.Remove(endpoint);
         _endpoints.Add(endpoint);
     }
+
+    private Task<IMessage> SendAsync(
+        Method<IMessage, IMessage> method, IMessage request, bool isWrite, CancellationToken cancellation) =>
+        WaitAsync(member => member.SendAsync(method, request, cancellation), isWrite, cancellation);
 
     private async Task<T> WaitAsync<T>(
         Func<ClientConnection, Task<T>> operation, bool isWrite, CancellationToken cancellation)

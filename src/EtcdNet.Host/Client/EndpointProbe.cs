@@ -313,15 +313,15 @@ internal sealed class EndpointProbe : IDisposable
     };
 
     private async Task<Reply<TResponse>> CallAsync<TRequest, TResponse>(
-        Method<TRequest, TResponse> method, TRequest request, CancellationToken cancellation)
-        where TRequest : class
-        where TResponse : class
+        UnaryMethod<TRequest, TResponse> method, TRequest request, CancellationToken cancellation)
+        where TRequest : class, IMessage, new()
+        where TResponse : class, IMessage, new()
     {
         try
         {
-            using AsyncUnaryCall<TResponse> call = _connection.Calls.AsyncUnaryCall(
+            using AsyncUnaryCall<IMessage> call = _connection.Calls.AsyncUnaryCall(
                 method, null, new CallOptions(Headers, cancellationToken: cancellation), request);
-            TResponse response = await call.ResponseAsync.ConfigureAwait(false);
+            TResponse response = (TResponse)await call.ResponseAsync.ConfigureAwait(false);
             _hasGrpcResponse = true;
             return new Reply<TResponse>(response, null);
         }

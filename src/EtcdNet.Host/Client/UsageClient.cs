@@ -33,7 +33,7 @@ internal sealed class UsageClient(ClusterClient client, UsageRequest request)
             {
                 var settings = new CallOptions(member.Headers, DateTime.UtcNow + timeout, cancellation);
                 using var call = member.Calls.AsyncUnaryCall(EtcdMethods.Usage, null, settings, request);
-                return await call.ResponseAsync.ConfigureAwait(false);
+                return (UsageResponse)await call.ResponseAsync.ConfigureAwait(false);
             }, cancellation).ConfigureAwait(false);
         }
         catch (RpcException error) when (error.StatusCode == StatusCode.Unimplemented)

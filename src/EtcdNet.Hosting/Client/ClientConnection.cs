@@ -4,6 +4,7 @@ using EtcdNet.Hosting.Configuration;
 using EtcdNet.Hosting.Configuration.Options;
 using EtcdNet.Peer.Transport;
 using EtcdNet.Protocol.Etcdserverpb;
+using Google.Protobuf;
 using Grpc.Core;
 using Grpc.Net.Client;
 using Metadata = Grpc.Core.Metadata;
@@ -85,12 +86,18 @@ internal sealed class ClientConnection : IDisposable
     }
 
     /// <summary>Makes a unary call.</summary>
-    public async Task<TResponse> CallAsync<TRequest, TResponse>(Method<TRequest, TResponse> method, TRequest request, CancellationToken cancellation)
-        where TRequest : class
-        where TResponse : class
+    public async Task<TResponse> CallAsync<TRequest, TResponse>(
+        UnaryMethod<TRequest, TResponse> method, TRequest request, CancellationToken cancellation)
+        where TRequest : class, IMessage, new()
+        where TResponse : class, IMessage, new() =>
+        (TResponse)await SendAsync(method, request, cancellation).ConfigureAwait(false);
+
+    /// <summary>Makes a unary call without checking the types of its messages.</summary>
+    public async Task<IMessage> SendAsync(
+        Method<IMessage, IMessage> method, IMessage request, CancellationToken cancellation)
     {
         DateTime deadline = DateTime.UtcNow + _options.DialTimeout + _options.RequestTimeout;
-        using AsyncUnaryCall<TResponse> call = Calls.AsyncUnaryCall(method, null, new CallOptions(Headers, deadline, cancellation), request);
+        using var call = Calls.AsyncUnaryCall(method, null, new CallOptions(Headers, deadline, cancellation), request);
         return await call.ResponseAsync.ConfigureAwait(false);
     }
 

@@ -7,7 +7,6 @@ using EtcdNet.Hosting.Configuration.Flags;
 using EtcdNet.Hosting.Configuration.Options;
 using EtcdNet.StateMachine.Errors;
 using Google.Protobuf;
-using Grpc.Core;
 
 namespace EtcdNet.Host.Commands.Admin;
 
@@ -55,9 +54,9 @@ internal sealed record AdminCall(CommandCall Call, ClusterClient Client)
 
     /// <summary>Makes a call that is safe to repeat, and prints the response.</summary>
     public async Task ReadAsync<TRequest, TResponse>(
-        Method<TRequest, TResponse> method, TRequest request, Func<TResponse, IEnumerable<string>> lines)
-        where TRequest : class
-        where TResponse : class
+        UnaryMethod<TRequest, TResponse> method, TRequest request, Func<TResponse, IEnumerable<string>> lines)
+        where TRequest : class, IMessage, new()
+        where TResponse : class, IMessage, new()
     {
         TResponse response = await Client.ReadAsync(method, request).ConfigureAwait(false);
         Print(response, lines(response));
@@ -65,9 +64,9 @@ internal sealed record AdminCall(CommandCall Call, ClusterClient Client)
 
     /// <summary>Makes a change, and prints the response.</summary>
     public async Task WriteAsync<TRequest, TResponse>(
-        Method<TRequest, TResponse> method, TRequest request, Func<TResponse, IEnumerable<string>> lines)
-        where TRequest : class
-        where TResponse : class
+        UnaryMethod<TRequest, TResponse> method, TRequest request, Func<TResponse, IEnumerable<string>> lines)
+        where TRequest : class, IMessage, new()
+        where TResponse : class, IMessage, new()
     {
         TResponse response = await Client.WriteAsync(method, request).ConfigureAwait(false);
         Print(response, lines(response));
