@@ -11,7 +11,7 @@ namespace EtcdNet.Host.Commands;
 /// </summary>
 /// <remarks>
 /// That user can replace any entry meanwhile. Each is therefore examined and changed through one descriptor, and links
-/// are left alone.
+/// are left alone, except in the paths that the operator gave.
 /// </remarks>
 internal static partial class FileOwnership
 {
@@ -34,7 +34,10 @@ internal static partial class FileOwnership
     {
         try
         {
-            Give(Path.Combine(data, "member"), names: null, withContents: true);
+            string member = Path.Combine(data, "member");
+            Give(member, names: null, withContents: true, NoFollow);
+            if (Applies && new FileInfo(member).LinkTarget is not null)
+                warnings.WriteLine($"Warning: {member} is a link. Give any new files in it to the server's user.");
             if (log is not null)
                 Give(log, s_logNames, withContents: true);
         }
@@ -66,12 +69,12 @@ internal static partial class FileOwnership
     }
 
     /// <summary>Gives some or all entries to a directory's owner. Returns false if there is none but root.</summary>
-    private static bool Give(string directory, string[]? names, bool withContents)
+    private static bool Give(string directory, string[]? names, bool withContents, int flags = 0)
     {
         if (!Applies)
             return false;
-        using SafeFileHandle? handle = Open(directory, PathOnly, out Status owner);
-        if (handle is null || owner.User == 0)
+        using SafeFileHandle? handle = Open(directory, PathOnly | flags, out Status owner);
+        if (handle is null || owner.User == 0 || (owner.Mode & TypeMask) != DirectoryType)
             return false;
         Visit(handle, names);
         return true;

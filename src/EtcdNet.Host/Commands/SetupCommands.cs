@@ -230,7 +230,7 @@ internal static partial class SetupCommands
 
     private static void Revoke(CommandCall call, ClusterFolder folder)
     {
-        if (folder.Revoke(call.Words[0]) == 0)
+        if (folder.Revoke(call.Words[0], call.Terminal.Error) == 0)
             throw new IOException($"no certificate was issued to \"{call.Words[0]}\"");
         Print(call, $"""
             Added the certificates of {call.Words[0]} to the *.crl files in the members' folders. A member rejects them

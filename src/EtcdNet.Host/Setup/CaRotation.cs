@@ -110,11 +110,11 @@ internal sealed class CaRotation(ClusterFolder folder)
             foreach (string member in folder.ActiveMembers)
             {
                 authority.ImportGenerations(folder.OfMember(member));
-                authority.ImportRecord(folder.OfMember(member, file));
+                authority.ImportRecord(folder.OfMember(member, file), member);
             }
         }
         foreach (string client in folder.Clients)
-            folder.ClientCa.ImportRecord(folder.OfClient(client, "client"));
+            folder.ClientCa.ImportRecord(folder.OfClient(client, "client"), client);
         folder.RecoverEndpoints();
     }
 

@@ -27,11 +27,19 @@ internal sealed partial class CertificateAuthority
     }
 
     /// <summary>Restores the record of TARGET.crt, if a trusted generation signed it.</summary>
-    public void ImportRecord(string target)
+    /// <exception cref="IOException">It has another name, so it may have been forged with a stolen key.</exception>
+    public void ImportRecord(string target, string name)
     {
         using X509Certificate2 certificate = Read(target + ".crt");
-        if (!File.Exists(RecordOf(certificate.SerialNumber)) && HasSigned(certificate))
+        if (File.Exists(RecordOf(certificate.SerialNumber)) || !HasSigned(certificate))
+            return;
+        if (CertificateNames.CommonName(certificate) == name)
             PrivateFile.Write(RecordOf(certificate.SerialNumber), certificate.ExportCertificatePem());
+        else if (!IsRevoked(certificate))
+        {
+            throw new IOException($"{target}.crt was not issued to {name} and may be forged. Remove its folder, or "
+                + "restore the folder's name if you changed it");
+        }
     }
 
     /// <summary>Creates the new generation unless it exists, and trusts it.</summary>

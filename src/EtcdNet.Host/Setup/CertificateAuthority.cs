@@ -104,6 +104,15 @@ internal sealed partial class CertificateAuthority(string stem, DateTimeOffset n
         return count;
     }
 
+    /// <summary>Marks TARGET.crt as revoked if it exists without a record. Returns 1 if so, otherwise 0.</summary>
+    public int RevokeUnrecorded(string target)
+    {
+        if (ReadBundle(target + ".crt") is not [var certificate, ..] || File.Exists(RecordOf(certificate.SerialNumber)))
+            return 0;
+        PrivateFile.Write(Path.Combine(Revoked, certificate.SerialNumber), target);
+        return 1;
+    }
+
     /// <summary>Marks the serial numbers of the revocation list in a folder, if it has one, as revoked.</summary>
     public void ImportRevocations(string folder)
     {

@@ -155,9 +155,20 @@ internal sealed class ClusterFolder(string root, DateTimeOffset now)
     }
 
     /// <summary>Revokes all certificates with a name, updates the members' folders, and returns the count.</summary>
-    public int Revoke(string name)
+    public int Revoke(string name, TextWriter? warnings = null)
     {
         int count = ClientCa.Revoke(name) + PeerCa.Revoke(name);
+        try
+        {
+            // The records may be from a backup that is older than the name's folder.
+            count += ClientCa.RevokeUnrecorded(OfClient(name, "client"));
+            foreach ((CertificateAuthority authority, string file) in Authorities)
+                count += authority.RevokeUnrecorded(OfMember(name, file));
+        }
+        catch (IOException error) when (count > 0)
+        {
+            warnings?.WriteLine($"Warning: the certificates in the folder of {name} may stay valid: {error.Message}");
+        }
         foreach (string member in count > 0 ? Members.Append("ca") : [])
         {
             ClientCa.WriteRevocationList(OfMember(member));

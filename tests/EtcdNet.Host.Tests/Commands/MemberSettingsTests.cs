@@ -75,6 +75,17 @@ public sealed class MemberSettingsTests : IDisposable
         Assert.Contains("belongs to root", await RunAsync(0, Member, "export ~/new/out"));
     }
 
+    [Fact]
+    public async Task Root_does_not_follow_a_link_in_place_of_the_member()
+    {
+        Require.Root();
+        await ShellAsync("mkdir other && touch other/file && ln -s other member && chown -h 54321 other member");
+        using var warnings = new StringWriter();
+        FileOwnership.Keep(_directory.Path, log: null, warnings);
+        Assert.Equal("0\n", await ShellAsync("stat -c %u other/file"));
+        Assert.Contains("is a link", warnings.ToString());
+    }
+
     private string Expand(string text) => text.Replace("~", _directory.Path, StringComparison.Ordinal);
 
     private async Task<string> ShellAsync(string script)

@@ -96,6 +96,37 @@ public sealed partial class SetupCommandTests
     }
 
     [Fact]
+    public async Task A_certificate_with_another_name_is_signed_again_only_if_it_is_recorded()
+    {
+        await SucceedAsync("init a=127.0.0.1", "cert client before");
+        Directory.Move($"{Root}/clients/before", $"{Root}/clients/app");
+        await SucceedAsync("cert renew app", Trust, Reissue);
+        new ClusterFolder(Root, DateTimeOffset.UtcNow).ClientCa.Issue($"{Root}/clients/app/client", "root", [], 1);
+        X509Certificate2 forged = Certificates("clients/app/client")[0];
+        File.Delete($"{Root}/ca/ca.issued/{forged.SerialNumber}.crt");
+        await FailAsync(Reissue, "was not issued to app");
+        await FailAsync("cert renew app", "is not renewed");
+        await SucceedAsync("cert revoke app", Reissue);
+        Assert.Equal(forged, Certificates("clients/app/client")[0]);
+        AssertUsable(forged);
+    }
+
+    [Theory]
+    [InlineData("root", "clients/root/client", "ca")]
+    [InlineData("a", "a/server", "ca")]
+    [InlineData("a", "a/peer", "peer-ca")]
+    public async Task A_revocation_covers_a_certificate_that_the_records_lack(string name, string stem, string ca)
+    {
+        await SucceedAsync("init a=127.0.0.1", "cert renew");
+        X509Certificate2 renewed = Certificates(stem)[0];
+        File.Delete($"{Root}/ca/{ca}.issued/{renewed.SerialNumber}.crt");
+        await SucceedAsync($"cert revoke {name}");
+        Assert.True(RevocationList.Read($"{Root}/a/{ca}.crl").Has(renewed));
+        await File.WriteAllTextAsync($"{Root}/{stem}.crt", "damaged");
+        Assert.Contains("may stay valid", await SucceedAsync($"cert revoke {name}"));
+    }
+
+    [Fact]
     public async Task A_second_rotation_without_its_first_step_says_that_it_replaces_nothing()
     {
         Assert.DoesNotContain("replaces no CA", await SucceedAsync("init a=127.0.0.1", Trust, Reissue, Drop));
