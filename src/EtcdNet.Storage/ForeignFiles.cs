@@ -5,16 +5,16 @@ using EtcdNet.Storage.Etcd;
 namespace EtcdNet.Storage;
 
 /// <summary>Finds the files in a member's directories that belong to neither EtcdNet nor etcd.</summary>
-public static partial class ForeignFiles
+public static class ForeignFiles
 {
-    [GeneratedRegex(@"^(member|fixtures|proxy|unfinished-(import|export|restore)|etcd(net)?-member(-[0-9]+)?)\z")]
-    private static partial Regex InDataDirectory { get; }
+    private static Regex InDataDirectory => field ??= new(
+        @"^(member|fixtures|proxy|unfinished-(import|export|restore)|etcd(net)?-member(-[0-9]+)?)\z");
 
-    [GeneratedRegex(@"^((format|log-directory|snap|wal)(\.tmp)?|lock|store|checkpoint)\z")]
-    private static partial Regex InMember { get; }
+    private static Regex InMember => field ??= new(
+        @"^((format|log-directory|snap|wal)(\.tmp)?|lock|store|checkpoint)\z");
 
-    [GeneratedRegex(@"^((owner|EtcdNet\.wal)(\.tmp)?|lock|wal|unfinished-import|(etcd|removed)-wal.*)\z")]
-    private static partial Regex InWalDirectory { get; }
+    private static Regex InWalDirectory => field ??= new(
+        @"^((owner|EtcdNet\.wal)(\.tmp)?|lock|wal|unfinished-import|(etcd|removed)-wal.*)\z");
 
     /// <summary>Returns their paths, except for hidden files and <c>lost+found</c>, which are expected.</summary>
     public static IEnumerable<string> Find(IDisk disk, MemberLocation location)

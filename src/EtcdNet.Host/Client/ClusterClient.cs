@@ -98,6 +98,11 @@ internal sealed class ClusterClient(ClientOptions options) : IDisposable
         where TResponse : class, IMessage, new() =>
         (TResponse)await SendAsync(method, request, isWrite: true, default).ConfigureAwait(false);
 
+    /// <summary>Makes a read or a write without checking the types of its messages.</summary>
+    public Task<IMessage> SendAsync(
+        Method<IMessage, IMessage> method, IMessage request, bool isWrite, CancellationToken cancellation) =>
+        WaitAsync(member => member.SendAsync(method, request, cancellation), isWrite, cancellation);
+
     /// <summary>Runs an operation that is safe to repeat from its start on another connection.</summary>
     public Task<T> RunAsync<T>(Func<ClientConnection, Task<T>> operation, CancellationToken cancellation = default) =>
         WaitAsync(operation, isWrite: false, cancellation);
@@ -122,10 +127,6 @@ internal sealed class ClusterClient(ClientOptions options) : IDisposable
         _endpoints.Remove(endpoint);
         _endpoints.Add(endpoint);
     }
-
-    private Task<IMessage> SendAsync(
-        Method<IMessage, IMessage> method, IMessage request, bool isWrite, CancellationToken cancellation) =>
-        WaitAsync(member => member.SendAsync(method, request, cancellation), isWrite, cancellation);
 
     private async Task<T> WaitAsync<T>(
         Func<ClientConnection, Task<T>> operation, bool isWrite, CancellationToken cancellation)

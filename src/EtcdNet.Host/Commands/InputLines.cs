@@ -5,7 +5,7 @@ using EtcdNet.Hosting.Configuration.Flags;
 namespace EtcdNet.Host.Commands;
 
 /// <summary>Reads the lines of <c>txn</c> and <c>watch -i</c>, whose words are quoted as in etcdctl.</summary>
-internal static partial class InputLines
+internal static class InputLines
 {
     /// <summary>The pattern of a string in double quotes.</summary>
     public const string Quoted = @"""(?>[^""\\]+|\\.)*""";
@@ -36,7 +36,7 @@ internal static partial class InputLines
 
     /// <summary>Splits a line. Single quotes keep their text, and double quotes have Go's escapes.</summary>
     /// <exception cref="FormatException">A quote is not closed, or an escape is invalid.</exception>
-    public static string[] Split(string line) => [.. Word().Matches(line).Select(static word => word.Value switch
+    public static string[] Split(string line) => [.. Word.Matches(line).Select(static word => word.Value switch
     {
         "\"" or "'" => throw new FormatException("a quote is not closed"),
         ['"' or '\'', ..] => Unquote(word.Value),
@@ -46,7 +46,7 @@ internal static partial class InputLines
     /// <summary>Removes the first and last character, and resolves the escapes if those are double quotes.</summary>
     /// <exception cref="FormatException">An escape is invalid.</exception>
     public static string Unquote(string word) =>
-        word[0] == '"' ? Escape().Replace(word[1..^1], static escape => Resolve(escape.Value[1..])) : word[1..^1];
+        word[0] == '"' ? Escape.Replace(word[1..^1], static escape => Resolve(escape.Value[1..])) : word[1..^1];
 
     /// <summary>Parses the words of a line as the arguments of a command, without the global flags.</summary>
     public static CommandCall Parse(CommandCall outer, Command command, string[] arguments)
@@ -70,9 +70,8 @@ internal static partial class InputLines
         _ => throw new FormatException($"invalid escape \\{escape}"),
     };
 
-    [GeneratedRegex(Quoted + @"|'[^']*'|['""]|[^ \t\r\f]+")]
-    private static partial Regex Word();
+    private static Regex Word => field ??= new(Quoted + @"|'[^']*'|['""]|[^ \t\r\f]+");
 
-    [GeneratedRegex(@"\\(x[0-9a-fA-F]{2}|[0-3][0-7]{2}|u[0-9a-fA-F]{4}|U[0-9a-fA-F]{8}|.)")]
-    private static partial Regex Escape();
+    private static Regex Escape => field ??= new(
+        @"\\(x[0-9a-fA-F]{2}|[0-3][0-7]{2}|u[0-9a-fA-F]{4}|U[0-9a-fA-F]{8}|.)");
 }

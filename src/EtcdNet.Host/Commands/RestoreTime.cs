@@ -8,7 +8,7 @@ namespace EtcdNet.Host.Commands;
 /// Parses <c>--to-time</c>. A zone is required, because hosts and operators often differ. The exception is the default
 /// format of journalctl, which is always in the zone of the host.
 /// </summary>
-internal static partial class RestoreTime
+internal static class RestoreTime
 {
     private const int FractionDigitsMax = 7;
     private const int OffsetMinutesMax = 14 * 60;
@@ -25,10 +25,10 @@ internal static partial class RestoreTime
         string rest = string.Join(' ', text.Split((char[]?)null, StringSplitOptions.RemoveEmptyEntries));
         if (ParseAge(rest) is { } age && age <= (now - DateTimeOffset.UnixEpoch).TotalSeconds)
             return now.AddSeconds(-age);
-        if (UnixTime().Match(rest) is { Success: true } unix && uint.TryParse(unix.Groups[1].Value, out uint seconds))
+        if (UnixTime.Match(rest) is { Success: true } unix && uint.TryParse(unix.Groups[1].Value, out uint seconds))
             return DateTimeOffset.FromUnixTimeSeconds(seconds);
-        rest = Weekday().Replace(rest.ToUpperInvariant(), "").Replace(',', '.');
-        if (NamedMonth().Match(rest) is { Success: true } named)
+        rest = Weekday.Replace(rest.ToUpperInvariant(), "").Replace(',', '.');
+        if (NamedMonth.Match(rest) is { Success: true } named)
         {
             rest = ToNumericDate(named, TimeZoneInfo.ConvertTime(now, zone).DateTime);
             if (!named.Groups["year"].Success && ParseLocal(rest) is { } journal)
@@ -39,7 +39,7 @@ internal static partial class RestoreTime
         }
         if (ParseLocal(rest) is not null || ParseLocal(rest + " 00:00") is not null)
             throw Invalid(text, $"has no time zone; {UseOffset}");
-        Match parts = Zone().Match(rest);
+        Match parts = Zone.Match(rest);
         if (ParseLocal(parts.Groups["local"].Value) is not { } local)
         {
             throw Invalid(text, "is not a time like 2026-12-20T03:15:00Z, \"2026-12-20 04:15 +01:00\", @1797736500, "
@@ -61,7 +61,7 @@ internal static partial class RestoreTime
         text = text[..^3].Trim();
         if (GoValue.TryParseDuration(text, out TimeSpan duration))
             return duration >= TimeSpan.Zero ? duration.TotalSeconds : null;
-        if (Duration().Match(text) is not { Success: true } match)
+        if (Duration.Match(text) is not { Success: true } match)
             return null;
         return match.Groups["count"].Captures.Zip(match.Groups["unit"].Captures, static (count, unit) =>
             (double.TryParse(count.Value, out double number) ? number : 1) * char.ToUpperInvariant(unit.Value[0]) switch
@@ -159,25 +159,21 @@ internal static partial class RestoreTime
         return isValid && time.Year is >= 1970 and < 9999 ? time : null;
     }
 
-    [GeneratedRegex(
+    private static Regex Duration => field ??= new(
         @"^(?: ?(?<count>[0-9]+(?:\.[0-9]+)?|an?(?= )) ?"
         + "(?<unit>(?:week|day|hour|hr|minute|min|second|sec)s?|[wdhms]),?)+$",
-        RegexOptions.IgnoreCase)]
-    private static partial Regex Duration();
+        RegexOptions.IgnoreCase);
 
     // Without the @, only the ten digits that date +%s and journalctl print are accepted, and no date such as 20261220.
-    [GeneratedRegex(@"^(?:@|(?=1[0-9]{9}(?:\.|$)))([0-9]+)(?:\.[0-9]+)?$")]
-    private static partial Regex UnixTime();
+    private static Regex UnixTime => field ??= new(@"^(?:@|(?=1[0-9]{9}(?:\.|$)))([0-9]+)(?:\.[0-9]+)?$");
 
-    [GeneratedRegex("^(?:MON|TUE|WED|THU|FRI|SAT|SUN),? ")]
-    private static partial Regex Weekday();
+    private static Regex Weekday => field ??= new("^(?:MON|TUE|WED|THU|FRI|SAT|SUN),? ");
 
-    [GeneratedRegex(
+    private static Regex NamedMonth => field ??= new(
         "^(?:(?<month>" + Months + ") (?<day>[0-9]{1,2})|(?<day>[0-9]{1,2}) (?<month>" + Months + "))"
         + @"(?: (?<year>[0-9]{4}))? (?<hour>[0-9]{1,2})(?<rest>:[0-9:.]+)(?: (?<half>[AP]M))?"
-        + "(?<zone> [A-Z]+| [+-][0-9:]+)?(?: (?<year>[0-9]{4}))?$")]
-    private static partial Regex NamedMonth();
+        + "(?<zone> [A-Z]+| [+-][0-9:]+)?(?: (?<year>[0-9]{4}))?$");
 
-    [GeneratedRegex("^(?<local>.+?) ?(?:(?<offset>[+-][0-9:]+)(?: ?(?<name>[A-Z]+))?|(?<name>[A-Z]+))$")]
-    private static partial Regex Zone();
+    private static Regex Zone => field ??= new(
+        "^(?<local>.+?) ?(?:(?<offset>[+-][0-9:]+)(?: ?(?<name>[A-Z]+))?|(?<name>[A-Z]+))$");
 }

@@ -8,7 +8,7 @@ using static EtcdNet.Protocol.Etcdserverpb.Compare.Types;
 namespace EtcdNet.Host.Commands;
 
 /// <summary><c>etcdnet txn</c>.</summary>
-internal static partial class TxnCommand
+internal static class TxnCommand
 {
     private const string Operand = $"({InputLines.Quoted}|`[^`]*`)";
 
@@ -78,7 +78,7 @@ internal static partial class TxnCommand
     private static Compare ParseComparison(CommandCall call, string line)
     {
         // etcdctl ignores the rest of the line, which could be a second condition.
-        if (Comparison().Match(line) is not { Success: true, Groups: var parts } match
+        if (Comparison.Match(line) is not { Success: true, Groups: var parts } match
             || (match.Length < line.Length && !call.IsLink))
             throw new FormatException("expected a comparison with quotes, such as mod(\"KEY\") > \"0\"");
         string operand = InputLines.Unquote(parts[4].Value);
@@ -116,6 +116,5 @@ internal static partial class TxnCommand
         };
     }
 
-    [GeneratedRegex($@"^(\w+)\(\s*{Operand}\s*\)\s*(=|!=|<|>)\s*{Operand}")]
-    private static partial Regex Comparison();
+    private static Regex Comparison => field ??= new($@"^(\w+)\(\s*{Operand}\s*\)\s*(=|!=|<|>)\s*{Operand}");
 }

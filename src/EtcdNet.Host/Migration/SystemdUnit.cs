@@ -4,7 +4,7 @@ using System.Text.RegularExpressions;
 namespace EtcdNet.Host.Migration;
 
 /// <summary>The properties of a unit, as <c>systemctl show</c> prints them.</summary>
-internal sealed partial class SystemdUnit(string shown)
+internal sealed class SystemdUnit(string shown)
 {
     private readonly ILookup<string, string> _properties = shown.Split('\n')
         .Select(static line => line.Split('=', 2)).Where(static parts => parts.Length == 2)
@@ -28,13 +28,13 @@ internal sealed partial class SystemdUnit(string shown)
 
     private bool IsConfined => this["RootDirectory"].Length + this["RootImage"].Length > 0;
 
-    private Match Start => _properties["ExecStart"].ToArray() is [var only] ? StartLine().Match(only) : Match.Empty;
+    private Match Start => _properties["ExecStart"].ToArray() is [var only] ? StartLine.Match(only) : Match.Empty;
 
     private string this[string property] => _properties[property].FirstOrDefault() ?? "";
 
     /// <summary>Returns the unit of a command that is one plain call of systemctl; null for other commands.</summary>
     public static string? NamedBy(string command, string program) =>
-        SystemctlCall().Match(ProgramReference().Replace(command, program)) is { Success: true } call
+        SystemctlCall.Match(ProgramReference.Replace(command, program)) is { Success: true } call
             ? call.Groups["unit"].Value
             : null;
 
@@ -77,21 +77,18 @@ internal sealed partial class SystemdUnit(string shown)
 
         IEnumerable<string> Expand(string word) => word is ['$', not '{', ..]
             ? ShellWords.Split(variables.GetValueOrDefault(word[1..], ""))
-            : [BracedVariable().Replace(word, match => variables.GetValueOrDefault(match.Groups[1].Value, ""))];
+            : [BracedVariable.Replace(word, match => variables.GetValueOrDefault(match.Groups[1].Value, ""))];
     }
 
-    [GeneratedRegex(@"^\{ path=(?<path>.*?) ; argv\[\]=(?<words>.*?) ; ignore_errors=")]
-    private static partial Regex StartLine();
+    private static Regex StartLine => field ??= new(@"^\{ path=(?<path>.*?) ; argv\[\]=(?<words>.*?) ; ignore_errors=");
 
-    [GeneratedRegex(@"\$\{(\w+)\}")]
-    private static partial Regex BracedVariable();
+    private static Regex BracedVariable => field ??= new(@"\$\{(\w+)\}");
 
-    [GeneratedRegex(@"\$(\{" + ServiceCommands.ProgramVariable + @"\}|" + ServiceCommands.ProgramVariable + @"\b)")]
-    private static partial Regex ProgramReference();
+    private static Regex ProgramReference => field ??= new(
+        @"\$(\{" + ServiceCommands.ProgramVariable + @"\}|" + ServiceCommands.ProgramVariable + @"\b)");
 
-    [GeneratedRegex("""
+    private static Regex SystemctlCall => field ??= new("""
         ^\s*(sudo\s+)?(\S*/)?systemctl(\s+(--now|--no-block|--quiet|-q|start|restart|stop|enable|disable))+
         \s+"?(?<unit>\w[\w@.:-]*)"?(\s+(--now|--no-block|--quiet|-q))*\s*$
-        """, RegexOptions.IgnorePatternWhitespace)]
-    private static partial Regex SystemctlCall();
+        """, RegexOptions.IgnorePatternWhitespace);
 }

@@ -5,7 +5,7 @@ using EtcdNet.Hosting.Common;
 namespace EtcdNet.Host.Setup;
 
 /// <summary>A member's name and hosts. The first host is that of its URLs; its certificates cover all.</summary>
-internal sealed partial record MemberAddress(string Name, IReadOnlyList<string> Hosts)
+internal sealed record MemberAddress(string Name, IReadOnlyList<string> Hosts)
 {
     /// <summary>The host as a URL contains it.</summary>
     public string UrlHost => Hosts[0].Contains(':', StringComparison.Ordinal) ? $"[{Hosts[0]}]" : Hosts[0];
@@ -22,13 +22,13 @@ internal sealed partial record MemberAddress(string Name, IReadOnlyList<string> 
         : throw Invalid($"\"{text}\" is not NAME=HOST. Separate the members with spaces: a=10.0.0.1 b=10.0.0.2 ...");
 
     /// <summary>Returns the name of a member or client if it is usable as a folder name and a common name.</summary>
-    public static string CheckName(string name) => ValidName().IsMatch(name) ? name : throw Invalid(
+    public static string CheckName(string name) => ValidName.IsMatch(name) ? name : throw Invalid(
         $"invalid name \"{name}\": use up to 64 ASCII letters, digits and . _ @ -, and start with a letter or digit");
 
     private static string ParseHost(string text, bool isDialed)
     {
         string host = (text is ['[', .. var inner, ']'] ? inner : text.TrimEnd('.')).ToLowerInvariant();
-        if (DnsName().IsMatch(!isDialed && host is ['*', '.', .. var domain] ? domain : host))
+        if (DnsName.IsMatch(!isDialed && host is ['*', '.', .. var domain] ? domain : host))
             return host;
         // The parser also accepts ports, zones, octal numbers and short forms such as 10.1.
         if (!IPAddress.TryParse(host, out IPAddress? address) || host.AsSpan().ContainsAny('[', '%')
@@ -41,9 +41,8 @@ internal sealed partial record MemberAddress(string Name, IReadOnlyList<string> 
 
     private static ConfigurationException Invalid(string message) => new(message, exitCode: 2);
 
-    [GeneratedRegex(@"\A[A-Za-z0-9][A-Za-z0-9._@-]{0,63}\z")]
-    private static partial Regex ValidName();
+    private static Regex ValidName => field ??= new(@"\A[A-Za-z0-9][A-Za-z0-9._@-]{0,63}\z");
 
-    [GeneratedRegex(@"\A(?=.{1,253}\z)(?![0-9.]+\z)(?:(?!-)[a-z0-9_-]{1,63}(?<!-)(?:\.|\z))+\z")]
-    private static partial Regex DnsName();
+    private static Regex DnsName => field ??= new(
+        @"\A(?=.{1,253}\z)(?![0-9.]+\z)(?:(?!-)[a-z0-9_-]{1,63}(?<!-)(?:\.|\z))+\z");
 }

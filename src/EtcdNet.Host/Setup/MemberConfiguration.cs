@@ -7,7 +7,7 @@ using Serilog.Core;
 namespace EtcdNet.Host.Setup;
 
 /// <summary>A member's configuration file. Changes edit its text, to keep added settings and comments.</summary>
-internal sealed partial class MemberConfiguration
+internal sealed class MemberConfiguration
 {
     /// <summary>The name of the file in a member's folder.</summary>
     public const string FileName = "etcdnet.yml";
@@ -68,7 +68,7 @@ internal sealed partial class MemberConfiguration
     }
 
     /// <summary>Changes the host of this member's advertised URLs wherever a text has them.</summary>
-    public string ReplaceUrls(string text, MemberAddress moved) => Url().Replace(text, found =>
+    public string ReplaceUrls(string text, MemberAddress moved) => Url.Replace(text, found =>
         UrlsOf(ClientKey).Concat(UrlsOf(PeerKey)).Any(url => url.Text == found.Value)
             ? ReplaceHost(found.Value, Address.UrlHost, moved.UrlHost)
             : found.Value);
@@ -97,7 +97,7 @@ internal sealed partial class MemberConfiguration
             return this;
         string line = $"{key}: {JsonText.Quote(value)}";
         var result = new MemberConfiguration(_values.IsGiven(key)
-            ? Setting().Replace(Text, found => found.Groups[1].Value == key ? line : found.Value)
+            ? Setting.Replace(Text, found => found.Groups[1].Value == key ? line : found.Value)
             : $"{Text}\n{line}", _path);
         return result._values.Text(key) == value
             ? result
@@ -105,9 +105,7 @@ internal sealed partial class MemberConfiguration
     }
 
     /// <summary>Matches a top-level key with its value, which may continue on further lines.</summary>
-    [GeneratedRegex(@"(?m)^([a-z-]+):.*(?:\n-? .*)*")]
-    private static partial Regex Setting();
+    private static Regex Setting => field ??= new(@"(?m)^([a-z-]+):.*(?:\n-? .*)*");
 
-    [GeneratedRegex(@"https?://[\w.:\[\]-]+:[0-9]+")]
-    private static partial Regex Url();
+    private static Regex Url => field ??= new(@"https?://[\w.:\[\]-]+:[0-9]+");
 }

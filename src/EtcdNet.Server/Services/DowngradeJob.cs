@@ -14,7 +14,7 @@ namespace EtcdNet.Server.Services;
 /// Manages the downgrade of a cluster by one minor version, as in etcd 3.6. The downgrade state is replicated through
 /// the Raft log. Only one downgrade can be in progress.
 /// </summary>
-internal sealed partial class DowngradeJob(MembershipStore members, IProposer proposer, IReadIndexGate reads)
+internal sealed class DowngradeJob(MembershipStore members, IProposer proposer, IReadIndexGate reads)
 {
     /// <summary>The downgrade state that the Status RPC reports.</summary>
     public DowngradeInfo Info => members.DowngradeTarget is { } target
@@ -76,13 +76,13 @@ internal sealed partial class DowngradeJob(MembershipStore members, IProposer pr
     /// </summary>
     private static Version? Parse(string text)
     {
-        Match match = SemanticVersion().Match(text);
+        Match match = SemanticVersion.Match(text);
         return match.Success && TryNumber(match, 1, out int major) && TryNumber(match, 2, out int minor) ? new Version(major, minor) : null;
     }
 
     private static bool TryNumber(Match match, int group, out int number) =>
         int.TryParse(match.Groups[group].ValueSpan, NumberStyles.None, CultureInfo.InvariantCulture, out number);
 
-    [GeneratedRegex(@"\A([0-9]+)\.([0-9]+)(\.[0-9]+(-[0-9A-Za-z.-]+)?(\+[0-9A-Za-z.-]+)?)?\z")]
-    private static partial Regex SemanticVersion();
+    private static Regex SemanticVersion => field ??= new(
+        @"\A([0-9]+)\.([0-9]+)(\.[0-9]+(-[0-9A-Za-z.-]+)?(\+[0-9A-Za-z.-]+)?)?\z");
 }

@@ -6,28 +6,25 @@ namespace EtcdNet.Storage.Disk;
 /// Recognizes the files of a member by their exact names. Its directories may also hold the operator's files, which
 /// must never be opened, counted as data or deleted.
 /// </summary>
-internal static partial class OwnFiles
+internal static class OwnFiles
 {
     /// <summary>Matches the files of a WAL.</summary>
-    [GeneratedRegex(@"^(([0-9a-f]{16}-[0-9a-f]{16}\.log|synced)(\.tmp)?|next-[0-9]+\.tmp)\z")]
-    internal static partial Regex Wal { get; }
+    internal static Regex Wal => field ??= new(
+        @"^(([0-9a-f]{16}-[0-9a-f]{16}\.log|synced)(\.tmp)?|next-[0-9]+\.tmp)\z");
 
     /// <summary>Matches the checkpoint manifests.</summary>
-    [GeneratedRegex(@"^[0-9a-f]{16}\.manifest(\.tmp)?\z")]
-    internal static partial Regex Checkpoint { get; }
+    internal static Regex Checkpoint => field ??= new(@"^[0-9a-f]{16}\.manifest(\.tmp)?\z");
 
     /// <summary>Matches the token and history files, the directory of a store generation, and its files.</summary>
-    [GeneratedRegex(
-        @"^(tokens(\.new)?|history(\.tmp)?|(summary\.)?[0-9a-f]{16}|log\.[0-9a-f]{8}|received\.db\.tmp)\z")]
-    internal static partial Regex Store { get; }
+    internal static Regex Store => field ??= new(
+        @"^(tokens(\.new)?|history(\.tmp)?|(summary\.)?[0-9a-f]{16}|log\.[0-9a-f]{8}|received\.db\.tmp)\z");
 
     /// <summary>Matches the files of etcd's WAL, including preallocated and broken ones.</summary>
-    [GeneratedRegex(@"^([0-9a-f]{16}-[0-9a-f]{16}\.wal(\.broken)?|[01]\.tmp)\z")]
-    internal static partial Regex EtcdWal { get; }
+    internal static Regex EtcdWal => field ??= new(@"^([0-9a-f]{16}-[0-9a-f]{16}\.wal(\.broken)?|[01]\.tmp)\z");
 
     /// <summary>Matches the files in etcd's <c>member/snap</c>.</summary>
-    [GeneratedRegex(@"^(db|(db\.tmp\.|tmp)[0-9]+|[0-9a-f]{16}(\.snap\.db|-[0-9a-f]{16}\.snap(\.broken)?))\z")]
-    internal static partial Regex EtcdSnap { get; }
+    internal static Regex EtcdSnap => field ??= new(
+        @"^(db|(db\.tmp\.|tmp)[0-9]+|[0-9a-f]{16}(\.snap\.db|-[0-9a-f]{16}\.snap(\.broken)?))\z");
 
     /// <summary>Returns the paths of the matching entries of a directory, or none if it does not exist.</summary>
     internal static IEnumerable<string> Find(this IDisk disk, string directory, Regex names) =>

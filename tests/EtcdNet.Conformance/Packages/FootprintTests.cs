@@ -7,7 +7,8 @@ public sealed class FootprintTests
 {
     /// <summary>
     /// To find what increased the size, inspect the file that <c>dotnet publish -p:IlcGenerateMstatFile=true</c>
-    /// writes.
+    /// writes. Generic async methods and generated regular expressions are large, so rarely used code avoids them.
+    /// <c>OptimizationPreference=Size</c> is not an option, because it costs about a tenth more CPU time per put.
     /// </summary>
     [Fact]
     public void It_is_one_file_of_at_most_40_megabytes()

@@ -7,6 +7,7 @@ using EtcdNet.Hosting.Configuration.Flags;
 using EtcdNet.Hosting.Configuration.Options;
 using EtcdNet.StateMachine.Errors;
 using Google.Protobuf;
+using Grpc.Core;
 
 namespace EtcdNet.Host.Commands.Admin;
 
@@ -53,24 +54,18 @@ internal sealed record AdminCall(CommandCall Call, ClusterClient Client)
     }
 
     /// <summary>Makes a call that is safe to repeat, and prints the response.</summary>
-    public async Task ReadAsync<TRequest, TResponse>(
+    public Task ReadAsync<TRequest, TResponse>(
         UnaryMethod<TRequest, TResponse> method, TRequest request, Func<TResponse, IEnumerable<string>> lines)
         where TRequest : class, IMessage, new()
-        where TResponse : class, IMessage, new()
-    {
-        TResponse response = await Client.ReadAsync(method, request).ConfigureAwait(false);
-        Print(response, lines(response));
-    }
+        where TResponse : class, IMessage, new() =>
+        SendAsync(method, request, isWrite: false, response => lines((TResponse)response));
 
     /// <summary>Makes a change, and prints the response.</summary>
-    public async Task WriteAsync<TRequest, TResponse>(
+    public Task WriteAsync<TRequest, TResponse>(
         UnaryMethod<TRequest, TResponse> method, TRequest request, Func<TResponse, IEnumerable<string>> lines)
         where TRequest : class, IMessage, new()
-        where TResponse : class, IMessage, new()
-    {
-        TResponse response = await Client.WriteAsync(method, request).ConfigureAwait(false);
-        Print(response, lines(response));
-    }
+        where TResponse : class, IMessage, new() =>
+        SendAsync(method, request, isWrite: true, response => lines((TResponse)response));
 
     /// <summary>Returns the lines of a table, or comma-separated rows for the simple format.</summary>
     public IEnumerable<string> Table(string[] titles, IEnumerable<string[]> rows) => Flags.Text("write-out") == "table"
@@ -93,5 +88,12 @@ internal sealed record AdminCall(CommandCall Call, ClusterClient Client)
         int indent = line.StartsWith('\t') ? 1 : 0;
         Call.Terminal.Output.Write(line[..indent]);
         Call.Terminal.OutputStream.WriteDataLine(line[indent..]);
+    }
+
+    private async Task SendAsync(
+        Method<IMessage, IMessage> method, IMessage request, bool isWrite, Func<IMessage, IEnumerable<string>> lines)
+    {
+        IMessage response = await Client.SendAsync(method, request, isWrite, default).ConfigureAwait(false);
+        Print(response, lines(response));
     }
 }

@@ -9,7 +9,7 @@ using EtcdNet.Protocol.Etcdserverpb;
 namespace EtcdNet.Host.Commands.Admin;
 
 /// <summary><c>etcdnet member</c> and <c>etcdnet move-leader</c>.</summary>
-internal static partial class MemberCommands
+internal static class MemberCommands
 {
     private static readonly Flag s_peerUrls =
         Command.Flag("peer-urls", FlagKind.List, "", "Comma-separated peer URLs of the member. Required.");
@@ -69,7 +69,7 @@ internal static partial class MemberCommands
 
         // Scripts evaluate these lines, so a name must stay text in a shell.
         static string Variable(string key, IEnumerable<string> items) =>
-            $"ETCD_{key}=\"{SpecialInQuotes().Replace(string.Join(',', items), @"\$0")}\"";
+            $"ETCD_{key}=\"{SpecialInQuotes.Replace(string.Join(',', items), @"\$0")}\"";
     }
 
     private static async Task MoveLeaderAsync(AdminCall call)
@@ -127,6 +127,5 @@ internal static partial class MemberCommands
             : urls;
     }
 
-    [GeneratedRegex("[\"$`\\\\]")]
-    private static partial Regex SpecialInQuotes();
+    private static Regex SpecialInQuotes => field ??= new("[\"$`\\\\]");
 }

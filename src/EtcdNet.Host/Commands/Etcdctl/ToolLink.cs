@@ -11,7 +11,7 @@ using Serilog.Events;
 namespace EtcdNet.Host.Commands.Etcdctl;
 
 /// <summary>Runs the commands as etcdctl or etcdutl 3.5 when the executable is called by that name.</summary>
-internal static partial class ToolLink
+internal static class ToolLink
 {
     private const string Version = "3.5.30";
 
@@ -90,7 +90,7 @@ internal static partial class ToolLink
             flags.Set(flags.Find("insecure-transport")!, "false");
         // kubeadm's probes put IPv4 addresses in brackets.
         if (flags.IsGiven("endpoints"))
-            flags.Set(flags.Find("endpoints")!, BracketedHost().Replace(flags.Text("endpoints"), "$1"));
+            flags.Set(flags.Find("endpoints")!, BracketedHost.Replace(flags.Text("endpoints"), "$1"));
         // These requests have no timeout.
         if (call.Name.Split(' ')[0] is "txn" or "user" or "role")
             flags.Set(flags.Find("command-timeout")!, "24h");
@@ -222,6 +222,5 @@ internal static partial class ToolLink
         return 0;
     }
 
-    [GeneratedRegex(@"\[([^:\[\]]+)\]")]
-    private static partial Regex BracketedHost();
+    private static Regex BracketedHost => field ??= new(@"\[([^:\[\]]+)\]");
 }

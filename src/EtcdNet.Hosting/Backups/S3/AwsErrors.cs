@@ -8,7 +8,7 @@ using Amazon.S3;
 namespace EtcdNet.Hosting.Backups.S3;
 
 /// <summary>Interprets the exceptions of the AWS SDK.</summary>
-internal static partial class AwsErrors
+internal static class AwsErrors
 {
     private const string Redacted = "[redacted]";
 
@@ -27,14 +27,14 @@ internal static partial class AwsErrors
             if (cause is AmazonServiceException { StatusCode: not 0 } or AmazonUnmarshallingException)
                 break;
         }
-        text = QuotedInput().Replace(text, Redacted);
+        text = QuotedInput.Replace(text, Redacted);
         foreach (string? secret in secrets)
         {
             // Do not redact secrets under 8 characters: they are placeholders, and would match ordinary words.
             if (secret is { Length: >= 8 })
                 text = text.Replace(secret, Redacted, StringComparison.Ordinal);
         }
-        return Whitespace().Replace(text, " ").Trim();
+        return Whitespace.Replace(text, " ").Trim();
     }
 
     /// <summary>Whether the store or the bucket's quota is full.</summary>
@@ -69,11 +69,9 @@ internal static partial class AwsErrors
     /// Matches the input that the SDK and .NET quote in error messages, which may hold secrets: a line of a profile, a
     /// header value, or malformed JSON.
     /// </summary>
-    [GeneratedRegex(
+    private static Regex QuotedInput => field ??= new(
         @"(?<=Line \d+:)<.*>(?= in file)|(?<=format of value )'.*'|'.*'(?= is an invalid JSON literal)",
-        RegexOptions.Singleline)]
-    private static partial Regex QuotedInput();
+        RegexOptions.Singleline);
 
-    [GeneratedRegex(@"\s+")]
-    private static partial Regex Whitespace();
+    private static Regex Whitespace => field ??= new(@"\s+");
 }

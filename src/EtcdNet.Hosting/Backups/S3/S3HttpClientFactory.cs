@@ -15,7 +15,7 @@ namespace EtcdNet.Hosting.Backups.S3;
 /// </summary>
 /// <param name="options">The bucket.</param>
 /// <param name="regionFound">Receives the region of the bucket whenever an error response names it.</param>
-internal sealed partial class S3HttpClientFactory(S3Options options, Action<string> regionFound) : HttpClientFactory
+internal sealed class S3HttpClientFactory(S3Options options, Action<string> regionFound) : HttpClientFactory
 {
     private const int MaxErrorBytes = 1 << 20;
 
@@ -63,11 +63,9 @@ internal sealed partial class S3HttpClientFactory(S3Options options, Action<stri
             : throw new AmazonClientException($"AWS_CA_BUNDLE has no certificate in it ({path})");
     }
 
-    [GeneratedRegex("<Region>([^<]*)</Region>")]
-    private static partial Regex RegionElement();
+    private static Regex RegionElement => field ??= new("<Region>([^<]*)</Region>");
 
-    [GeneratedRegex(@"^[A-Za-z0-9]([A-Za-z0-9-]{0,61}[A-Za-z0-9])?\z")]
-    private static partial Regex RegionName();
+    private static Regex RegionName => field ??= new(@"^[A-Za-z0-9]([A-Za-z0-9-]{0,61}[A-Za-z0-9])?\z");
 
     private sealed class ErrorInspector(HttpMessageHandler inner, Action<string> regionFound) : DelegatingHandler(inner)
     {
@@ -94,8 +92,8 @@ internal sealed partial class S3HttpClientFactory(S3Options options, Action<stri
             string body = await response.Content.ReadAsStringAsync(cancellation).ConfigureAwait(false);
             string region = response.Headers.TryGetValues("x-amz-bucket-region", out IEnumerable<string>? regions)
                 ? regions.First()
-                : RegionElement().Match(body).Groups[1].Value;
-            if (RegionName().IsMatch(region))
+                : RegionElement.Match(body).Groups[1].Value;
+            if (RegionName.IsMatch(region))
                 regionFound(region);
             if (response.Headers.Location is { } location)
                 throw new AmazonClientException($"moved to {location} ({(int)response.StatusCode})");

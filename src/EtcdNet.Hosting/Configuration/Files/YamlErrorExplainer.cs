@@ -7,20 +7,20 @@ namespace EtcdNet.Hosting.Configuration.Files;
 /// Explains YAML syntax errors. The parser often stops a line after the mistake and reports it in its own jargon, so
 /// this class searches the nearby lines for common mistakes.
 /// </summary>
-internal static partial class YamlErrorExplainer
+internal static class YamlErrorExplainer
 {
-    private static readonly (Regex Pattern, string Cause)[] Usual =
+    private static (Regex Pattern, string Cause)[] Usual =>
     [
-        (CodeFence(), "three backticks, probably copied from a Markdown page; remove the line"),
-        (SlashComment(), "a comment that does not begin with #"),
-        (TabIndentation(), "a tab in the indentation; use spaces"),
-        (ControlCharacter(), "a control character; remove it"),
-        (SpecialSpace(), "a no-break space, as web pages and word processors write it; use a plain one"),
-        (NoSpaceAfterColon(), "no space after the colon; write 'key: value'"),
-        (EqualsSign(), "an equals sign; write 'key: value'"),
-        (SpecialBeginning(), "a value that begins with a character that YAML reserves; put it in quotes"),
-        (OpenQuote(), "a quote that is not closed; close it, or write it twice where it belongs to the text"),
-        (ColonInValue(), "a value with a colon and a space in it; put it in quotes"),
+        (CodeFence, "three backticks, probably copied from a Markdown page; remove the line"),
+        (SlashComment, "a comment that does not begin with #"),
+        (TabIndentation, "a tab in the indentation; use spaces"),
+        (ControlCharacter, "a control character; remove it"),
+        (SpecialSpace, "a no-break space, as web pages and word processors write it; use a plain one"),
+        (NoSpaceAfterColon, "no space after the colon; write 'key: value'"),
+        (EqualsSign, "an equals sign; write 'key: value'"),
+        (SpecialBeginning, "a value that begins with a character that YAML reserves; put it in quotes"),
+        (OpenQuote, "a quote that is not closed; close it, or write it twice where it belongs to the text"),
+        (ColonInValue, "a value with a colon and a space in it; put it in quotes"),
     ];
 
     /// <summary>Creates the exception for a syntax error.</summary>
@@ -31,7 +31,7 @@ internal static partial class YamlErrorExplainer
     /// <param name="message">The parser's message.</param>
     public static ConfigurationException Explain(string text, string path, long begin, long end, string message)
     {
-        string[] lines = LineBreak().Split(text);
+        string[] lines = LineBreak.Split(text);
         long first = LineBefore(lines, LineBefore(lines, begin));
         foreach ((Regex pattern, string cause) in Usual)
         {
@@ -49,43 +49,31 @@ internal static partial class YamlErrorExplainer
     {
         do
             line--;
-        while (line > 1 && NoContent().IsMatch(lines[line - 1]));
+        while (line > 1 && NoContent.IsMatch(lines[line - 1]));
         return Math.Max(line, 1);
     }
 
-    [GeneratedRegex("\r\n|[\r\n\u0085\u2028\u2029]")]
-    private static partial Regex LineBreak();
+    private static Regex LineBreak => field ??= new("\r\n|[\r\n\u0085\u2028\u2029]");
 
-    [GeneratedRegex("^\\s*(#|$)")]
-    private static partial Regex NoContent();
+    private static Regex NoContent => field ??= new("^\\s*(#|$)");
 
-    [GeneratedRegex("^\\s*```")]
-    private static partial Regex CodeFence();
+    private static Regex CodeFence => field ??= new("^\\s*```");
 
-    [GeneratedRegex("^\\s*//")]
-    private static partial Regex SlashComment();
+    private static Regex SlashComment => field ??= new("^\\s*//");
 
-    [GeneratedRegex("^ *\t")]
-    private static partial Regex TabIndentation();
+    private static Regex TabIndentation => field ??= new("^ *\t");
 
-    [GeneratedRegex("[\0-\b\v\f\x0E-\x1F]")]
-    private static partial Regex ControlCharacter();
+    private static Regex ControlCharacter => field ??= new("[\0-\b\v\f\x0E-\x1F]");
 
-    [GeneratedRegex("^[^#]*[\u00A0\u2007\u202F]")]
-    private static partial Regex SpecialSpace();
+    private static Regex SpecialSpace => field ??= new("^[^#]*[\u00A0\u2007\u202F]");
 
-    [GeneratedRegex("^\\s*[A-Za-z][\\w-]*:[^\\s/]")]
-    private static partial Regex NoSpaceAfterColon();
+    private static Regex NoSpaceAfterColon => field ??= new("^\\s*[A-Za-z][\\w-]*:[^\\s/]");
 
-    [GeneratedRegex("^\\s*[A-Za-z][\\w-]*\\s*=")]
-    private static partial Regex EqualsSign();
+    private static Regex EqualsSign => field ??= new("^\\s*[A-Za-z][\\w-]*\\s*=");
 
-    [GeneratedRegex("^\\s*[^\\s:#]+:\\s+([%@`]|[*&](\\W|$))")]
-    private static partial Regex SpecialBeginning();
+    private static Regex SpecialBeginning => field ??= new("^\\s*[^\\s:#]+:\\s+([%@`]|[*&](\\W|$))");
 
-    [GeneratedRegex(":\\s+(?:'[^']*|\"[^\"]*)$")]
-    private static partial Regex OpenQuote();
+    private static Regex OpenQuote => field ??= new(":\\s+(?:'[^']*|\"[^\"]*)$");
 
-    [GeneratedRegex("^\\s*[^\\s:#]+:\\s+[^\\s'\"\\[{].*:(\\s|$)")]
-    private static partial Regex ColonInValue();
+    private static Regex ColonInValue => field ??= new("^\\s*[^\\s:#]+:\\s+[^\\s'\"\\[{].*:(\\s|$)");
 }
