@@ -85,7 +85,7 @@ internal sealed class ResumingWatch(ClusterClient client, WatchCreateRequest ran
         return await ReadAsync(call.ResponseStream, cancellation).ConfigureAwait(false);
     }
 
-    /// <summary>Returns null if there is no stream or it has broken.</summary>
+    /// <summary>Reads the next response. Returns null if the stream is not open or has broken.</summary>
     private async Task<WatchResponse?> TryReadAsync(CancellationToken cancellation)
     {
         try

@@ -68,7 +68,7 @@ internal static partial class FileOwnership
         }
     }
 
-    /// <summary>Gives some or all entries to a directory's owner. Returns false if there is none but root.</summary>
+    /// <summary>Gives some or all entries to a directory's owner. Returns false if that is root or unknown.</summary>
     private static bool Give(string directory, string[]? names, bool withContents, int flags = 0)
     {
         if (!Applies)

@@ -37,7 +37,7 @@ internal sealed class RotationCheck(ClusterFolder folder, RotationStage stage)
         if (problems.Count > 0)
             return problems;
         if (names.Length + skipped.Count == 0)
-            return ["there is no folder of a member"];
+            return ["no member folders were found"];
         string[] unknown =
             [.. Labels(MetricNames.ActivePeers, "Remote").Except(Labels(MetricNames.ServerId, "server_id"))];
         return unknown.Length > skipped.Count

@@ -18,7 +18,7 @@ internal sealed class UnrestoredBackups(BackupOwner owner, IBackupTarget target,
     /// <summary>Whether no key had ever been written when the member began to serve.</summary>
     public bool HasStartedEmpty { get; set; }
 
-    /// <summary>Called with a backup of the newest such history, or with null if there is none.</summary>
+    /// <summary>Called with a backup of the newest such history, or with null if no such history exists.</summary>
     public Action<BackupName?> Finished { get; set; } = static _ => { };
 
     /// <summary>Searches, unless that is done. A failure is logged, and the next call tries again.</summary>
