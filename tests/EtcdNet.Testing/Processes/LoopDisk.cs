@@ -9,6 +9,7 @@ public sealed class LoopDisk : IAsyncDisposable
     private readonly TempDirectory _directory = new();
     private readonly int _memoryMebibytes;
     private bool _frozen;
+    private (string Path, string Value)? _requestLimit;
 
     private LoopDisk(int memoryMebibytes) => _memoryMebibytes = memoryMebibytes;
 
@@ -73,6 +74,12 @@ public sealed class LoopDisk : IAsyncDisposable
     /// </summary>
     public async Task WearOutAsync()
     {
+        // Linux 6.18 reports success for a request to a loop device of which only the first blocks were written, so
+        // allow only one block per request.
+        string source = (await Command.RunAsync("findmnt", ["-n", "-o", "SOURCE", Root])).Output.Trim();
+        string limit = $"/sys/block/{Path.GetFileName(source)}/queue/max_sectors_kb";
+        _requestLimit = (limit, await File.ReadAllTextAsync(limit));
+        await File.WriteAllTextAsync(limit, $"{Environment.SystemPageSize / 1024}");
         var memory = new DriveInfo(Memory);
         await RunAsync("mount", "-o", $"remount,size={memory.TotalSize - memory.TotalFreeSpace}", Memory);
     }
@@ -85,6 +92,7 @@ public sealed class LoopDisk : IAsyncDisposable
     /// </summary>
     public async Task RemountAsync()
     {
+        RestoreRequestLimit();
         await RunAsync("umount", Root);
         await MountAsync();
     }
@@ -115,12 +123,21 @@ public sealed class LoopDisk : IAsyncDisposable
     public async ValueTask DisposeAsync()
     {
         await ThawAsync();
+        RestoreRequestLimit();
         // The kernel may hold the last file of a killed process for a moment.
         await Deadline.UntilAsync(
             async () => (await Command.RunAsync("umount", [Root])).ExitCode == 0, TimeSpan.FromSeconds(30));
         // The image stays in use while a mount namespace that another test has created holds a copy of the mount.
         await RunAsync("umount", "--lazy", Memory);
         _directory.Dispose();
+    }
+
+    // The limit would outlast the mount, and slow down the next user of the device.
+    private void RestoreRequestLimit()
+    {
+        if (_requestLimit is { } limit)
+            File.WriteAllText(limit.Path, limit.Value);
+        _requestLimit = null;
     }
 
     private Task MountAsync() => RunAsync("mount", "-o", "loop,noatime", Image, Root);
