@@ -1,5 +1,4 @@
 using System.Collections;
-using System.Runtime;
 using System.Runtime.InteropServices;
 using System.Text;
 using EtcdNet.Host.Commands;
@@ -48,7 +47,6 @@ if (!await StartupFence.AdmitsAsync(options, environment, log.Logger))
 using var signals = new ShutdownSignals(environment.ContainsKey(ShutdownSignals.ParentVariable) ? Console.OpenStandardInput() : null);
 using PosixSignalRegistration? hangup = log.ReopenOnHangup();
 RuntimeHeap.CollectInForegroundIfTiny();
-using Timer? collections = BackgroundGcKeepAlive.Keep(GCSettings.LatencyMode);
 using var heap = HeapLimitMonitor.Start(environment, log.Logger);
 var daemon = new Daemon(options, log)
 {

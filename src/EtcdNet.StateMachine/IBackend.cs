@@ -13,19 +13,15 @@ public interface IBackend
     /// Stores a record, which every thread can read once the call returns. <paramref name="keyValue"/> is a serialized
     /// mvccpb.KeyValue; a tombstone has only its key set. Writer thread only.
     /// </summary>
-    /// <returns>
-    /// The CRC-32C of the record (revision, flags and bytes), to be added to the sum of record checksums that a
-    /// checkpoint stores.
-    /// </returns>
-    uint Put(Revision revision, bool tombstone, ReadOnlySpan<byte> keyValue);
+    /// <returns>The record's address and CRC-32C, which covers its revision, flags and bytes.</returns>
+    RecordInfo Put(Revision revision, bool tombstone, ReadOnlySpan<byte> keyValue);
 
     /// <summary>Appends a record's serialized KeyValue to <paramref name="destination"/>. Thread-safe.</summary>
-    /// <returns>False if the record does not exist.</returns>
+    /// <returns>
+    /// False if the record was moved or dropped. The first parts of a large record may then have been appended.
+    /// </returns>
     /// <exception cref="BackendCorruptedException">The record's checksum does not match.</exception>
-    /// <exception cref="RecordMissingException">
-    /// Only the first part of the record exists; that part has been appended.
-    /// </exception>
-    bool TryRead(Revision revision, IBufferWriter<byte> destination, out RecordInfo info);
+    bool TryRead(in RecordLocation record, IBufferWriter<byte> destination, out RecordInfo info);
 
     /// <summary>
     /// Reads several records in order, with less overhead per record than <see cref="TryRead"/>. It may stop early for
@@ -33,16 +29,13 @@ public interface IBackend
     /// corrupted records. Thread-safe.
     /// </summary>
     /// <returns>The number of records that the visitor accepted.</returns>
-    int ReadMany(ReadOnlySpan<Revision> revisions, IRecordVisitor taker);
+    int ReadMany(ReadOnlySpan<RecordLocation> records, IRecordVisitor taker);
 
     /// <summary>
     /// Marks a record as dead after compaction has removed it from the index. The record may stay readable until its
     /// space is reclaimed, which can happen at any later time. Writer thread only.
     /// </summary>
-    /// <returns>
-    /// The record's CRC-32C, to be subtracted from the sum of record checksums that a checkpoint stores.
-    /// </returns>
-    uint Release(Revision revision);
+    void Release(in RecordLocation record);
 
     /// <summary>The bytes used on disk or in memory, including dead records (etcd's "db size").</summary>
     long SizeInBytes { get; }
@@ -62,14 +55,38 @@ public interface IRecordVisitor
     bool Take(bool isTombstone, ReadOnlySpan<byte> keyValue);
 }
 
+/// <summary>The index of a backend's records, as collection needs it. Writer thread only.</summary>
+public interface IRecordOwner
+{
+    /// <summary>Returns whether the backend must keep a record. The bytes are the serialized KeyValue.</summary>
+    bool IsLive(Revision revision, ReadOnlySpan<byte> keyValue);
+
+    /// <summary>Changes the address of a live record that was copied.</summary>
+    void Move(Revision revision, ReadOnlySpan<byte> keyValue, long address);
+
+    /// <summary>Makes the new addresses visible to readers. The old ones may become unreadable afterwards.</summary>
+    void PublishMoves();
+}
+
+/// <summary>Where a record is stored.</summary>
+/// <param name="Revision">The revision of the record.</param>
+/// <param name="Address">The address that the backend reported. A backend never reuses an address.</param>
+/// <param name="Size">The size of the serialized KeyValue.</param>
+/// <param name="Generation">
+/// Identifies the backend by the number of snapshots that were installed since startup. In another backend, the address
+/// could lie inside a value, whose bytes a client can make look like a record.
+/// </param>
+public readonly record struct RecordLocation(Revision Revision, long Address, int Size, int Generation = 0);
+
 /// <summary>The metadata of a stored record.</summary>
 /// <param name="Tombstone">Whether the record is a deletion.</param>
 /// <param name="Crc">The checksum of the complete record.</param>
+/// <param name="Address">See <see cref="RecordLocation.Address"/>.</param>
 /// <param name="OmittedBytes">
 /// The size of the value field if it was left out of the record's bytes. Only a scan that rebuilds the key index at
 /// startup does so.
 /// </param>
-public readonly record struct RecordInfo(bool Tombstone, uint Crc, int OmittedBytes = 0);
+public readonly record struct RecordInfo(bool Tombstone, uint Crc, long Address = 0, int OmittedBytes = 0);
 
 /// <summary>
 /// Thrown when a record is not in the backend, because it was compacted during the read or has been lost.

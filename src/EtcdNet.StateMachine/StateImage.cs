@@ -1,4 +1,5 @@
 using EtcdNet.StateMachine.Mvcc;
+using EtcdNet.StateMachine.Slabs;
 
 namespace EtcdNet.StateMachine;
 
@@ -37,6 +38,12 @@ public delegate void RecordVisitor(Revision revision, RecordInfo info, ReadOnlyS
 /// </summary>
 public interface IRecordSource
 {
+    /// <summary>A saved index of the records that <see cref="Scan"/> leaves out, or null. Read it first.</summary>
+    IImageReader? SavedIndex => null;
+
+    /// <summary>The lowest address of a record.</summary>
+    long FirstAddress => 0;
+
     /// <summary>Visits every record at least once.</summary>
     /// <exception cref="BackendCorruptedException">A record's checksum does not match.</exception>
     void Scan(RecordVisitor visitor);

@@ -29,7 +29,7 @@ public sealed partial class StateMachine
         long compacted = Math.Max(0, Store.WorkingCompactRevision);
         bool isPruned = !Store.IsPruning && Math.Max(0, Store.PrunedTo) == compacted;
         _summaries[BitOperations.TrailingZeroCount(_index)] = new StateSummary(
-            _index, Store.WorkingRevision, compacted, Store.Index.Root.Live, Leases.Totals.Leases, Auth.View.Revision,
+            _index, Store.WorkingRevision, compacted, Store.Index.LiveKeys, Leases.Totals.Leases, Auth.View.Revision,
             Auth.View.Enabled, isPruned ? Store.PutCrcSum : null);
     }
 }

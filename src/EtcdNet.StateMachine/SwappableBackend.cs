@@ -1,4 +1,5 @@
 using System.Buffers;
+using System.Diagnostics.CodeAnalysis;
 using EtcdNet.StateMachine.Mvcc;
 
 namespace EtcdNet.StateMachine;
@@ -7,13 +8,14 @@ namespace EtcdNet.StateMachine;
 /// Wraps the state machine's backend so that it can be swapped when a snapshot is installed. Readers never block. The
 /// old backend may be closed once its last reader has finished (<see cref="Retired.IsUnused"/>).
 /// </summary>
+[SuppressMessage("Design", "CA1001", Justification = "Only readers dispose a slot.")]
 public sealed class SwappableBackend : IBackend
 {
     private Slot _current;
     private Slot? _previous;
 
     /// <summary>Wraps the initial backend.</summary>
-    public SwappableBackend(IBackend backend) => _current = new Slot(backend);
+    public SwappableBackend(IBackend backend) => _current = new Slot(backend, generation: 0);
 
     /// <summary>The backend that receives writes.</summary>
     public IBackend Current => Volatile.Read(ref _current).Backend;
@@ -25,52 +27,36 @@ public sealed class SwappableBackend : IBackend
     public long SizeInUseInBytes => Current.SizeInUseInBytes;
 
     /// <inheritdoc/>
-    public uint Put(Revision revision, bool tombstone, ReadOnlySpan<byte> keyValue) => _current.Backend.Put(revision, tombstone, keyValue);
+    public RecordInfo Put(Revision revision, bool tombstone, ReadOnlySpan<byte> keyValue) =>
+        _current.Backend.Put(revision, tombstone, keyValue);
 
     /// <inheritdoc/>
-    public uint Release(Revision revision) => _current.Backend.Release(revision);
+    public void Release(in RecordLocation record) => _current.Backend.Release(record);
 
     /// <inheritdoc/>
-    public bool TryRead(Revision revision, IBufferWriter<byte> destination, out RecordInfo info)
+    public bool TryRead(in RecordLocation record, IBufferWriter<byte> destination, out RecordInfo info)
     {
-        while (true)
-        {
-            Slot slot = Volatile.Read(ref _current);
-            if (TryReadIn(slot, ref _current!, revision, destination, out info, out bool entered))
-                return true;
-            if (!entered)
-                continue;
-            // Until the new state is published, readers use the old index. Its records are in one of the two backends.
-            return Volatile.Read(ref _previous) is { } previous
-                && TryReadIn(previous, ref _previous, revision, destination, out info, out _);
-        }
+        using Slot? slot = Enter(record.Generation);
+        info = default;
+        return slot is not null && slot.Backend.TryRead(record, destination, out info);
     }
 
     /// <inheritdoc/>
-    public int ReadMany(ReadOnlySpan<Revision> revisions, IRecordVisitor taker)
+    /// <remarks>All records must have the same generation.</remarks>
+    public int ReadMany(ReadOnlySpan<RecordLocation> records, IRecordVisitor taker)
     {
-        Slot slot = Volatile.Read(ref _current);
-        Interlocked.Increment(ref slot.Readers);
-        try
-        {
-            // As in TryReadIn, check after registering as a reader that the backend is still the current one, so that
-            // it cannot be closed during the read.
-            return ReferenceEquals(slot, Volatile.Read(ref _current)) ? slot.Backend.ReadMany(revisions, taker) : 0;
-        }
-        finally
-        {
-            Interlocked.Decrement(ref slot.Readers);
-        }
+        using Slot? slot = Enter(records[0].Generation);
+        return slot?.Backend.ReadMany(records, taker) ?? 0;
     }
 
     /// <summary>
-    /// Switches reads and writes to a new backend. Reads fall back to the old backend for missing records. Writer
-    /// thread only.
+    /// Switches to a backend of the next generation. The old one stays readable, because readers use the old index
+    /// until the new state is published. Writer thread only.
     /// </summary>
     internal void Exchange(IBackend backend)
     {
         Interlocked.Exchange(ref _previous, _current);
-        Interlocked.Exchange(ref _current, new Slot(backend));
+        Interlocked.Exchange(ref _current, new Slot(backend, _current.Generation + 1));
     }
 
     /// <summary>
@@ -80,23 +66,22 @@ public sealed class SwappableBackend : IBackend
     internal Retired Retire() =>
         new(Interlocked.Exchange(ref _previous, null) ?? throw new InvalidOperationException("no backend to retire"));
 
-    private static bool TryReadIn(
-        Slot slot, ref Slot? place, Revision revision, IBufferWriter<byte> destination, out RecordInfo info, out bool entered)
+    // Registers a reader of a generation's backend, or returns null if that backend is retired.
+    private Slot? Enter(int generation)
     {
+        if (Find(generation) is not { } slot)
+            return null;
         Interlocked.Increment(ref slot.Readers);
-        try
-        {
-            // Recheck after registering as a reader. If the field still refers to this slot, the thread that closes its
-            // backend will see the reader count. Otherwise the backend may be closed already.
-            entered = ReferenceEquals(slot, Volatile.Read(ref place));
-            info = default;
-            return entered && slot.Backend.TryRead(revision, destination, out info);
-        }
-        finally
-        {
-            Interlocked.Decrement(ref slot.Readers);
-        }
+        // If the slot is still in use, the thread that closes its backend will see the reader count.
+        if (Find(generation) is not null)
+            return slot;
+        slot.Dispose();
+        return null;
     }
+
+    private Slot? Find(int generation) =>
+        Volatile.Read(ref _current) is var current && current.Generation == generation ? current
+        : Volatile.Read(ref _previous) is { } previous && previous.Generation == generation ? previous : null;
 
     /// <summary>A backend that was replaced.</summary>
     public sealed class Retired
@@ -111,10 +96,15 @@ public sealed class SwappableBackend : IBackend
         public bool IsUnused => Volatile.Read(ref _slot.Readers) == 0;
     }
 
-    internal sealed class Slot(IBackend backend)
+    internal sealed class Slot(IBackend backend, int generation) : IDisposable
     {
         public int Readers;
 
         public IBackend Backend { get; } = backend;
+
+        public int Generation { get; } = generation;
+
+        /// <summary>Unregisters a reader.</summary>
+        public void Dispose() => Interlocked.Decrement(ref Readers);
     }
 }

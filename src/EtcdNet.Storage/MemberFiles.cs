@@ -233,9 +233,15 @@ public sealed class MemberFiles : IDisposable
             backend.WaitUntilRecovered();
             return backend;
         }
-        catch (Exception e) when (e is InvalidDataException or StoreCorruptedException or BackendCorruptedException)
+        catch (Exception e) when (e is InvalidDataException or StoreCorruptedException or BackendCorruptedException
+            || (backend is { SavedIndexTail: > 0 } && e is not (DiskFailedException or OperationCanceledException)))
         {
             backend?.Dispose();
+            if (backend is { SavedIndexTail: > 0 })
+            {
+                _problems.Add($"cannot use the saved key index, rebuilding it from the records: {e.Message}");
+                return TryLoad(checkpoint, load, options with { ReadsIndex = false });
+            }
             backend?.Device.Summaries.Discard();
             string name =
                 $"checkpoint {CheckpointManifest.FileName(checkpoint.Sequence)} (store {checkpoint.StoreDirectory})";

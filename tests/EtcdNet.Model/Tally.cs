@@ -9,6 +9,7 @@ public sealed class Tally
     private long _restarts;
     private long _powerCuts;
     private long _fromCheckpoint;
+    private long _fromSavedIndex;
     private long _compactions;
     private long _collectedBytes;
 
@@ -30,6 +31,9 @@ public sealed class Tally
     /// <summary>Restarts that recovered from a checkpoint.</summary>
     public long FromCheckpoint => Interlocked.Read(ref _fromCheckpoint);
 
+    /// <summary>Restarts that loaded a saved key index.</summary>
+    public long FromSavedIndex => Interlocked.Read(ref _fromSavedIndex);
+
     /// <summary>Successful compactions.</summary>
     public long Compactions => Interlocked.Read(ref _compactions);
 
@@ -39,7 +43,8 @@ public sealed class Tally
     /// <inheritdoc/>
     public override string ToString() =>
         $"{Revisions} revisions, {Refusals} refusals, {Events} events watched, {Compactions} compactions, {CollectedBytes >> 20} MiB collected, "
-        + $"{Restarts} restarts and {PowerCuts} power cuts, {FromCheckpoint} of them recovered from a checkpoint";
+        + $"{Restarts} restarts and {PowerCuts} power cuts, {FromCheckpoint} of them recovered from a checkpoint "
+        + $"and {FromSavedIndex} from a saved index";
 
     internal void AddRevisions(long count) => Interlocked.Add(ref _revisions, count);
 
@@ -50,6 +55,8 @@ public sealed class Tally
     internal void AddRestart(bool powerCut) => Interlocked.Increment(ref powerCut ? ref _powerCuts : ref _restarts);
 
     internal void AddFromCheckpoint() => Interlocked.Increment(ref _fromCheckpoint);
+
+    internal void AddFromSavedIndex() => Interlocked.Increment(ref _fromSavedIndex);
 
     internal void AddCompaction() => Interlocked.Increment(ref _compactions);
 

@@ -23,7 +23,7 @@ public sealed class AdoptTests
         Assert.Equal(ahead.State.Hash(), behind.State.Hash());
         Assert.Equal(ahead.State.ConsistentIndex, behind.State.AppliedIndex);
         Assert.False(behind.State.Leases.Contains(3));
-        Assert.Equal(9, behind.State.Leases.LeaseOf("new"u8.ToArray()));
+        Assert.Equal("new"u8.ToArray(), Assert.Single(behind.State.Leases.KeysOf(9)).ToArray());
     }
 
     [Fact]

@@ -1,9 +1,6 @@
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.StateMachine.Auth;
-using EtcdNet.StateMachine.Mvcc;
-using EtcdNet.StateMachine.Mvcc.Index;
 using EtcdNet.StateMachine.Tests.Auth;
-using EtcdNet.StateMachine.Tests.Mvcc.Index;
 using EtcdNet.StateMachine.Tests.Support;
 using EtcdNet.StateMachine.Txn;
 using Xunit.Abstractions;
@@ -50,8 +47,9 @@ public sealed class ComplexityTests(ITestOutputHelper output)
         const int Lease = 7, Attached = 200;
         var world = new AuthMachine();
         world.Machine.Grant(Lease);
+        // Only long keys are retained without a copy, so only their reads can be counted.
         for (int i = 0; i < Attached; i++)
-            world.Machine.State.Leases.Attach(Lease, _keys.New($"b/attached{i}").Memory);
+            world.Machine.State.Leases.Attach(Lease, _keys.New($"b/attached{i:d300}").Memory);
         RequestOp[] puts = [.. Enumerable.Range(0, 100).Select(static i => Op.Put($"b{i}", lease: Lease))];
 
         long once = Reads([puts[0]]);
@@ -62,27 +60,6 @@ public sealed class ComplexityTests(ITestOutputHelper output)
         long Reads(RequestOp[] ops) => _keys.ReadsOf(() => RequestPermissions.Check(
             world.Auth.View, new Caller("bob", world.Auth.View.Revision), world.Machine.State.Leases,
             Op.Txn(then: ops)));
-    }
-
-    [Theory]
-    [InlineData('a', false)]
-    [InlineData('a', true)]
-    [InlineData('\0', false)]
-    public void Keys_that_are_prefixes_of_each_other_are_sorted_in_few_passes(char letter, bool longestFirst)
-    {
-        KeyHistory[] keys =
-            [.. Enumerable.Range(1, 3000).Select(length => KeyIndexTests.New(new string(letter, length), 1))];
-        if (longestFirst)
-            Array.Reverse(keys);
-        // The first sort also allocates the runtime's sort helpers.
-        KeySort.Sort(keys.ToArray());
-
-        long before = GC.GetAllocatedBytesForCurrentThread();
-        KeySort.Sort(keys);
-        // A pass allocates one word per key. Without the fallback to a comparison sort, the average key takes 187.
-        long passes = (GC.GetAllocatedBytesForCurrentThread() - before) / sizeof(ulong) / keys.Length;
-        output.WriteLine($"{passes} passes per key");
-        Assert.InRange(passes, 1, 16);
     }
 
     private void AssertFewReads(Action work)

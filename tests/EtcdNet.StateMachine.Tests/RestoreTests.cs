@@ -57,7 +57,7 @@ public sealed class RestoreTests
         ulong sum = 0;
         machine.Backend.Scan((revision, info, bytes) =>
         {
-            if (!machine.Store.Contains(Protocol.Mvccpb.KeyValue.Parser.ParseFrom(bytes).Key.Span, revision))
+            if (!machine.Store.IsLive(revision, bytes))
                 return;
             count++;
             sum += info.Crc;

@@ -6,7 +6,26 @@ namespace EtcdNet.Storage.Tests;
 /// <summary>The child process of <see cref="KillTests"/>: writes and reports each acknowledged entry until it is killed.</summary>
 internal static class Program
 {
-    private static async Task Main(string[] args)
+    private static Task Main(string[] args) =>
+        args[2] == nameof(Life) ? Task.Run(() => WriteKeys(args)) : WriteEntriesAsync(args);
+
+    private static void WriteKeys(string[] args)
+    {
+        using var member = new Life(Enum.Parse<DiskKind>(args[1]).Create(), directory: args[0]);
+        while (true)
+        {
+            member.Write(KillTests.RequestAt(member.LastIndex + 1));
+            member.Machine.Compactor.Step(100);
+            if (member.LastIndex % 4 == 0)
+            {
+                member.FinishCheckpoint();
+                member.BeginCheckpoint(savesIndex: member.LastIndex % 8 == 4);
+            }
+            Console.WriteLine(member.LastIndex);
+        }
+    }
+
+    private static async Task WriteEntriesAsync(string[] args)
     {
         using var member = new ToyMember(Enum.Parse<DiskKind>(args[1]).Create(), args[0], ToyMember.KillOptions);
         var random = new Random();

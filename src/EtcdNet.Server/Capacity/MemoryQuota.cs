@@ -8,29 +8,22 @@ namespace EtcdNet.Server.Capacity;
 /// do not count.
 /// </summary>
 /// <remarks>
-/// The usage is computed from counts rather than measured on the heap. A large response or a busy host application
-/// therefore cannot raise an alarm, and the figure can include memory that is needed only later: a member at its quota
-/// must still be able to restart and to delete its keys.
+/// The usage is derived from the index's pages rather than measured on the heap. A large response or a busy host
+/// application therefore cannot raise an alarm, and the figure can include memory that is needed only later: a member
+/// at its quota must still be able to receive a snapshot and to delete its keys.
 /// </remarks>
 /// <param name="footprint">Returns the current counts.</param>
 /// <param name="bytes">Returns the current limit; negative for no limit.</param>
 /// <param name="log">Receives the early warning.</param>
 internal sealed class MemoryQuota(Func<StoreFootprint> footprint, Func<long> bytes, ILogger log)
 {
-    /// <summary>Memory for each record in the store, including the temporary memory of a recovery.</summary>
-    public const int BytesPerRevision = 140;
+    /// <summary>The temporary memory that recovery may need for each dead record in the store.</summary>
+    public const int BytesPerDeadRecord = 140;
 
-    private const int BytesPerKey = 110;
-
-    // The memory that deleting a key will add: a tombstone and a list of versions. It is counted while the key is live,
-    // which also ensures that deleting and compacting lowers the usage, although a compaction keeps the tombstones of
-    // its own revision.
-    private const int BytesPerLiveKey = 150;
+    // The pages that deleting a key will add. They are counted while the key is live, which also ensures that deleting
+    // and compacting lowers the usage, although a compaction keeps the tombstones of its own revision.
+    private const int BytesPerLiveKey = 64;
     private const int BytesPerLease = 600;
-    private const int BytesPerLeasedKey = 300;
-
-    // Key bytes count twice, so that long keys leave space for the second copy that a snapshot install needs.
-    private const int CopiesOfKeys = 2;
 
     private const double WarnAt = 0.7;
     private const double RearmBelow = 0.6;
@@ -64,9 +57,7 @@ internal sealed class MemoryQuota(Func<StoreFootprint> footprint, Func<long> byt
     }
 
     private static long Estimate(StoreFootprint state) =>
-        (state.Keys * BytesPerKey) + (state.LiveKeys * BytesPerLiveKey) + (state.KeyBytes * CopiesOfKeys)
-        + (state.Revisions * BytesPerRevision) + (state.Leases * BytesPerLease)
-        + (state.LeasedKeys * BytesPerLeasedKey);
+        state.IndexBytes + state.TemporaryBytes + (state.LiveKeys * BytesPerLiveKey) + (state.Leases * BytesPerLease);
 
     private string Describe()
     {

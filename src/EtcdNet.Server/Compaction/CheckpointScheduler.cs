@@ -24,6 +24,7 @@ internal sealed class CheckpointScheduler
     private readonly ulong _recoveredIndex;
     private Task<CheckpointResult>? _running;
     private volatile bool _isRunning;
+    private bool _isFinishing;
     private ulong _index;
 
     // How much of the WAL was written, and how much was applied, when the newest checkpoint began. Both are in bytes
@@ -118,7 +119,7 @@ internal sealed class CheckpointScheduler
     /// </summary>
     public void Finish()
     {
-        _storage.Checkpointer.IsUrgent = true;
+        _storage.Checkpointer.IsUrgent = _isFinishing = true;
         _running?.Wait();
         Poll();
         if (_storage.Machine.ConsistentIndex == _index)
@@ -148,7 +149,9 @@ internal sealed class CheckpointScheduler
         _appliedAtNewest = applied;
         _log.Information("checkpoint begins; applied index {AppliedIndex}", _index);
         _collector.CheckpointBegins();
-        _running = _storage.Checkpointer.Begin(_storage.Machine.Capture());
+        StateMachine.StateImage state = _storage.Machine.Capture();
+        bool savesIndex = _storage.Checkpointer.WantsIndex(state.RecordCount, _isFinishing);
+        _running = _storage.Checkpointer.Begin(state, savesIndex ? _storage.Machine.Store.CaptureIndex() : null);
         _running.ContinueWith(
             _ => _core.Applier.Run(static () => { }), CancellationToken.None, TaskContinuationOptions.None,
             TaskScheduler.Default);

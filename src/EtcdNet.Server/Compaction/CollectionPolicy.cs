@@ -34,7 +34,7 @@ internal sealed class CollectionPolicy(long deadBytesMin, long quotaBytes, Func<
     // rate, the tolerance is 3/4 instead, but at most a quarter of the free disk space.
     private const long BusyBytesPerSecond = 1 << 20;
 
-    // Dead records use memory: they stay in FASTER's hash index, and a recovery reads them. They may take up to 1/8 of
+    // Dead records use memory during a recovery, which first indexes the deleted keys too. They may take up to 1/8 of
     // the memory quota.
     private const int DeadMemoryShare = 8;
 
@@ -100,5 +100,5 @@ internal sealed class CollectionPolicy(long deadBytesMin, long quotaBytes, Func<
 
     private bool HasTooManyDeadRecords(in StoreUsage usage) =>
         memoryQuotaBytes() is >= 0 and var quota
-        && usage.DeadRecords * MemoryQuota.BytesPerRevision > quota / DeadMemoryShare;
+        && usage.DeadRecords * MemoryQuota.BytesPerDeadRecord > quota / DeadMemoryShare;
 }

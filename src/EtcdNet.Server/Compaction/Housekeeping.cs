@@ -22,8 +22,7 @@ internal sealed class Housekeeping : IHousekeeping
     private const int QuotaShare = 16;
 
     // The units of work (keys visited and records released) that the compactor does between two checks of the clock.
-    // The number is small, because each record may need a disk read.
-    private const int RecordsPerStep = 20;
+    private const int RecordsPerStep = 100;
 
     private const double NearQuotaFraction = 0.75;
 
@@ -50,6 +49,7 @@ internal sealed class Housekeeping : IHousekeeping
     private long _writesAtSlice;
     private readonly MaintenanceThrottle _pace = new();
     private ulong _appliedAtSlice;
+    private bool _isShrinking;
 
     /// <param name="storage">The storage to maintain.</param>
     /// <param name="options">The checkpoint and collection settings.</param>
@@ -156,8 +156,8 @@ internal sealed class Housekeeping : IHousekeeping
         _hasher.Stop();
     }
 
-    private bool HasSlices =>
-        !_storage.IsPinned && (_storage.Machine.Compactor.HasWork || _collector.IsCollecting || MayDefragment);
+    private bool HasSlices => !_storage.IsPinned
+        && (_storage.Machine.Compactor.HasWork || _collector.IsCollecting || MayDefragment || _isShrinking);
 
     private bool IsBehind => _collector.IsBehind || (_storage.Machine.Compactor.HasWork && IsNearQuota);
 
@@ -167,7 +167,8 @@ internal sealed class Housekeeping : IHousekeeping
     private bool WorkASlice()
     {
         _pace.Begin();
-        bool worked = (_defragmentation is null ? Collect() : Defragment(_defragmentation)) | Compact();
+        bool worked = (_defragmentation is null ? Collect() : Defragment(_defragmentation)) | Compact()
+            | (_isShrinking = _storage.Machine.Store.ShrinkIndex());
         if (!worked)
             return false;
         ulong applied = _storage.Machine.ConsistentIndex;

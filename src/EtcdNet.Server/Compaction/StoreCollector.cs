@@ -26,7 +26,6 @@ internal sealed class StoreCollector
 
     private readonly MemberStorage _storage;
     private readonly CollectionPolicy _policy;
-    private readonly RecordLiveness _isLive;
     private readonly ILogger _log;
     private Exception? _damage;
     private FasterBackend _backend;
@@ -49,7 +48,6 @@ internal sealed class StoreCollector
         _policy = policy;
         _backend = storage.Backend;
         _appendedBytes = _backend.AppendedBytes;
-        _isLive = storage.Machine.Store.IsReferenced;
         _log = log.ForContext<StoreCollector>();
     }
 
@@ -183,7 +181,7 @@ internal sealed class StoreCollector
             long step;
             do
             {
-                step = _storage.Backend.CollectStep(_isLive, BytesPerStep).ScannedBytes;
+                step = _storage.Backend.CollectStep(_storage.Machine.Store, BytesPerStep).ScannedBytes;
                 scanned += step;
             }
             while (step > 0 && (pace.HasTime || (scanned < _policy.RequiredBytes && HasEnoughFreeSpace)));

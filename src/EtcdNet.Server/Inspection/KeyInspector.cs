@@ -63,7 +63,7 @@ public sealed class KeyInspector : IDisposable
     /// <exception cref="EtcdException">As <see cref="BrowseAsync"/>; RequestTooManyRequests, Stopped.</exception>
     public async ValueTask<UsageResponse> UsageAsync(UsageRequest request, CallContext call) =>
         await ReadAsync(request.Prefix, call, keys => QueueScanAsync(
-            stop => UsageScan.Run(_machine.Store, _machine.Backend, keys, request, stop), call)).ConfigureAwait(false);
+            stop => UsageScan.Run(_machine.Store, keys, request, stop), call)).ConfigureAwait(false);
 
     /// <summary>Searches the names of the keys that the caller may read.</summary>
     /// <exception cref="EtcdException">As <see cref="UsageAsync"/>, or the text is too long.</exception>

@@ -103,15 +103,7 @@ public sealed class LeaseRouter(
 
     private bool IsRecent(Confirmation confirmed) => time.GetElapsedTime(confirmed.AskedAt) < options.ElectionTimeout;
 
-    /// <summary>
-    /// Enumerates a lease's keys in sorted order. The keys are read only on enumeration, because most callers need no
-    /// permission check for each key.
-    /// </summary>
-    private IEnumerable<ReadOnlyMemory<byte>> KeysOf(long id)
-    {
-        foreach (ReadOnlyMemory<byte> key in expirer.Store.KeysOf(id))
-            yield return key;
-    }
+    private IEnumerable<ReadOnlyMemory<byte>> KeysOf(long id) => expirer.Store.EnumerateKeys(id);
 
     /// <summary>
     /// Waits for a confirmation until this leader is replaced. With a stalled disk, it would never apply the read

@@ -259,7 +259,7 @@ internal sealed class MemberStorage : IStateStore, IDisposable
     }
 
     /// <summary>
-    /// Frees the temporary memory of recovery, about a third of the heap, which an idle server would keep for hours.
+    /// Frees the temporary memory of recovery, which an idle server would keep for hours.
     /// Call once, after the log has been applied.
     /// </summary>
     public void ReleaseRecoveryMemory()
@@ -307,6 +307,8 @@ internal sealed class MemberStorage : IStateStore, IDisposable
         log.ForContext<MemberStorage>().Information(
             "recovered; checkpoint at {AppliedIndex}, revision {Revision}, {Entries} entries to apply, took {Took}",
             machine!.ConsistentIndex, machine.Store.CurrentRevision, store.Wal.LastIndex - machine.ConsistentIndex, time.GetElapsedTime(started));
+        if (store.Backend.SavedIndexTail > 0)
+            log.ForContext<MemberStorage>().Information("loaded the saved key index");
         if (store.Contents.TornBytes > 0)
             log.ForContext<MemberStorage>().Information("truncated {TornBytes} bytes of an incomplete write at the end of the log", store.Contents.TornBytes);
         return machine;

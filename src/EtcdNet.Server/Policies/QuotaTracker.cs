@@ -89,7 +89,7 @@ internal sealed class QuotaTracker(
     {
         try
         {
-            usage.Count(machine.Backend, cancellation);
+            usage.Count(cancellation);
         }
         catch (Exception error)
         {

@@ -16,7 +16,7 @@ public sealed partial class KvService
     // While measuring a large response, yield the thread after this many MeasureNext calls (about half a megabyte).
     private const int SlicesPerTurn = 16;
 
-    // The index does not know the size of a large record, so a read first reserves the largest that a client can write.
+    // Until a range is measured, a read reserves the largest record that a client can write.
     private long RecordBytesMax => ResponseMemory.OfRecord(_proposer.RequestBytesMax);
 
     /// <summary>Reads one key or a range into a message.</summary>

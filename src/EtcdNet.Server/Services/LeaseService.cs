@@ -177,7 +177,7 @@ public sealed class LeaseService(
             await guard.CheckAsync(context, LeaseAccess.Read, []);
         if (request.Keys)
         {
-            long bytes = expirer.Store.KeysOf(request.ID).Length * ResponseMemory.ListItemBytes;
+            long bytes = expirer.Store.ListBytesOf(request.ID, ResponseMemory.ListItemBytes);
             await ResponseMemory.ReserveMessageAsync(context, bytes);
         }
         LeaseTimeToLiveResponse? answer = await router.TimeToLiveAsync(request, context.Cancellation);
@@ -198,7 +198,7 @@ public sealed class LeaseService(
         await ResponseMemory.ReserveMessageAsync(context, expirer.Store.Count * ResponseMemory.ListItemBytes);
         long[] ids = [.. expirer.IdsByExpiry()];
         if (guard is not null)
-            await guard.CheckAsync(context, LeaseAccess.Read, ids.SelectMany(expirer.Store.KeysOf));
+            await guard.CheckAsync(context, LeaseAccess.Read, ids.SelectMany(expirer.Store.EnumerateKeys));
         var answer = new LeaseLeasesResponse { Header = headers.Header(history.CurrentRevision) };
         answer.Leases.AddRange(ids.Select(static id => new LeaseStatus { ID = id }));
         return answer;

@@ -25,8 +25,6 @@ public sealed class MaintenanceService
     // etcd's empty database is not zero bytes either.
     private const long EmptyDatabaseBytes = 4096;
 
-    private const long HashBytesPerRevision = 72;
-
     private readonly StateMachine.StateMachine _machine;
     private readonly IBackend _backend;
     private readonly ConsensusState _state;
@@ -180,7 +178,7 @@ public sealed class MaintenanceService
     // A hash lists all revisions, and reads each record through a buffer of the store into one of its own.
     private ValueTask ReserveForHashAsync(CallContext call) => ResponseMemory.ReserveAsync(
         call,
-        (HashBytesPerRevision * _machine.Store.Footprint.Revisions)
+        PinnedHistory.WindowBytesFor(_machine.Store.Footprint.Revisions)
         + (2 * Math.Min(_backend.SizeInUseInBytes, ResponseMemory.OfRecord(_proposer.RequestBytesMax))));
 
     private Task<PinnedHash> PinHashAsync(CancellationToken cancellation) =>

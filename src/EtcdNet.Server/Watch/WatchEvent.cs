@@ -65,7 +65,7 @@ internal sealed class WatchEvent(StoreEvent source, EventBatch? batch = null)
     {
         var message = new Event { Type = Source.Type, Kv = Source.KeyValue };
         if (previousFrom is not null && Source.Previous is { } previous)
-            message.PrevKv = previousFrom.Read(previous);
+            message.PrevKv = previousFrom.Read(Source.KeyValue.Key.Span, previous);
         return message;
     }
 

@@ -101,7 +101,7 @@ public static class RequestPermissions
     {
         if (id == 0 || auth.IsAdmin(caller))
             return;
-        foreach (ReadOnlyMemory<byte> key in leases.KeysOf(id))
+        foreach (ReadOnlyMemory<byte> key in leases.EnumerateKeys(id))
             auth.CheckWrite(caller, key.Span, default);
     }
 }

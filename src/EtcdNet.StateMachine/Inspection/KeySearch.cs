@@ -21,7 +21,10 @@ public static class KeySearch
         using var pinned = new PinnedView(store);
         var visitor = new Visitor(pinned, request, cancellation);
         foreach (KeySelection.Interval interval in keys.Intervals)
-            IndexReader.Visit(pinned.View.Root, interval.Range, ref visitor);
+        {
+            foreach (KeyHistory item in pinned.View.Index.Keys(interval.Range))
+                visitor.Visit(item);
+        }
         var response = new SearchResponse { Total = visitor.Total };
         int bytes = 0;
         foreach (var ((key, revision), _) in visitor.Best.UnorderedItems.OrderByDescending(static row => row.Priority))
@@ -41,7 +44,7 @@ public static class KeySearch
         return target[..source.Length];
     }
 
-    private struct Visitor(PinnedView pinned, SearchRequest request, CancellationToken cancellation) : IKeyVisitor
+    private sealed class Visitor(PinnedView pinned, SearchRequest request, CancellationToken cancellation)
     {
         private readonly byte[] _text = ToLower(request.Text.Span, new byte[request.Text.Length]).ToArray();
         private byte[] _buffer = [];
@@ -51,24 +54,22 @@ public static class KeySearch
         /// <summary>The matches to list. A later deletion ranks higher, and then an earlier key.</summary>
         public PriorityQueue<(byte[] Key, long Revision), (long, long)> Best { get; } = new();
 
-        public bool Visit(KeyHistory item)
+        public void Visit(in KeyHistory item)
         {
             cancellation.ThrowIfCancellationRequested();
-            KeyHistory.VersionList versions = item.Versions;
-            int index = versions.LastAtOrBefore(pinned.Revision);
-            if (!pinned.Retains(versions, index) || versions[index].IsTombstone != request.Deleted)
-                return true;
-            if (_buffer.Length < item.Key.Length)
-                _buffer = new byte[2 * item.Key.Length];
-            if (ToLower(item.Key, _buffer).IndexOf(_text) < 0)
-                return true;
-            long revision = versions[index].Main;
+            if (!item.TryGet(pinned.Revision, out KeyVersion version) || !pinned.Shows(version)
+                || version.IsTombstone != request.Deleted)
+                return;
+            if (_buffer.Length < item.KeyLength)
+                _buffer = new byte[2 * item.KeyLength];
+            if (ToLower(_buffer.AsSpan(0, item.CopyKey(_buffer)), _buffer).IndexOf(_text) < 0)
+                return;
+            long revision = version.Main;
             (long, long) rank = (request.Deleted ? revision : 0, -Total);
             if (++Total <= EntriesMax)
-                Best.Enqueue((item.Key, revision), rank);
+                Best.Enqueue((item.KeyToArray(), revision), rank);
             else
-                Best.EnqueueDequeue((item.Key, revision), rank);
-            return true;
+                Best.EnqueueDequeue((item.KeyToArray(), revision), rank);
         }
     }
 }

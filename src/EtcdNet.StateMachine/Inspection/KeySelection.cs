@@ -61,7 +61,7 @@ public sealed class KeySelection
 
         public byte[]? End { get; } = end;
 
-        public KeyRange Range => End is null ? KeyRange.All.From(Start) : KeyRange.Of(Start, End);
+        public KeyRange Range => KeyRange.Of(Start, End ?? [0]);
 
         /// <summary>Returns true if a key is less than the end of the interval.</summary>
         public bool EndsAfter(ReadOnlySpan<byte> key) => End is null || key.SequenceCompareTo(End) < 0;

@@ -22,14 +22,9 @@ internal sealed class PinnedView : IDisposable
     public long CompactRevision => Math.Max(0, View.CompactRevision);
 
     /// <summary>
-    /// Returns true if the version at an index is the value at the compact revision or a later change. The result does
-    /// not depend on how far the compactor has progressed.
+    /// Returns true unless a version is a deletion at or before the compact revision.
     /// </summary>
-    /// <param name="versions">The versions of a key.</param>
-    /// <param name="index">An index at or before the view's revision, or a negative number.</param>
-    public bool Retains(in KeyHistory.VersionList versions, int index) =>
-        index >= 0 && (versions[index].Main > CompactRevision
-            || (!versions[index].IsTombstone && index == versions.LastAtOrBefore(CompactRevision)));
+    public bool Shows(in KeyVersion version) => version.Main > CompactRevision || !version.IsTombstone;
 
     public void Dispose() => _pin.Dispose();
 }

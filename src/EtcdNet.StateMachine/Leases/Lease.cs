@@ -21,6 +21,12 @@ public sealed class Lease
     /// </summary>
     public long RemainingTtl { get; internal set; }
 
-    /// <summary>The attached keys. Guarded by the lease store's lock.</summary>
-    internal HashSet<ReadOnlyMemory<byte>> Keys { get; } = new(KeyComparer.Instance);
+    /// <summary>The number of attached keys.</summary>
+    internal int KeyCount { get; set; }
+
+    /// <summary>The memory that a list of the keys needs.</summary>
+    internal long ListBytes { get; set; }
+
+    /// <summary>The attached keys that <see cref="LeasedKeys"/> does not store. Guarded by the store's lock.</summary>
+    internal HashSet<ReadOnlyMemory<byte>>? LongKeys { get; set; }
 }

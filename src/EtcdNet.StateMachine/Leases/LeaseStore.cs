@@ -12,9 +12,11 @@ public sealed class LeaseStore(long minTtl)
     /// <summary>The largest TTL that a client may request, in seconds.</summary>
     public const long MaxTtl = 9_000_000_000;
 
+    private const int KeysPerBatch = 256;
+
     private readonly Lock _gate = new();
     private readonly Dictionary<long, Lease> _leases = [];
-    private readonly Dictionary<ReadOnlyMemory<byte>, long> _leaseOfKey = new(KeyComparer.Instance);
+    private LeasedKeys _keys = new();
 
     /// <summary>Optional observer of grants, revocations and checkpoints. It is called on the applier thread.</summary>
     public ILeaseObserver? Observer { get; set; }
@@ -32,8 +34,9 @@ public sealed class LeaseStore(long minTtl)
         }
     }
 
-    /// <summary>The numbers of leases and of attached keys. Read without the lock, so only approximate.</summary>
-    internal (int Leases, int Keys) Totals => (_leases.Count, _leaseOfKey.Count);
+    /// <summary>The number of leases and the memory of their keys. Read without the lock, so approximate.</summary>
+    internal (int Leases, long KeyBytes, long CopyBytes, long ListBytes) Totals =>
+        (_leases.Count, _keys.UsedBytes, _keys.CopyBytes, _keys.ListBytes);
 
     /// <summary>Creates a lease. A TTL below the minimum is raised to the minimum.</summary>
     /// <exception cref="EtcdException">LeaseNotFound for id 0, LeaseExist, LeaseTTLTooLarge.</exception>
@@ -83,7 +86,7 @@ public sealed class LeaseStore(long minTtl)
             return [.. _leases.Values];
     }
 
-    /// <summary>Attaches a key to a lease and detaches it from its previous lease.</summary>
+    /// <summary>Attaches a key to a lease. The key must not be modified afterwards.</summary>
     /// <exception cref="EtcdException">LeaseNotFound.</exception>
     public void Attach(long id, ReadOnlyMemory<byte> key)
     {
@@ -91,38 +94,44 @@ public sealed class LeaseStore(long minTtl)
         {
             if (!_leases.TryGetValue(id, out Lease? lease))
                 throw EtcdError.LeaseNotFound.ToException();
-            DetachUnderLock(key);
-            lease.Keys.Add(key);
-            _leaseOfKey[key] = id;
+            _keys.Add(lease, key);
         }
     }
 
-    /// <summary>Detaches a key from its lease, if it has one.</summary>
-    public void Detach(ReadOnlyMemory<byte> key)
+    /// <summary>Detaches a key from a lease, if it is attached.</summary>
+    public void Detach(long id, ReadOnlyMemory<byte> key)
     {
         lock (_gate)
-            DetachUnderLock(key);
-    }
-
-    /// <summary>Returns the ID of the lease that a key is attached to, or 0.</summary>
-    public long LeaseOf(ReadOnlyMemory<byte> key)
-    {
-        lock (_gate)
-            return _leaseOfKey.GetValueOrDefault(key);
+        {
+            if (_leases.TryGetValue(id, out Lease? lease))
+                _keys.Remove(lease, key);
+        }
     }
 
     /// <summary>Returns the keys of a lease in byte order, or an empty array if the lease does not exist.</summary>
     public ReadOnlyMemory<byte>[] KeysOf(long id)
     {
         lock (_gate)
+            return _leases.TryGetValue(id, out Lease? lease) && lease.KeyCount > 0 ? _keys.Of(lease) : [];
+    }
+
+    /// <summary>
+    /// Returns the keys of a lease in any order, copying only a few at a time. The result includes every key that stays
+    /// attached during the enumeration.
+    /// </summary>
+    public IEnumerable<ReadOnlyMemory<byte>> EnumerateKeys(long id)
+    {
+        ReadOnlyMemory<byte> last = default;
+        for (bool hasMore = true; hasMore;)
         {
-            if (!_leases.TryGetValue(id, out Lease? lease))
-                return [];
-            ReadOnlyMemory<byte>[] keys = [.. lease.Keys];
-            Array.Sort(keys, static (a, b) => a.Span.SequenceCompareTo(b.Span));
-            return keys;
+            foreach (ReadOnlyMemory<byte> key in KeysAfter(id, last.Span, out hasMore))
+                yield return last = key;
         }
     }
+
+    /// <summary>Returns the memory of the result of <see cref="KeysOf"/>, plus an amount for each key.</summary>
+    public long ListBytesOf(long id, long extraBytesPerKey) =>
+        TryGet(id, out Lease? lease) ? lease.ListBytes + (lease.KeyCount * extraBytesPerKey) : 0;
 
     /// <summary>Removes a lease whose keys have been deleted.</summary>
     /// <exception cref="EtcdException">LeaseNotFound.</exception>
@@ -132,8 +141,8 @@ public sealed class LeaseStore(long minTtl)
         {
             if (!_leases.Remove(id, out Lease? lease))
                 throw EtcdError.LeaseNotFound.ToException();
-            foreach (ReadOnlyMemory<byte> key in lease.Keys)
-                _leaseOfKey.Remove(key);
+            foreach (ReadOnlyMemory<byte> key in _keys.Of(lease))
+                _keys.Remove(lease, key);
         }
         Observer?.OnRevoked(id);
         Removed?.Invoke(id);
@@ -164,13 +173,9 @@ public sealed class LeaseStore(long minTtl)
         {
             gone = [.. _leases.Keys];
             _leases.Clear();
-            _leaseOfKey.Clear();
+            _keys = other._keys;
             foreach (Lease lease in adopted)
-            {
                 _leases.Add(lease.Id, lease);
-                foreach (ReadOnlyMemory<byte> key in lease.Keys)
-                    _leaseOfKey.Add(key, lease.Id);
-            }
         }
         foreach (long id in gone)
         {
@@ -182,10 +187,19 @@ public sealed class LeaseStore(long minTtl)
             Observer?.OnGranted(lease);
     }
 
-    private void DetachUnderLock(ReadOnlyMemory<byte> key)
+    // The last batch also has the long keys, which need no copies.
+    private ReadOnlyMemory<byte>[] KeysAfter(long id, ReadOnlySpan<byte> after, out bool hasMore)
     {
-        if (_leaseOfKey.Remove(key, out long old) && _leases.TryGetValue(old, out Lease? lease))
-            lease.Keys.Remove(key);
+        lock (_gate)
+        {
+            hasMore = false;
+            if (!_leases.TryGetValue(id, out Lease? lease))
+                return [];
+            var keys = new ReadOnlyMemory<byte>[Math.Min(lease.KeyCount, KeysPerBatch)];
+            int count = _keys.CopyShortKeys(lease, after, keys);
+            hasMore = count == KeysPerBatch;
+            return hasMore || count == lease.KeyCount ? keys : [.. keys.AsSpan(0, count), .. lease.LongKeys ?? []];
+        }
     }
 }
 

@@ -1,3 +1,5 @@
+using EtcdNet.StateMachine.Mvcc.Index;
+
 namespace EtcdNet.StateMachine.Mvcc;
 
 /// <summary>
@@ -5,7 +7,7 @@ namespace EtcdNet.StateMachine.Mvcc;
 /// thread between batches of entries. This does not affect readers, for whom the compaction took effect when its entry
 /// was applied.
 /// <para>
-/// A pass visits each key in the prune queue once and prunes it up to a target: the compact revision at the start of
+/// A pass visits each key with old versions once and prunes it up to a target: the compact revision at the start of
 /// the pass. The next pass handles all compactions that were applied in the meantime. An unfinished pass starts over
 /// after a restart.
 /// </para>
@@ -15,10 +17,7 @@ public sealed class Compactor
     private readonly MvccStore _store;
     private readonly IBackend _backend;
     private long _target;
-    private int _keysLeft;
-    private KeyHistory? _current;
-    private int _currentDead;
-    private int _currentReleased;
+    private KeyIndex.PrunePass? _pass;
     private long _passCount;
     private ulong _passCrcSum;
     private ulong _passPutCrcSum;
@@ -69,7 +68,7 @@ public sealed class Compactor
     /// <summary>Resets the compactor for a new state, abandoning any pass in progress.</summary>
     internal void Reset(long finishedRevision)
     {
-        (_current, _keysLeft) = (null, 0);
+        _pass = null;
         FinishedRevision = finishedRevision;
     }
 
@@ -87,16 +86,9 @@ public sealed class Compactor
         Invariant.Check(_store.IsPublished);
         if (!IsRunning && !TryStart())
             return false;
-        bool removed = false;
-        while (budget > 0 && (_current is not null || TakeNext()))
-        {
-            budget -= 1 + Release(_current!, budget);
-            if (_currentReleased == _currentDead)
-                removed |= FinishCurrent(_current!);
-        }
-        if (removed)
-            _store.Changed();
-        if (_keysLeft == 0 && _current is null)
+        bool hasMore = _pass!.Step(budget);
+        _store.Index.Publish();
+        if (!hasMore)
             Finish();
         return HasWork;
     }
@@ -108,9 +100,7 @@ public sealed class Compactor
         _store.IsPruning = true;
         _target = _store.CompactRevision;
         _store.PrunedTo = _target;
-        // The pass visits only the keys that are queued now. Keys that are queued later have changed only after the
-        // target revision, so the pass has nothing to prune in them.
-        _keysLeft = _store.PruneQueue.Count;
+        _pass = new KeyIndex.PrunePass(_store.Index, _target, Release);
         _passCount = 0;
         _passCrcSum = 0;
         _passPutCrcSum = 0;
@@ -118,57 +108,20 @@ public sealed class Compactor
         return true;
     }
 
-    private bool TakeNext()
+    private void Release(in KeyVersion version)
     {
-        if (_keysLeft == 0)
-            return false;
-        _keysLeft--;
-        _current = _store.PruneQueue.Dequeue();
-        _current.IsQueued = false;
-        _currentDead = _current.PrunableAt(_target);
-        _currentReleased = 0;
-        return true;
-    }
-
-    /// <summary>
-    /// Releases dead records of a key. Writes between steps are safe, because they only append to the history.
-    /// </summary>
-    private int Release(KeyHistory item, int recordsMax)
-    {
-        int count = Math.Min(_currentDead - _currentReleased, recordsMax);
         long bytesBefore = _backend.SizeInUseInBytes;
-        for (int i = 0; i < count; i++)
-        {
-            KeyVersion version = item.At(_currentReleased + i);
-            uint crc = _backend.Release(version.Revision);
-            _passCrcSum += crc;
-            _passPutCrcSum += version.IsTombstone ? 0 : crc;
-        }
+        _backend.Release(version.Location);
         _passBytes += bytesBefore - _backend.SizeInUseInBytes;
-        _currentReleased += count;
-        _passCount += count;
-        ReleasedTotal += count;
-        return count;
-    }
-
-    private bool FinishCurrent(KeyHistory item)
-    {
-        _current = null;
-        if (_currentDead == item.Count)
-        {
-            _store.Index.Remove(item.Key);
-            item.Remove();
-            return true;
-        }
-        if (_currentDead > 0)
-            item.Drop(_currentDead);
-        _store.QueueForPruning(item);
-        return false;
+        _passCrcSum += version.Crc;
+        _passPutCrcSum += version.IsTombstone ? 0 : version.Crc;
+        _passCount++;
+        ReleasedTotal++;
     }
 
     private void Finish()
     {
-        _store.IsPruning = false;
+        (_store.IsPruning, _pass) = (false, null);
         _store.RecordCount -= _passCount;
         _store.RecordCrcSum -= _passCrcSum;
         _store.PutCrcSum -= _passPutCrcSum;

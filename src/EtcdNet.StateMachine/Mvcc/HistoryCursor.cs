@@ -1,28 +1,28 @@
 using EtcdNet.Protocol.Mvccpb;
 using EtcdNet.StateMachine.Mvcc.Index;
+using EtcdNet.StateMachine.Slabs;
+using Google.Protobuf;
 
 namespace EtcdNet.StateMachine.Mvcc;
 
 /// <summary>
-/// Iterates over the events of a key range in revision order. To bound memory use, it collects at most
-/// <paramref name="windowSize"/> changes from the index at a time, oldest first.
+/// Iterates over the events of a key range in revision order. It collects a window of the oldest unread changes from
+/// the index at a time, in about <paramref name="bytesMax"/> bytes.
 /// </summary>
-internal sealed class HistoryCursor(
-    MvccStore store, RecordReader records, KeyRange range, long from, long to, int windowSize) : IHistoryCursor
+internal sealed class HistoryCursor(MvccStore store, KeyRange range, long from, long to, long bytesMax) : IHistoryCursor
 {
-    private const int ChangeBytes = 72;
+    // An entry in a list that has just grown, and the header of the key's array.
+    private const int ChangeBytes = 56;
+    private const int ChangesMin = 32;
 
     private List<Change> _window = [];
     private int _next;
     private Revision _afterWindow = new(from, 0);
 
     /// <inheritdoc/>
-    public long Bytes => (long)_window.Capacity * ChangeBytes;
+    public long Bytes { get; private set; }
 
-    private long NextMain => _next < _window.Count ? _window[_next].Version.Main : _afterWindow.Main;
-
-    /// <summary>Returns the window size for a memory limit. A scan collects up to two windows.</summary>
-    public static int WindowOf(long bytes) => (int)Math.Clamp(bytes / (2 * ChangeBytes), 16, 1 << 20);
+    private long NextMain => _next < _window.Count ? _window[_next].Revision.Main : _afterWindow.Main;
 
     /// <inheritdoc/>
     public long ReadNext(List<StoreEvent> events, int maxEvents, bool canSplit = false)
@@ -55,68 +55,60 @@ internal sealed class HistoryCursor(
     }
 
     /// <inheritdoc/>
-    public void Dispose() => _window = [];
+    public void Dispose() => (_window, Bytes) = ([], 0);
+
+    // The index shares the arrays of long keys.
+    private static int BytesOf(byte[] key) => ChangeBytes + (key.Length > Page.KeyBytesMax ? 0 : key.Length);
 
     private StoreEvent Read(in Change change)
     {
-        KeyVersion version = change.Version;
-        if (version.IsTombstone)
-        {
-            var gone = new KeyValue { Key = Google.Protobuf.UnsafeByteOperations.UnsafeWrap(change.Item.Key), ModRevision = version.Main };
-            return new StoreEvent(version.Revision, Event.Types.EventType.Delete, gone, change.Previous);
-        }
-        return new StoreEvent(version.Revision, Event.Types.EventType.Put, records.Read(change.Item, version), change.Previous);
+        if (!store.View.Index.TryGetChange(change.Key, change.Revision, out KeyVersion version, out var previous))
+            throw new RecordMissingException(change.Revision);
+        // A compaction may have removed only the previous version.
+        store.ThrowIfCompacted(version.Main);
+        ByteString key = UnsafeByteOperations.UnsafeWrap(change.Key);
+        KeyValue pair = store.Records.Read(key, version, withValue: !version.IsTombstone);
+        Event.Types.EventType type = version.IsTombstone ? Event.Types.EventType.Delete : Event.Types.EventType.Put;
+        return new StoreEvent(version.Revision, type, pair, previous);
     }
 
     /// <summary>Scans the index for the oldest unread changes and buffers them.</summary>
     private void FillWindow()
     {
         _window.Clear();
-        var collector = new Collector(_window, _afterWindow, to, windowSize);
-        IndexReader.Visit(store.View.Root, range, ref collector);
-        collector.Cut();
+        Bytes = 0;
+        var end = new Revision(to + 1, 0);
+        foreach (KeyHistory item in store.View.Index.Keys(range))
+        {
+            bool isOnly = item.TryGetOnly(out KeyVersion newest);
+            if (newest.Revision >= _afterWindow && (!isOnly || newest.Revision < end))
+                AddChanges(item, ref end);
+        }
+        SortWindow();
         _next = _window.Count; // after a compaction, the window is incomplete and must not be read
         store.ThrowIfCompacted(_afterWindow.Main);
-        (_afterWindow, _next) = (collector.End, 0);
+        (_afterWindow, _next) = (end, 0);
     }
 
-    private readonly record struct Change(KeyHistory Item, KeyVersion Version, Revision? Previous);
-
-    private struct Collector(List<Change> changes, Revision from, long to, int windowSize) : IKeyVisitor
+    private void AddChanges(in KeyHistory item, ref Revision end)
     {
-        /// <summary>The first position that is not collected.</summary>
-        public Revision End { get; private set; } = new(to + 1, 0);
-
-        public bool Visit(KeyHistory item)
+        byte[]? key = null;
+        VersionCursor versions = item.From(_afterWindow);
+        while (versions.TryRead(out KeyVersion version) && version.Revision < end)
         {
-            KeyHistory.VersionList versions = item.Versions;
-            int last = versions.LastAtOrBefore(Math.Min(to, End.Main));
-            if (last < 0 || versions[last].Revision < from)
-                return true;
-            for (int i = versions.LastAtOrBefore(from.Main - 1) + 1; i <= last; i++)
-            {
-                KeyVersion version = versions[i];
-                if (version.Revision >= End)
-                    break;
-                if (version.IsDropped || version.Revision < from)
-                    continue;
-                if (changes.Count == changes.Capacity)
-                    changes.Capacity = Math.Min(2 * windowSize, (2 * changes.Count) + 4);
-                changes.Add(new Change(item, version, versions.PairBefore(i)));
-                if (changes.Count == 2 * windowSize)
-                    Cut();
-            }
-            return true;
-        }
-
-        /// <summary>Sorts the changes and drops the newest ones that do not fit in the window.</summary>
-        public void Cut()
-        {
-            changes.Sort(static (left, right) => left.Version.Revision.CompareTo(right.Version.Revision));
-            if (changes.Count <= windowSize)
-                return;
-            End = changes[windowSize].Version.Revision;
-            changes.RemoveRange(windowSize, changes.Count - windowSize);
+            if (_window.Count == _window.Capacity)
+                _window.Capacity = 4 + _window.Count + (_window.Count / 3);
+            _window.Add(new Change(key ??= item.KeyToArray(), version.Revision));
+            if ((Bytes += BytesOf(key)) < bytesMax || _window.Count < ChangesMin)
+                continue;
+            // Leave the newer half to a later window.
+            SortWindow();
+            for (int kept = _window.Count / 2; _window.Count > kept; _window.RemoveAt(_window.Count - 1))
+                (end, Bytes) = (_window[^1].Revision, Bytes - BytesOf(_window[^1].Key));
         }
     }
+
+    private void SortWindow() => _window.Sort(static (left, right) => left.Revision.CompareTo(right.Revision));
+
+    private readonly record struct Change(byte[] Key, Revision Revision);
 }

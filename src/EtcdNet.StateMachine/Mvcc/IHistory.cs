@@ -25,9 +25,9 @@ public interface IHistory
         ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> rangeEnd, long from, long to, long bytesMax = 8 << 20);
 
     /// <summary>
-    /// Reads the key-value pair stored at a revision, for prev_kv. Returns null if it has been compacted.
+    /// Reads an earlier key-value pair of a key, for prev_kv. Returns null if it has been compacted.
     /// </summary>
-    KeyValue? Read(Revision revision);
+    KeyValue? Read(ReadOnlySpan<byte> key, in RecordLocation record);
 }
 
 /// <summary>Iterates over past events. Not thread-safe.</summary>

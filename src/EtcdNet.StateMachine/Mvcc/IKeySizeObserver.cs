@@ -4,10 +4,10 @@ namespace EtcdNet.StateMachine.Mvcc;
 internal interface IKeySizeObserver
 {
     /// <summary>Reports a put or a deletion after it was added to the index.</summary>
-    /// <param name="item">The key.</param>
-    /// <param name="before">The previous version; a tombstone if the key did not exist.</param>
+    /// <param name="key">The key.</param>
+    /// <param name="before">The size of the previous record; 0 if the key did not exist.</param>
     /// <param name="size">The size of the new record; 0 for a deletion.</param>
-    void OnChanged(KeyHistory item, in KeyVersion before, int size);
+    void OnChanged(ReadOnlySpan<byte> key, int before, int size);
 
     /// <summary>Reports that a snapshot has replaced all keys.</summary>
     void OnReplaced();

@@ -39,10 +39,11 @@ public interface IWatchSink
 /// <param name="Type">Put or delete.</param>
 /// <param name="KeyValue">The key-value pair after the change. For a delete, only key and mod_revision are set.</param>
 /// <param name="Previous">
-/// The revision of the key's value as of the previous main revision; null if the key did not exist then, or if this put
+/// The record of the key's value as of the previous main revision; null if the key did not exist then, or if this put
 /// created it.
 /// </param>
-public sealed record StoreEvent(Revision Revision, Event.Types.EventType Type, KeyValue KeyValue, Revision? Previous)
+public sealed record StoreEvent(
+    Revision Revision, Event.Types.EventType Type, KeyValue KeyValue, RecordLocation? Previous)
 {
     /// <summary>The approximate memory of the event and of one serialized copy, in bytes.</summary>
     public long Footprint => (2L * (KeyValue.Key.Length + KeyValue.Value.Length)) + 352;

@@ -35,8 +35,8 @@ public readonly struct KeyRange
             ? Start.Span.SequenceEqual(key)
             : Start.Span.SequenceCompareTo(key) <= 0 && (IsOpen || key.SequenceCompareTo(End.Span) < 0);
 
-    /// <summary>Returns the remainder of a multi-key range, starting at one of its keys.</summary>
-    internal KeyRange From(ReadOnlyMemory<byte> key) => new(key, End, IsSingle, IsOpen);
+    /// <summary>Returns the remainder of a multi-key range after one of its keys.</summary>
+    internal KeyRange After(ReadOnlySpan<byte> key) => new((byte[])[.. key, 0], End, IsSingle, IsOpen);
 
     /// <summary>Creates a range from the key and range_end fields of a request.</summary>
     public static KeyRange Of(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> rangeEnd)

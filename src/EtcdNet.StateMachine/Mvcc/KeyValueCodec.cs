@@ -90,11 +90,12 @@ internal static class KeyValueCodec
                 return false;
             at += 1 + value.Position;
         }
-        return version.HasLease ? IsLease(new FieldReader(record[at..])) : at == record.Length;
+        return version.HasLease ? IsLease(new FieldReader(record[at..]), version.Lease) : at == record.Length;
     }
 
-    private static bool IsLease(FieldReader rest) =>
-        rest.TryReadTag(out uint tag) && tag == KeyValue.LeaseFieldNumber << 3 && rest.TryReadVarint(out ulong lease) && lease != 0 && rest.AtEnd;
+    private static bool IsLease(FieldReader rest, long expected) =>
+        rest.TryReadTag(out uint tag) && tag == KeyValue.LeaseFieldNumber << 3 && rest.TryReadVarint(out ulong lease)
+        && (long)lease == expected && rest.AtEnd;
 
     /// <summary>
     /// Returns the position after the expected tag and varint, or −1 if they do not match or <c>at</c> is −1.

@@ -1,6 +1,5 @@
 using System.Buffers.Binary;
 using EtcdNet.StateMachine.Errors;
-using EtcdNet.StateMachine.Mvcc.Index;
 
 namespace EtcdNet.StateMachine.Mvcc;
 
@@ -17,9 +16,11 @@ public readonly record struct KvHashResult(uint Hash, long Revision, long Compac
 /// revision is included only if it is the newest record of a key that exists at the hashed revision. The hash is
 /// therefore independent of the progress of physical compaction.
 /// </summary>
-internal sealed class KvHash(MvccStore store, RecordReader records)
+internal sealed class KvHash(MvccStore store) : IHistoryVisitor
 {
-    /// <summary>Hashes the key space up to a revision, or up to the newest revision for 0. Thread-safe.</summary>
+    private uint _crc;
+
+    /// <summary>Hashes the key space up to a revision, or up to the newest revision for 0.</summary>
     /// <exception cref="EtcdException">Compacted, FutureRev.</exception>
     /// <exception cref="OperationCanceledException">Cancelled.</exception>
     public KvHashResult Hash(long revision, CancellationToken cancellation)
@@ -43,7 +44,7 @@ internal sealed class KvHash(MvccStore store, RecordReader records)
     {
         try
         {
-            return Sum(CollectRows(view, revision), cancellation);
+            return Sum(view, revision, cancellation);
         }
         catch (RecordMissingException missing)
         {
@@ -54,10 +55,9 @@ internal sealed class KvHash(MvccStore store, RecordReader records)
     /// <summary>Computes the hash. Returns false if a concurrent compaction has invalidated the result.</summary>
     private bool TryHash(ReadView view, long revision, CancellationToken cancellation, out uint hash)
     {
-        List<Row> rows = CollectRows(view, revision);
         try
         {
-            hash = Sum(rows, cancellation);
+            hash = Sum(view, revision, cancellation);
         }
         catch (RecordMissingException missing)
         {
@@ -68,65 +68,27 @@ internal sealed class KvHash(MvccStore store, RecordReader records)
         return store.View.CompactRevision == view.CompactRevision;
     }
 
-    private uint Sum(List<Row> rows, CancellationToken cancellation)
+    private uint Sum(ReadView view, long revision, CancellationToken cancellation)
     {
-        uint crc = Crc32C.Update(~0u, "key"u8);
-        Span<byte> rowKey = stackalloc byte[18];
-        rowKey[8] = (byte)'_';
-        rowKey[17] = (byte)'t';
+        var records = new RecordScan(store, view, revision)
+        {
+            SkipsOldTombstones = true,
+            // If no key exists at the hashed revision, etcd does not filter the records up to the compact revision.
+            SkipsOldOutdatedRecords = view.Index.Count(KeyRange.All, revision) > 0,
+        };
+        _crc = Crc32C.Update(~0u, "key"u8);
         using var buffer = new RecordBuffer();
-        foreach (Row row in rows)
-        {
+        while (records.TryReadBatch(this, buffer))
             cancellation.ThrowIfCancellationRequested();
-            BinaryPrimitives.WriteInt64BigEndian(rowKey, row.Revision.Main);
-            BinaryPrimitives.WriteInt64BigEndian(rowKey[9..], row.Revision.Sub);
-            crc = Crc32C.Update(crc, row.IsTombstone ? rowKey : rowKey[..17]);
-            buffer.Clear();
-            records.ReadBytes(row.Revision, row.IsTombstone, buffer);
-            crc = Crc32C.Update(crc, buffer.WrittenSpan);
-        }
-        return ~crc;
+        return ~_crc;
     }
 
-    private static List<Row> CollectRows(ReadView view, long revision)
+    void IHistoryVisitor.Add(Revision revision, bool isTombstone, ReadOnlySpan<byte> keyValue)
     {
-        var collector = new Collector(revision, view.CompactRevision);
-        IndexReader.Visit(view.Root, KeyRange.All, ref collector);
-        List<Row> rows = collector.Rows;
-        // At or below the compact revision, etcd hashes only the newest record of each key that exists at the hashed
-        // revision. If no key exists at that revision, etcd skips this filter and hashes the other records too.
-        if (collector.AnyKept)
-            rows.RemoveAll(row => row.OnlyIfNothingKept);
-        rows.Sort(static (left, right) => left.Revision.CompareTo(right.Revision));
-        return rows;
-    }
-
-    private readonly record struct Row(Revision Revision, bool IsTombstone, bool OnlyIfNothingKept);
-
-    private struct Collector(long revision, long compactRevision) : IKeyVisitor
-    {
-        public List<Row> Rows { get; } = [];
-
-        public bool AnyKept { get; private set; }
-
-        public bool Visit(KeyHistory item)
-        {
-            KeyHistory.VersionList versions = item.Versions;
-            int newest = versions.LastAtOrBefore(revision);
-            if (newest < 0)
-                return true;
-            bool lives = !versions[newest].IsTombstone;
-            AnyKept |= lives;
-            // Skip compacted versions, even if they have not been physically removed yet.
-            for (int i = KeyHistory.PrunableAt(versions, compactRevision); i <= newest; i++)
-            {
-                KeyVersion version = versions[i];
-                bool isOld = version.Main <= compactRevision;
-                if (isOld && version.IsTombstone && version.Main == compactRevision)
-                    continue;
-                Rows.Add(new Row(version.Revision, version.IsTombstone, isOld && !(lives && i == newest)));
-            }
-            return true;
-        }
+        Span<byte> rowKey = stackalloc byte[18];
+        BinaryPrimitives.WriteInt64BigEndian(rowKey, revision.Main);
+        BinaryPrimitives.WriteInt64BigEndian(rowKey[9..], revision.Sub);
+        (rowKey[8], rowKey[17]) = ((byte)'_', (byte)'t');
+        _crc = Crc32C.Update(Crc32C.Update(_crc, isTombstone ? rowKey : rowKey[..17]), keyValue);
     }
 }

@@ -6,10 +6,16 @@ namespace EtcdNet.StateMachine.Mvcc;
 public sealed partial class MvccStore
 {
     private int _adoptions;
-    private IndexNode? _keySource;
+    private IndexReader? _keySource;
 
-    /// <summary>Makes the next load share equal keys with the store that it will replace, to save memory.</summary>
-    public void ShareKeysWith(MvccStore current) => _keySource = current.View.Root;
+    /// <summary>Makes the next load share long keys with the store that it will replace, to save memory.</summary>
+    public void ShareKeysWith(MvccStore current) => _keySource = current.View.Index;
+
+    /// <summary>
+    /// Captures the index for a faster restart. Returns null while a compaction is removing versions, which a restart
+    /// would need again. Call it on the applier thread, outside a batch.
+    /// </summary>
+    public IndexImage? CaptureIndex() => IsPruning ? null : Index.CaptureImage();
 
     /// <summary>Returns etcd's HashKV value at a revision, or at the current revision for 0. Thread-safe.</summary>
     /// <exception cref="Errors.EtcdException">Compacted, FutureRev.</exception>
@@ -17,7 +23,7 @@ public sealed partial class MvccStore
     public KvHashResult Hash(long revision, CancellationToken cancellation = default) =>
         revision > 0 && Hashes.Find(revision) is { } kept
             ? kept with { CurrentRevision = CurrentRevision }
-            : new KvHash(this, _records).Hash(revision, cancellation);
+            : new KvHash(this).Hash(revision, cancellation);
 
     /// <summary>
     /// The HashKV values at recent compact revisions. They are stored because compaction removes the records that they
@@ -34,7 +40,8 @@ public sealed partial class MvccStore
     /// </summary>
     internal void KeepHash(ReadView view, int adoptions, long revision, long compactRevision, CancellationToken cancellation)
     {
-        if (Hash(new ReadView(view.Root, view.CurrentRevision, compactRevision), adoptions, revision, cancellation) is { } hash)
+        var before = new ReadView(view.Index, view.CurrentRevision, compactRevision, view.LiveKeys);
+        if (Hash(before, adoptions, revision, cancellation) is { } hash)
             Hashes.Add(new KvHashResult(hash, revision, compactRevision, view.CurrentRevision));
     }
 
@@ -46,7 +53,7 @@ public sealed partial class MvccStore
         Invariant.Check(view.CurrentRevision >= revision);
         try
         {
-            uint hash = new KvHash(this, _records).Hash(view, revision, cancellation);
+            uint hash = new KvHash(this).Hash(view, revision, cancellation);
             return Adoptions == adoptions ? hash : null;
         }
         catch (BackendCorruptedException) when (Adoptions != adoptions)
@@ -59,8 +66,7 @@ public sealed partial class MvccStore
     /// <summary>Builds the index from a checkpoint's records, and verifies their count and checksum sum.</summary>
     internal void Load(StateImage image, long compactRevision, IRecordSource source)
     {
-        IndexBuilder builder = BuildIndex(
-            image, source, new IndexBuilder(image.Revision, image.FinishedCompactRevision));
+        var builder = new IndexBuilder(image, source, Leases, imported: null, _keySource);
         if (builder.RecordCount != image.RecordCount || builder.RecordCrcSum != image.RecordCrcSum)
         {
             throw new StateCorruptedException(
@@ -76,26 +82,14 @@ public sealed partial class MvccStore
     /// </summary>
     internal void Import(StateImage image, long compactRevision, IRecordSource source)
     {
-        if (image.Revision > PackedVersion.MaxRevision)
-            throw new StateCorruptedException($"revision {image.Revision} exceeds {PackedVersion.MaxRevision}");
-        var dead = new List<Revision>();
-        IndexBuilder builder = BuildIndex(
-            image, source, new IndexBuilder(image.Revision, image.FinishedCompactRevision) { Dead = dead });
-        foreach (Revision revision in dead)
-            _backend.Release(revision);
-        Settle(image, compactRevision, builder);
-    }
-
-    private IndexBuilder BuildIndex(StateImage image, IRecordSource source, IndexBuilder builder)
-    {
-        (builder.KeySource, _keySource) = (_keySource, null);
-        source.Scan(builder.Add);
-        builder.Build(this);
-        return builder;
+        if (image.Revision > KeyVersion.MaxRevision)
+            throw new StateCorruptedException($"revision {image.Revision} exceeds {KeyVersion.MaxRevision}");
+        Settle(image, compactRevision, new IndexBuilder(image, source, Leases, imported: _backend, _keySource));
     }
 
     private void Settle(StateImage image, long compactRevision, IndexBuilder builder)
     {
+        (Index, _keySource) = (builder.Index, null);
         RecordCount = builder.RecordCount;
         RecordCrcSum = builder.RecordCrcSum;
         PutCrcSum = builder.PutCrcSum;
@@ -110,12 +104,9 @@ public sealed partial class MvccStore
     /// </summary>
     internal void Adopt(MvccStore other)
     {
-        PruneQueue.Clear();
-        foreach (KeyHistory item in other.PruneQueue)
-            PruneQueue.Enqueue(item);
         IsPruning = false;
-        Index.Load(other.Index.Root, other.Index.KeyCount, other.Index.KeyBytes);
-        VersionTable = other.VersionTable;
+        other.Index.Generation = Index.Generation + 1;
+        Index = other.Index;
         (RecordCount, RecordCrcSum, PutCrcSum) = (other.RecordCount, other.RecordCrcSum, other.PutCrcSum);
         (WorkingRevision, WorkingCompactRevision, PrunedTo) = (other.WorkingRevision, other.WorkingCompactRevision, other.PrunedTo);
         _scheduled.Clear();

@@ -1,29 +1,35 @@
-using EtcdNet.Protocol.Mvccpb;
-using EtcdNet.Protocol.Wire;
-using Google.Protobuf;
-
 namespace EtcdNet.StateMachine.Mvcc;
 
-/// <summary>Provides the liveness check for the backend's garbage collection.</summary>
-public sealed partial class MvccStore
+/// <summary>Maintains the index during the backend's garbage collection.</summary>
+public sealed partial class MvccStore : IRecordOwner
 {
     /// <summary>
     /// Returns true if the index refers to a record, so that the backend must keep it. Call it on the applier thread,
     /// between batches of entries and while the compactor is not running. A running compactor has removed records from
     /// the index that a checkpoint still counts as live.
     /// </summary>
-    public bool IsReferenced(Revision revision, ReadOnlySpan<byte> keyValue)
+    public bool IsLive(Revision revision, ReadOnlySpan<byte> keyValue)
     {
         Invariant.Check(!IsPruning);
-        return Contains(KeyOf(keyValue), revision);
+        return Index.WorkingReader.TryGetExact(KeyOf(keyValue), revision, out _);
     }
 
-    /// <summary>Returns the key of a record. <see cref="KeyValueCodec"/> always writes it as the first field.</summary>
+    /// <inheritdoc/>
+    public void Move(Revision revision, ReadOnlySpan<byte> keyValue, long address)
+    {
+        ReadOnlySpan<byte> key = KeyOf(keyValue);
+        KeyVersion version = Index.Newest(key);
+        Invariant.Check(version.Revision == revision || Index.WorkingReader.TryGetExact(key, revision, out version));
+        Index.Set(key, version with { Address = address });
+    }
+
+    /// <inheritdoc/>
+    public void PublishMoves() => Index.Publish();
+
+    // The key is empty for the empty record of "snapshot restore --bump-revision".
     private static ReadOnlySpan<byte> KeyOf(ReadOnlySpan<byte> keyValue)
     {
-        var reader = new FieldReader(keyValue);
-        Invariant.Check(reader.TryReadTag(out uint tag) && tag == WireFormat.MakeTag(KeyValue.KeyFieldNumber, WireFormat.WireType.LengthDelimited));
-        Invariant.Check(reader.TryReadBytes(out ReadOnlySpan<byte> key));
-        return key;
+        Invariant.Check(KeyValueCodec.TryDecode(keyValue, out RecordFields fields));
+        return fields.Key;
     }
 }

@@ -10,12 +10,11 @@ public sealed partial class MvccStore
         ReadView view = View;
         Invariant.Check(to <= view.CurrentRevision);
         ThrowIfCompacted(from);
-        int windowSize = HistoryCursor.WindowOf(bytesMax);
-        return new HistoryCursor(this, _records, KeyRange.Of(key, rangeEnd), from, to, windowSize);
+        return new HistoryCursor(this, KeyRange.Of(key, rangeEnd), from, to, bytesMax);
     }
 
     /// <summary>
     /// Pins the history for reading all records in revision order. Call it on the applier thread, outside a batch.
     /// </summary>
-    internal PinnedHistory PinHistory() => new(this, _records);
+    internal PinnedHistory PinHistory() => new(this);
 }

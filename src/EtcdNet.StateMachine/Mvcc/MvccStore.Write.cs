@@ -1,5 +1,4 @@
 using EtcdNet.StateMachine.Errors;
-using EtcdNet.StateMachine.Mvcc.Index;
 
 namespace EtcdNet.StateMachine.Mvcc;
 
@@ -35,12 +34,6 @@ public sealed partial class MvccStore
     /// <summary>The latest compact revision, even if it is not yet published; −1 if there is none.</summary>
     internal long WorkingCompactRevision { get; private set; } = -1;
 
-    /// <summary>The table that holds the version arrays of new keys.</summary>
-    internal VersionTable VersionTable { get; private set; } = new();
-
-    /// <summary>The keys that may have versions to prune.</summary>
-    internal Queue<KeyHistory> PruneQueue { get; } = new();
-
     /// <summary>The target revision of the most recently started compactor pass, or −1.</summary>
     internal long PrunedTo { get; set; } = -1;
 
@@ -68,7 +61,10 @@ public sealed partial class MvccStore
     }
 
     /// <summary>Returns the writer's view, which includes unpublished changes.</summary>
-    internal ReadView WorkingView() => new(Index.Root, WorkingRevision, WorkingCompactRevision);
+    internal ReadView WorkingView() => WorkingView(WorkingRevision);
+
+    internal ReadView WorkingView(long revision) =>
+        new(Index.WorkingReader, revision, WorkingCompactRevision, Index.LiveKeys);
 
     /// <summary>Defers publishing until <see cref="EndBatch"/>, so that readers see the batch atomically.</summary>
     internal void BeginBatch()
@@ -151,14 +147,8 @@ public sealed partial class MvccStore
             Publish();
     }
 
-    /// <summary>Queues a key for the compactor if it may have versions to prune.</summary>
-    internal void QueueForPruning(KeyHistory item)
-    {
-        if (item.IsQueued || !item.IsPrunable)
-            return;
-        item.IsQueued = true;
-        PruneQueue.Enqueue(item);
-    }
+    /// <summary>Works toward returning unneeded index memory to the heap. Returns true if more work remains.</summary>
+    public bool ShrinkIndex() => !IsPruning && Index.Shrink();
 
     /// <summary>True if all applied entries are visible to readers.</summary>
     internal bool IsPublished => !_inBatch && !_dirty;
@@ -167,8 +157,10 @@ public sealed partial class MvccStore
     {
         if (_dirty)
         {
-            Volatile.Write(ref _view, WorkingView());
-            Index.Seal();
+            // The index comes first, so that it is never older than a reader's view.
+            Index.Publish();
+            var view = new ReadView(Index.Reader, WorkingRevision, WorkingCompactRevision, Index.LiveKeys);
+            Volatile.Write(ref _view, view);
             _dirty = false;
         }
         if (_pendingEvents.Count > 0)

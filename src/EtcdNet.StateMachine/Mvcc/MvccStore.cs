@@ -34,10 +34,10 @@ public sealed partial class MvccStore : IHistory
     {
         _backend = backend;
         Leases = leases;
-        _records = new RecordReader(backend);
+        _records = new RecordReader(backend, this);
         _ranges = new RangeReader(_records);
-        _view = new ReadView(Index.Root, 1, -1);
-        Index.Seal();
+        Index.Publish();
+        _view = new ReadView(Index.Reader, 1, -1, liveKeys: 0);
         _txn = new WriteTxn(this, backend);
     }
 
@@ -56,8 +56,9 @@ public sealed partial class MvccStore : IHistory
     /// <summary>
     /// The counts that determine the store's memory use. Thread-safe, but the counts are not read atomically.
     /// </summary>
-    public StoreFootprint Footprint =>
-        new(Index.KeyCount, LiveKeys, Index.KeyBytes, RecordCount, Leases.Totals.Leases, Leases.Totals.Keys);
+    public StoreFootprint Footprint => new(
+        Index.KeyCount, LiveKeys, RecordCount, Leases.Totals.Leases, Index.UsedBytes + Leases.Totals.KeyBytes,
+        Math.Max(Index.CopyBytes + Leases.Totals.CopyBytes, Leases.Totals.ListBytes));
 
     /// <summary>The number of puts since startup.</summary>
     public long PutTotal { get; internal set; }
@@ -85,7 +86,9 @@ public sealed partial class MvccStore : IHistory
 
     internal LeaseStore Leases { get; }
 
-    internal KeyIndex Index { get; } = new();
+    internal KeyIndex Index { get; private set; } = new();
+
+    internal RecordReader Records => _records;
 
     internal RangeReader Ranges => _ranges;
 
@@ -145,12 +148,9 @@ public sealed partial class MvccStore : IHistory
         return new PinnedRange(this, _records, request);
     }
 
-    /// <summary>Counts the keys in a range at the current revision, using only the index.</summary>
-    public long CountNow(RangeRequest request)
-    {
-        ReadView view = View;
-        return IndexReader.Count(view.Root, KeyRange.Of(request.Key.Memory, request.RangeEnd.Memory), view.CurrentRevision);
-    }
+    /// <summary>Counts the keys in a range in O(log n). It may include part of a transaction in progress.</summary>
+    public long CountNow(RangeRequest request) =>
+        View.Index.Count(KeyRange.Of(request.Key.Memory, request.RangeEnd.Memory), KeyVersion.MaxRevision);
 
     /// <summary>
     /// Returns true if the store's compact revision is now above the view's current revision, so that data which the
@@ -174,22 +174,7 @@ public sealed partial class MvccStore : IHistory
     }
 
     /// <inheritdoc/>
-    public KeyValue? Read(Revision revision) => _records.TryRead(revision);
-
-    /// <summary>
-    /// Returns true if the index refers to the record. Outside a compactor pass, these are exactly the records that a
-    /// checkpoint counts, so a snapshot scan can skip all others. Thread-safe.
-    /// </summary>
-    public bool Contains(ReadOnlySpan<byte> key, Revision revision)
-    {
-        if (IndexReader.Find(View.Root, key) is not { } item)
-            return false;
-        KeyHistory.VersionList versions = item.Versions;
-        int index = versions.LastAtOrBefore(revision.Main);
-        while (index >= 0 && versions[index].Revision > revision)
-            index--;
-        return index >= 0 && versions[index].Revision == revision && !versions[index].IsDropped;
-    }
+    public KeyValue? Read(ReadOnlySpan<byte> key, in RecordLocation record) => _records.TryRead(key, record);
 
     internal ResponseBudget NewBudget() => new(ResponseBytesMax);
 

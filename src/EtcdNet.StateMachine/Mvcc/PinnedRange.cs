@@ -1,5 +1,4 @@
 using System.Buffers;
-using System.Runtime.InteropServices;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.Mvccpb;
 using EtcdNet.Protocol.Wire;
@@ -15,7 +14,6 @@ namespace EtcdNet.StateMachine.Mvcc;
 /// </summary>
 public sealed class PinnedRange : IDisposable
 {
-    private const int PairsPerScan = 256;
     private const int PairsPerRead = 64;
     private const int LargeRecordBytes = 64 << 10;
 
@@ -25,12 +23,10 @@ public sealed class PinnedRange : IDisposable
     private readonly ReadView _view;
     private readonly ReadPins.Pin _pin;
     private readonly long _revision;
-    private readonly List<RangeReader.Found>? _ordered;
-    private readonly List<RangeReader.Found> _scanned;
+    private readonly RangeCursor _keys;
     private readonly RecordBuffer _record = new();
     private int _place;
     private long _read;
-    private ReadOnlyMemory<byte>? _from;
 
     /// <exception cref="Errors.EtcdException">FutureRev, Compacted.</exception>
     internal PinnedRange(MvccStore store, RecordReader records, RangeRequest request)
@@ -44,18 +40,8 @@ public sealed class PinnedRange : IDisposable
             _view = store.View;
             _revision = _view.Resolve(request.Revision);
             _pin.Settle(_revision);
-            KeyRange range = KeyRange.Of(request.Key.Memory, request.RangeEnd.Memory);
-            Count = Index.IndexReader.Count(_view.Root, range, _revision);
-            long left = Count;
-            if (!RangeReader.IsInKeyOrder(request))
-            {
-                _ordered = RangeReader.Order(request, _view.Root, range, _revision);
-                left = _ordered.Count;
-            }
-            Pairs = request.Limit > 0 ? Math.Min(request.Limit, left) : left;
-            More = Pairs < left;
-            _scanned = new List<RangeReader.Found>(_ordered is null ? (int)Math.Min(Pairs, PairsPerScan) : 0);
-            Rewind();
+            Invariant.Check(request.SortTarget != RangeRequest.Types.SortTarget.Value);
+            _keys = new RangeCursor(_view.Index, request, _revision);
         }
         catch
         {
@@ -68,13 +54,13 @@ public sealed class PinnedRange : IDisposable
     public long CurrentRevision => _view.CurrentRevision;
 
     /// <summary>The number of keys in the range, ignoring the limit and filters.</summary>
-    public long Count { get; }
+    public long Count => _keys.Count;
 
     /// <summary>The number of key-value pairs in the response.</summary>
-    public long Pairs { get; }
+    public long Pairs => _keys.Selected;
 
     /// <summary>True if the limit excludes some pairs.</summary>
-    public bool More { get; }
+    public bool More => _keys.Selected < _keys.Matches;
 
     /// <summary>The number of pairs read so far.</summary>
     public long PairsRead => _read;
@@ -102,9 +88,8 @@ public sealed class PinnedRange : IDisposable
     {
         _record.Dispose();
         _read = 0;
-        _place = 0;
-        _scanned.Clear();
-        _from = _request.Key.Memory;
+        _place = _keys.Batch.Count;
+        _keys.Rewind();
     }
 
     /// <summary>
@@ -135,18 +120,16 @@ public sealed class PinnedRange : IDisposable
     }
 
     /// <summary>
-    /// Advances like <see cref="ReadNext"/>, but only returns the encoded size. Most sizes come from the index without
-    /// a read.
+    /// Advances like <see cref="ReadNext"/>, but only returns the encoded size. It reads no record.
     /// </summary>
     /// <exception cref="Errors.EtcdException">Compacted, only after <see cref="Unpin"/>.</exception>
-    /// <exception cref="BackendCorruptedException">A record is damaged or missing.</exception>
     public long MeasureNext(int pairsMax)
     {
         long bytes = 0;
         for (int pairs = 0; pairs < pairsMax && _read < Pairs; pairs++, _read++)
         {
-            RangeReader.Found found = Next();
-            int size = _request.KeysOnly ? PairOf(found).CalculateSize() : SizeOf(found);
+            int index = Next();
+            int size = _request.KeysOnly ? PairOf(index).CalculateSize() : _keys.Batch.Version(index).Size;
             bytes += NestedField.PrefixSize(size) + size;
             LargestPair = Math.Max(LargestPair, size);
         }
@@ -155,25 +138,8 @@ public sealed class PinnedRange : IDisposable
         return bytes;
     }
 
-    private int SizeOf(in RangeReader.Found found)
-    {
-        if (found.Version.Size > 0)
-            return found.Version.Size;
-        ReadRecord(found);
-        return _record.WrittenSpan.Length;
-    }
-
-    private KeyValue PairOf(in RangeReader.Found found)
-    {
-        try
-        {
-            return _records.Read(found.Item, found.Version, withValue: false);
-        }
-        catch (RecordMissingException missing)
-        {
-            throw _store.Explain(missing, _revision);
-        }
-    }
+    private KeyValue PairOf(int index) => _records.Read(
+        UnsafeByteOperations.UnsafeWrap(_keys.Batch.Key(index)), _keys.Batch.Version(index), withValue: false);
 
     /// <summary>
     /// Copies several consecutive small records to the response with one backend call and returns their number. Returns
@@ -183,58 +149,43 @@ public sealed class PinnedRange : IDisposable
     {
         if (_request.KeysOnly)
             return 0;
-        if (_ordered is null && _place == _scanned.Count)
-            ScanIndex();
-        ReadOnlySpan<RangeReader.Found> next = CollectionsMarshal.AsSpan(_ordered ?? _scanned)[_place..];
-        Span<Revision> revisions = stackalloc Revision[PairsPerRead];
-        int count = 0;
-        // Stop at the first large record. Its Size is 0, because the index stores sizes only for small records.
-        for (long size = 0; count < Math.Min(pairsMax, Math.Min(PairsPerRead, next.Length)) && size < bytesEnough && next[count].Version.Size > 0; count++)
-        {
-            revisions[count] = next[count].Version.Revision;
-            size += next[count].Version.Size;
-        }
+        KeyBatch batch = UnreadBatch();
+        Span<RecordLocation> records = stackalloc RecordLocation[PairsPerRead];
+        int count = 0, most = Math.Min(pairsMax, Math.Min(PairsPerRead, batch.Count - _place));
+        for (long size = 0; count < most && size < bytesEnough && !batch.Version(_place + count).IsLarge; count++)
+            size += (records[count] = batch.Version(_place + count).Location).Size;
         if (count < 2)
             return 0;
-        var taker = new RecordCopier(_ordered ?? _scanned, _place, destination);
-        int read = _records.ReadMany(revisions[..count], taker);
+        var taker = new RecordCopier(batch, _place, destination);
+        int read = _records.ReadMany(records[..count], taker);
         _place += read;
         bytes += taker.Bytes;
         return read;
     }
 
-    private RangeReader.Found Next()
+    // Returns the index of the next pair in the batch.
+    private int Next()
     {
-        if (_ordered is not null)
-            return _ordered[_place++];
-        if (_place == _scanned.Count)
-            ScanIndex();
-        return _scanned[_place++];
+        UnreadBatch();
+        return _place++;
     }
 
-    private void ScanIndex()
+    private KeyBatch UnreadBatch()
     {
-        _scanned.Clear();
-        _place = 0;
-        if (_from is { } from)
-            RangeReader.Collect(_view.Root, KeyRange.Of(from, _request.RangeEnd.Memory), _revision, Math.Min(Pairs - _read, PairsPerScan), _scanned);
-        if (_scanned.Count == 0)
-        {
-            if (_pin.IsReleased)
-                _store.ThrowIfCompacted(_revision);
-            throw new InvariantException($"a pinned range of {Pairs} pairs ended after {_read}");
-        }
-        byte[] last = _scanned[^1].Item.Key;
-        byte[] next = new byte[last.Length + 1];
-        last.CopyTo(next, 0);
-        _from = next;
+        if (_place < _keys.Batch.Count)
+            return _keys.Batch;
+        bool moved = _keys.MoveNext();
+        _place = moved ? 0 : _keys.Batch.Count;
+        if (_pin.IsReleased)
+            _store.ThrowIfCompacted(_revision);
+        return moved ? _keys.Batch : throw new InvariantException($"a range of {Pairs} pairs ended after {_read}");
     }
 
-    private int Write(in RangeReader.Found found, IBufferWriter<byte> destination)
+    private int Write(int index, IBufferWriter<byte> destination)
     {
         if (_request.KeysOnly)
         {
-            KeyValue pair = PairOf(found);
+            KeyValue pair = PairOf(index);
             int size = pair.CalculateSize();
             Span<byte> whole = destination.GetSpan(NestedField.PrefixBytesMax + size);
             int prefix = NestedField.WritePrefix(whole, RangeResponse.KvsFieldNumber, size);
@@ -242,7 +193,7 @@ public sealed class PinnedRange : IDisposable
             destination.Advance(prefix + size);
             return prefix + size;
         }
-        ReadRecord(found);
+        ReadRecord(index);
         return _record.WrittenSpan.Length >= LargeRecordBytes && destination is IPooledBufferWriter pooled
             ? Move(pooled)
             : Write(_record.WrittenSpan, destination);
@@ -266,12 +217,11 @@ public sealed class PinnedRange : IDisposable
         return length + record.Length;
     }
 
-    private void ReadRecord(in RangeReader.Found found)
+    private void ReadRecord(int index)
     {
-        _record.Clear();
         try
         {
-            _records.Verify(found.Item, found.Version, _record);
+            _records.Verify(_keys.Batch.Key(index).Span, _keys.Batch.Version(index), _record);
         }
         catch (RecordMissingException missing)
         {
@@ -280,15 +230,13 @@ public sealed class PinnedRange : IDisposable
     }
 
     /// <summary>Copies records directly from the store into the response.</summary>
-    private sealed class RecordCopier(
-        List<RangeReader.Found> found, int place, IBufferWriter<byte> destination) : IRecordVisitor
+    private sealed class RecordCopier(KeyBatch batch, int place, IBufferWriter<byte> destination) : IRecordVisitor
     {
         public long Bytes { get; private set; }
 
         public bool Take(bool isTombstone, ReadOnlySpan<byte> keyValue)
         {
-            ref readonly RangeReader.Found wanted = ref CollectionsMarshal.AsSpan(found)[place];
-            if (!RecordReader.MatchesIndex(wanted.Item, wanted.Version, isTombstone, keyValue))
+            if (!RecordReader.MatchesIndex(batch.Key(place).Span, batch.Version(place), isTombstone, keyValue))
                 return false;
             Bytes += Write(keyValue, destination);
             place++;

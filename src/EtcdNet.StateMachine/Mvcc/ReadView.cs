@@ -8,9 +8,10 @@ namespace EtcdNet.StateMachine.Mvcc;
 /// </summary>
 public sealed class ReadView
 {
-    internal ReadView(IndexNode root, long currentRevision, long compactRevision)
+    internal ReadView(IndexReader index, long currentRevision, long compactRevision, long liveKeys)
     {
-        Root = root;
+        Index = index;
+        LiveKeys = liveKeys;
         CurrentRevision = currentRevision;
         CompactRevision = compactRevision;
     }
@@ -22,9 +23,9 @@ public sealed class ReadView
     public long CompactRevision { get; }
 
     /// <summary>The number of keys at the view's current revision.</summary>
-    public long LiveKeys => Root.Live;
+    public long LiveKeys { get; }
 
-    internal IndexNode Root { get; }
+    internal IndexReader Index { get; }
 
     /// <summary>
     /// Validates a requested revision and returns the revision to read. Zero or less means the current revision.

@@ -4,7 +4,7 @@ using Google.Protobuf;
 namespace EtcdNet.StateMachine.Mvcc;
 
 /// <summary>Reads records and verifies that they match the index. Thread-safe.</summary>
-internal sealed class RecordReader(IBackend backend)
+internal sealed class RecordReader(IBackend backend, MvccStore store)
 {
     // The largest read buffer that is kept for reuse, in bytes. Larger ones return to the pool immediately.
     private const int LargestKeptBuffer = 64 << 10;
@@ -17,70 +17,46 @@ internal sealed class RecordReader(IBackend backend)
     /// The record is missing, for example after a concurrent compaction.
     /// </exception>
     /// <exception cref="BackendCorruptedException">The record does not match the index.</exception>
-    public KeyValue Read(KeyHistory item, in KeyVersion version, bool withValue = true)
+    public KeyValue Read(ByteString key, in KeyVersion version, bool withValue = true)
     {
         var pair = new KeyValue
         {
-            Key = UnsafeByteOperations.UnsafeWrap(item.Key),
+            Key = key,
             CreateRevision = version.Create,
             ModRevision = version.Main,
             Version = version.Version,
+            Lease = version.Lease,
         };
-        if (!withValue && !version.HasLease)
+        if (!withValue)
             return pair;
         RecordBuffer buffer = TakeBuffer();
-        RecordFields fields = ReadFields(item, version, buffer);
-        pair.Lease = fields.Lease;
-        if (withValue)
-            pair.Value = Copy(fields.Value);
+        pair.Value = Copy(ReadFields(key.Span, version, buffer).Value);
         GiveBack(buffer);
         return pair;
     }
 
-    /// <summary>
-    /// Reads the key-value pair at a revision. Returns null if the record is missing or is a tombstone.
-    /// </summary>
-    public KeyValue? TryRead(Revision revision)
+    /// <summary>Reads a put record of a key. Returns null if the record is missing.</summary>
+    public KeyValue? TryRead(ReadOnlySpan<byte> key, in RecordLocation record)
     {
         RecordBuffer buffer = TakeBuffer();
-        try
-        {
-            return backend.TryRead(revision, buffer, out RecordInfo info) && !info.Tombstone ? KeyValue.Parser.ParseFrom(buffer.WrittenSpan) : null;
-        }
-        catch (RecordMissingException)
-        {
-            return null;
-        }
-        finally
-        {
-            GiveBack(buffer);
-        }
-    }
-
-    /// <summary>Returns the stored size of a put record.</summary>
-    /// <exception cref="RecordMissingException">
-    /// The record is missing, for example after a concurrent compaction.
-    /// </exception>
-    public int SizeOf(Revision revision)
-    {
-        RecordBuffer buffer = TakeBuffer();
-        ReadBytes(revision, tombstone: false, buffer);
-        int size = buffer.WrittenSpan.Length;
+        KeyValue? pair = TryReadPut(key, record, buffer) ? KeyValue.Parser.ParseFrom(buffer.WrittenSpan) : null;
         GiveBack(buffer);
-        return size;
+        return pair;
     }
 
-    /// <summary>Appends the stored bytes of a record to a buffer.</summary>
-    public void ReadBytes(Revision revision, bool tombstone, RecordBuffer buffer)
+    /// <summary>Reads the stored bytes of a record into a buffer. Returns false if it is not at the location.</summary>
+    public bool TryReadBytes(in RecordLocation record, bool tombstone, RecordBuffer buffer)
     {
-        if (!backend.TryRead(revision, buffer, out RecordInfo info))
-            throw new RecordMissingException(revision);
-        if (info.Tombstone != tombstone)
-            throw new BackendCorruptedException(revision, "its tombstone flag does not match the index");
+        buffer.Clear();
+        bool found = backend.TryRead(record, buffer, out RecordInfo info);
+        return found && info.Tombstone != tombstone
+            ? throw new BackendCorruptedException(record.Revision, "its tombstone flag does not match the index")
+            : found;
     }
 
-    /// <summary>Reads a serialized KeyValue into an empty buffer, with the same checks as <see cref="Read"/>.</summary>
-    public void Verify(KeyHistory item, in KeyVersion version, RecordBuffer buffer) => ReadFields(item, version, buffer);
+    /// <summary>Reads a serialized KeyValue into a buffer, with the same checks as <see cref="Read"/>.</summary>
+    public void Verify(ReadOnlySpan<byte> key, in KeyVersion version, RecordBuffer buffer) =>
+        ReadFields(key, version, buffer);
 
     /// <summary>
     /// Passes several put records to a visitor, which checks each with <see cref="MatchesIndex"/>. That fast check also
@@ -88,27 +64,40 @@ internal sealed class RecordReader(IBackend backend)
     /// <see cref="Verify"/>, which decodes it fully.
     /// </summary>
     /// <returns>The number of records that the visitor accepted.</returns>
-    public int ReadMany(ReadOnlySpan<Revision> revisions, IRecordVisitor taker) => backend.ReadMany(revisions, taker);
+    public int ReadMany(ReadOnlySpan<RecordLocation> records, IRecordVisitor taker) => backend.ReadMany(records, taker);
 
     /// <summary>Returns true if a stored record is the put that the index refers to.</summary>
     public static bool MatchesIndex(
-        KeyHistory item, in KeyVersion version, bool isTombstone, ReadOnlySpan<byte> record) =>
-        !isTombstone && KeyValueCodec.IsExactly(record, item.Key, version);
+        ReadOnlySpan<byte> key, in KeyVersion version, bool isTombstone, ReadOnlySpan<byte> record) =>
+        !isTombstone && KeyValueCodec.IsExactly(record, key, version);
 
-    private RecordFields ReadFields(KeyHistory item, in KeyVersion version, RecordBuffer buffer)
+    private bool TryReadPut(ReadOnlySpan<byte> key, RecordLocation record, RecordBuffer buffer)
     {
-        ReadBytes(version.Revision, tombstone: false, buffer);
+        while (!TryReadBytes(record, tombstone: false, buffer))
+        {
+            // Collection and snapshots publish a record's new location before the old one becomes unreadable.
+            if (!store.View.Index.TryGetExact(key, record.Revision, out KeyVersion now) || now.Location == record)
+                return false;
+            record = now.Location;
+        }
+        return true;
+    }
+
+    private RecordFields ReadFields(ReadOnlySpan<byte> key, in KeyVersion version, RecordBuffer buffer)
+    {
+        if (!TryReadPut(key, version.Location, buffer))
+            throw new RecordMissingException(version.Revision);
         if (!KeyValueCodec.TryDecode(buffer.WrittenSpan, out RecordFields fields))
             throw new BackendCorruptedException(version.Revision, "it is not a valid KeyValue");
         // Also accept the empty record that etcd's "snapshot restore --bump-revision" writes; see IndexBuilder.
-        bool matches = Matches(item, version, fields) || (item.Key.Length == 0 && buffer.WrittenSpan.IsEmpty);
+        bool matches = Matches(key, version, fields) || (key.Length == 0 && buffer.WrittenSpan.IsEmpty);
         return matches ? fields : throw new BackendCorruptedException(version.Revision, "it does not match the index");
     }
 
-    private static bool Matches(KeyHistory item, in KeyVersion version, in RecordFields fields) =>
+    private static bool Matches(ReadOnlySpan<byte> key, in KeyVersion version, in RecordFields fields) =>
         fields.ModRevision == version.Main && fields.CreateRevision == version.Create
-        && fields.Version == version.Version && (fields.Lease != 0) == version.HasLease
-        && fields.Key.SequenceEqual(item.Key);
+        && fields.Version == version.Version && fields.Lease == version.Lease
+        && fields.Key.SequenceEqual(key);
 
     // Skip zeroing the array, which is a significant cost for megabyte-sized values.
     private static ByteString Copy(ReadOnlySpan<byte> value)

@@ -1,8 +1,8 @@
 using System.Diagnostics.CodeAnalysis;
 using EtcdNet.Protocol.Mvccpb;
 using EtcdNet.StateMachine.Mvcc.Index;
+using EtcdNet.StateMachine.Slabs;
 using Google.Protobuf;
-using Found = EtcdNet.StateMachine.Mvcc.RangeReader.Found;
 
 namespace EtcdNet.StateMachine.Mvcc;
 
@@ -13,7 +13,7 @@ namespace EtcdNet.StateMachine.Mvcc;
 [SuppressMessage("Design", "CA1001", Justification = "The record buffer keeps only a small pooled array.")]
 internal sealed class WriteTxn(MvccStore store, IBackend backend)
 {
-    private const int DeleteBatchKeys = 1024;
+    private const int DeleteBatchKeys = 256;
     private const int KeptRecordBytesMax = 64 << 10;
 
     private readonly RecordBuffer _record = new();
@@ -30,7 +30,7 @@ internal sealed class WriteTxn(MvccStore store, IBackend backend)
     public long Revision => _changes > 0 ? _begin + 1 : _begin;
 
     /// <summary>A view that includes this transaction's changes.</summary>
-    public ReadView View => new(store.Index.Root, Revision, store.WorkingCompactRevision);
+    public ReadView View => store.WorkingView(Revision);
 
     /// <summary>Starts a new transaction. The same object is reused for all transactions.</summary>
     /// <param name="revision">The store's revision before the transaction.</param>
@@ -54,39 +54,22 @@ internal sealed class WriteTxn(MvccStore store, IBackend backend)
     /// <summary>
     /// Returns a key's current key-value pair in this transaction, or null if the key does not exist.
     /// </summary>
-    public KeyValue? Get(ReadOnlySpan<byte> key)
-    {
-        KeyHistory? item = store.Index.Find(key);
-        return item is null || item.Last.IsTombstone ? null : store.Ranges.Read(new Found(item, item.Last));
-    }
+    public KeyValue? Get(ByteString key) =>
+        store.Index.Newest(key.Span) is { IsTombstone: false } newest ? store.Records.Read(key, newest) : null;
 
     /// <summary>Stores a value. The lease must exist or be 0.</summary>
     public void Put(ByteString key, ByteString value, long lease)
     {
-        KeyHistory? item = store.Index.Find(key.Span);
-        KeyVersion last = item?.Last ?? default;
-        bool exists = item is not null && !last.IsTombstone;
-        long main = _begin + 1;
-        var version = new KeyVersion(main, _changes, exists ? last.Create : main, exists ? last.Version + 1 : 1, lease != 0);
-        var fields = new RecordFields
-        {
-            Key = key.Span, CreateRevision = version.Create, ModRevision = main, Version = version.Version, Value = value.Span, Lease = lease,
-        };
-        version = version with { Size = WriteRecord(version, fields) };
-        bool isNew = item is null;
-        item = Append(item, key, version, exists);
-        store.SizeObserver?.OnChanged(item, last, version.Size);
+        KeyVersion last = store.Index.Newest(key.Span);
+        var fields = new RecordFields { Key = key.Span, Value = value.Span, Lease = lease, ModRevision = _begin + 1 };
+        (fields.CreateRevision, fields.Version) = (last.IsTombstone ? _begin + 1 : last.Create, last.Version + 1);
+        KeyVersion version = Write(fields, last);
+        if (last.HasLease && last.Lease != lease)
+            store.Leases.Detach(last.Lease, key.Memory);
         if (lease != 0)
-            store.Leases.Attach(lease, item.Key);
-        else if (exists && last.HasLease)
-            store.Leases.Detach(item.Key);
-        _events?.Add(new StoreEvent(version.Revision, Event.Types.EventType.Put, new KeyValue
-        {
-            Key = isNew ? key : UnsafeByteOperations.UnsafeWrap(item.Key),
-            CreateRevision = version.Create, ModRevision = main, Version = version.Version, Value = value, Lease = lease,
-        }, item.PairBeforeLast));
-        CountLastEvent();
-        _changes++;
+            store.Leases.Attach(lease, SharedKey(key));
+        if (_events is not null)
+            AddEvent(key, value, version, last);
         _operations++;
         store.PutTotal++;
         store.PutBytesTotal += key.Length + value.Length;
@@ -99,23 +82,19 @@ internal sealed class WriteTxn(MvccStore store, IBackend backend)
     /// <returns>The number of keys deleted.</returns>
     public long DeleteRange(in KeyRange range, ICollection<KeyValue>? previous = null, ResponseBudget? budget = null)
     {
-        // Users delete keys to recover from low memory, so a delete must allocate little. Collect a limited number of
-        // keys at a time, unless the response needs all deleted pairs.
-        bool readsPrevious = previous is not null && budget is not null;
-        long batchSize = readsPrevious ? long.MaxValue : DeleteBatchKeys;
-        var found = new List<Found>();
-        long deleted = 0;
-        for (KeyRange rest = range; ; rest = range.From(found[^1].Item.Key))
+        // Users delete keys to recover from low memory, so a delete copies only a few keys at a time.
+        IndexReader index = store.Index.WorkingReader;
+        long deleted = index.Count(range, _begin + 1);
+        var batch = new KeyBatch();
+        for (long left = deleted; left > 0; left -= batch.Count)
         {
-            found.Clear();
-            RangeReader.Collect(store.Index.Root, rest, _begin + 1, batchSize, found);
-            if (readsPrevious)
-                store.Ranges.ReadAll(found, previous!, budget!);
-            foreach (Found entry in found)
-                Delete(entry);
-            deleted += found.Count;
-            if (found.Count < batchSize)
-                break;
+            KeyRange rest = left == deleted ? range : range.After(batch.Key(batch.Count - 1).Span);
+            batch.Fill(index, rest, _begin + 1, (int)Math.Min(left, DeleteBatchKeys));
+            Invariant.Check(batch.Count > 0);
+            if (previous is not null && budget is not null)
+                store.Ranges.TryRead(batch, withValue: true, previous, budget);
+            for (int i = 0; i < batch.Count; i++)
+                Delete(batch, i);
         }
 
         _operations++;
@@ -134,56 +113,52 @@ internal sealed class WriteTxn(MvccStore store, IBackend backend)
             store.Abandon(_events);
     }
 
-    private void Delete(in Found entry)
+    private void Delete(KeyBatch batch, int index)
     {
-        var version = new KeyVersion(_begin + 1, _changes, 0, 0, false);
-        WriteRecord(version, new RecordFields { Key = entry.Item.Key });
-        entry.Item.Append(version);
-        store.SizeObserver?.OnChanged(entry.Item, entry.Version, size: 0);
-        store.Index.ChangeLiveness(entry.Item.Key, -1, version.Main);
-        store.QueueForPruning(entry.Item);
-        if (entry.Version.HasLease)
-            store.Leases.Detach(entry.Item.Key);
-        _events?.Add(new StoreEvent(
-            version.Revision, Event.Types.EventType.Delete,
-            new KeyValue { Key = UnsafeByteOperations.UnsafeWrap(entry.Item.Key), ModRevision = version.Main }, entry.Item.PairBeforeLast));
-        CountLastEvent();
-        _changes++;
+        ref readonly KeyVersion last = ref batch.Version(index);
+        KeyVersion version = Write(new RecordFields { Key = batch.Key(index).Span }, last);
+        if (last.HasLease)
+            store.Leases.Detach(last.Lease, batch.Key(index));
+        if (_events is not null)
+            AddEvent(batch.CopyKey(index), ByteString.Empty, version, last);
     }
 
-    private void CountLastEvent()
+    // A lease retains a long key, so give it the index's array.
+    private ReadOnlyMemory<byte> SharedKey(ByteString key) =>
+        key.Length > Page.KeyBytesMax ? store.Index.WorkingReader.FindKey(key.Span) : key.Memory;
+
+    private void AddEvent(ByteString key, ByteString value, in KeyVersion version, in KeyVersion last)
     {
-        if (_events is not null && (_eventBytes += _events[^1].Footprint) > _eventBytesMax)
+        RecordLocation? previous = last.IsTombstone ? null : last.Location;
+        // As in etcd, prev_kv ignores earlier changes in the same transaction.
+        if (last.Main == version.Main)
+            store.Index.WorkingReader.TryGetChange(key.Span, version.Revision, out _, out previous);
+        KeyValue pair = store.Records.Read(key, version, withValue: false);
+        pair.Value = value;
+        Event.Types.EventType type = version.IsTombstone ? Event.Types.EventType.Delete : Event.Types.EventType.Put;
+        _events!.Add(new StoreEvent(version.Revision, type, pair, previous));
+        if ((_eventBytes += _events[^1].Footprint) > _eventBytesMax)
             _events = null;
     }
 
-    private KeyHistory Append(KeyHistory? item, ByteString key, in KeyVersion version, bool exists)
+    /// <summary>Writes the next change to the backend and the index.</summary>
+    private KeyVersion Write(in RecordFields fields, in KeyVersion last)
     {
-        if (item is null)
-        {
-            item = new KeyHistory(key.ToByteArray(), version, store.VersionTable);
-            store.Index.Insert(item, version.Main);
-            return item;
-        }
-        item.Append(version);
-        if (!exists)
-            store.Index.ChangeLiveness(item.Key, +1, version.Main);
-        store.QueueForPruning(item);
-        return item;
-    }
-
-    /// <summary>Writes a record and returns its size in bytes.</summary>
-    private int WriteRecord(in KeyVersion version, in RecordFields fields)
-    {
+        var version = new KeyVersion { Main = _begin + 1, Sub = _changes++, Lease = fields.Lease };
+        (version.Create, version.Version) = (fields.CreateRevision, fields.Version);
+        Invariant.Check(last.Revision < version.Revision);
         _record.Clear();
         KeyValueCodec.Encode(fields, _record);
-        uint crc = backend.Put(version.Revision, version.IsTombstone, _record.WrittenSpan);
-        store.RecordCount++;
-        store.RecordCrcSum += crc;
-        store.PutCrcSum += version.IsTombstone ? 0 : crc;
-        int size = _record.WrittenSpan.Length;
-        if (size > KeptRecordBytesMax)
+        RecordInfo info = backend.Put(version.Revision, version.IsTombstone, _record.WrittenSpan);
+        (version.Address, version.Size, version.Crc) = (info.Address, _record.WrittenSpan.Length, info.Crc);
+        if (version.Size > KeptRecordBytesMax)
             _record.Dispose();
-        return size;
+        store.Index.Set(fields.Key, version);
+        store.RecordCount++;
+        store.RecordCrcSum += info.Crc;
+        store.PutCrcSum += version.IsTombstone ? 0 : info.Crc;
+        store.SizeObserver?.OnChanged(
+            fields.Key, last.IsTombstone ? 0 : last.Size, version.IsTombstone ? 0 : version.Size);
+        return version;
     }
 }

@@ -1,16 +1,16 @@
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.StateMachine.Mvcc;
 using EtcdNet.StateMachine.Mvcc.Index;
-using Found = EtcdNet.StateMachine.Mvcc.RangeReader.Found;
+using Google.Protobuf;
 using Result = EtcdNet.Protocol.Etcdserverpb.Compare.Types.CompareResult;
 using Target = EtcdNet.Protocol.Etcdserverpb.Compare.Types.CompareTarget;
 
 namespace EtcdNet.StateMachine.Txn;
 
 /// <summary>
-/// Evaluates a transaction's comparisons on a view. It reads records only to compare values and leases.
+/// Evaluates a transaction's comparisons on a view. It reads records only to compare values.
 /// </summary>
-internal sealed class CompareEvaluator(RangeReader ranges)
+internal sealed class CompareEvaluator(RecordReader records)
 {
     /// <summary>Returns true if every comparison holds for every key in its range.</summary>
     public bool HoldsAll(ReadOnlySpan<Compare> compares, ReadView view)
@@ -25,19 +25,28 @@ internal sealed class CompareEvaluator(RangeReader ranges)
 
     private bool Holds(Compare compare, ReadView view)
     {
-        var keys = new Keys(this, compare, view.CurrentRevision);
-        IndexReader.Visit(view.Root, KeyRange.Of(compare.Key.Memory, compare.RangeEnd.Memory), ref keys);
+        bool isAnyFound = false;
+        KeyRange range = KeyRange.Of(compare.Key.Memory, compare.RangeEnd.Memory);
+        foreach (KeyHistory item in view.Index.Keys(range, view.CurrentRevision))
+        {
+            if (!item.TryGetLive(view.CurrentRevision, out KeyVersion version))
+                continue;
+            if (!Matches(compare.Result, Order(compare, item, version)))
+                return false;
+            isAnyFound = true;
+        }
         // For a missing key, value comparisons fail and all other targets are treated as 0.
-        return keys.AnyFound ? keys.AllHold : compare.Target != Target.Value && Matches(compare.Result, 0L.CompareTo(Wanted(compare)));
+        return isAnyFound || (compare.Target != Target.Value && Matches(compare.Result, 0L.CompareTo(Wanted(compare))));
     }
 
-    private int Order(Compare compare, in Found entry) => compare.Target switch
+    private int Order(Compare compare, in KeyHistory item, in KeyVersion version) => compare.Target switch
     {
-        Target.Version => entry.Version.Version.CompareTo(Wanted(compare)),
-        Target.Create => entry.Version.Create.CompareTo(Wanted(compare)),
-        Target.Mod => entry.Version.Main.CompareTo(Wanted(compare)),
-        Target.Lease => (entry.Version.HasLease ? ranges.Read(entry, withValue: false).Lease : 0).CompareTo(Wanted(compare)),
-        Target.Value => ranges.Read(entry).Value.Span.SequenceCompareTo(compare.Value.Span),
+        Target.Version => version.Version.CompareTo(Wanted(compare)),
+        Target.Create => version.Create.CompareTo(Wanted(compare)),
+        Target.Mod => version.Main.CompareTo(Wanted(compare)),
+        Target.Lease => version.Lease.CompareTo(Wanted(compare)),
+        Target.Value => records.Read(UnsafeByteOperations.UnsafeWrap(item.KeyToArray()), version)
+            .Value.Span.SequenceCompareTo(compare.Value.Span),
         _ => 0,
     };
 
@@ -61,20 +70,4 @@ internal sealed class CompareEvaluator(RangeReader ranges)
         Result.Less => order < 0,
         _ => true,
     };
-
-    /// <summary>Evaluates a comparison for each key and stops at the first failure.</summary>
-    private struct Keys(CompareEvaluator evaluator, Compare compare, long revision) : IKeyVisitor
-    {
-        public bool AnyFound { get; private set; }
-
-        public bool AllHold { get; private set; } = true;
-
-        public bool Visit(KeyHistory item)
-        {
-            if (!item.TryGet(revision, out KeyVersion version) || version.IsTombstone)
-                return true;
-            AnyFound = true;
-            return AllHold = Matches(compare.Result, evaluator.Order(compare, new Found(item, version)));
-        }
-    }
 }

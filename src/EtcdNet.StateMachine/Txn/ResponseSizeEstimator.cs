@@ -1,18 +1,15 @@
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.StateMachine.Mvcc;
-using EtcdNet.StateMachine.Mvcc.Index;
-using Found = EtcdNet.StateMachine.Mvcc.RangeReader.Found;
 using SortTarget = EtcdNet.Protocol.Etcdserverpb.RangeRequest.Types.SortTarget;
 
 namespace EtcdNet.StateMachine.Txn;
 
 /// <summary>
 /// Estimates the response size of a write transaction before it is proposed. For the same state, the estimate is never
-/// below the actual size. Most sizes come from the index, so it reads few records and retains none.
+/// below the actual size. All sizes come from the index.
 /// </summary>
-internal sealed class ResponseSizeEstimator(RangeReader ranges, ReadView view, ResponseBudget budget)
+internal sealed class ResponseSizeEstimator(ReadView view, ResponseBudget budget)
 {
-    private readonly RangeReader _ranges = ranges;
     private readonly ResponseBudget _budget = budget;
     private static readonly Comparer<PendingPut> s_order = Comparer<PendingPut>.Create(static (left, right) => left.Key.Span.SequenceCompareTo(right.Key.Span));
 
@@ -58,14 +55,22 @@ internal sealed class ResponseSizeEstimator(RangeReader ranges, ReadView view, R
         // time.
         bool isPast = request.Revision > 0;
         long revision = isPast ? Math.Min(request.Revision, view.CurrentRevision) : view.CurrentRevision;
-        var pairs = new Pairs(this, request, revision, isPast);
         // Sorting by value requires reading every pair in the range.
-        if (request.SortTarget == SortTarget.Value || RangeReader.IsInKeyOrder(request))
-            IndexReader.Visit(view.Root, range, ref pairs);
-        else
-            _ = RangeReader.Order(request, view.Root, range, revision).TrueForAll(entry => pairs.Take(entry));
+        bool isKeysOnly = request.KeysOnly && request.SortTarget != SortTarget.Value;
+        long limit = request.Limit > 0 && request.SortTarget != SortTarget.Value ? request.Limit : long.MaxValue;
+        // Keys that the transaction has changed are skipped, so others can move up into the limit.
+        var keys = new RangeCursor(view.Index, request, revision, ignoresLimit: true);
+        for (long left = limit; left > 0 && keys.MoveNext();)
+        {
+            for (int i = 0; i < keys.Batch.Count && left > 0; i++)
+            {
+                ReadOnlyMemory<byte> key = keys.Batch.Key(i);
+                if (isPast || !_changed.Contains(key))
+                    left = _budget.TryTake(isKeysOnly ? key.Length : keys.Batch.Version(i).Size) ? left - 1 : 0;
+            }
+        }
         if (!isPast)
-            AddOwn(range, pairs.IsKeysOnly, RangeReader.IsInKeyOrder(request) ? pairs.Limit : long.MaxValue);
+            AddOwn(range, isKeysOnly, RangeCursor.IsInKeyOrder(request) ? limit : long.MaxValue);
     }
 
     private void AddPut(PutRequest request)
@@ -107,7 +112,8 @@ internal sealed class ResponseSizeEstimator(RangeReader ranges, ReadView view, R
     {
         if (_puts.TryGetValue(new PendingPut(key, 0), out PendingPut own))
             return own.Key.Length + own.ValueBytes;
-        return !_changed.Contains(key) && RangeReader.TryFind(view, key.Span, view.CurrentRevision, out Found found) ? _ranges.SizeOf(found) : 0;
+        return !_changed.Contains(key) && view.Index.TryGetLive(key.Span, view.CurrentRevision, out KeyVersion version)
+            ? version.Size : 0;
     }
 
     private IEnumerable<PendingPut> OwnIn(KeyRange range)
@@ -119,24 +125,4 @@ internal sealed class ResponseSizeEstimator(RangeReader ranges, ReadView view, R
     }
 
     private readonly record struct PendingPut(ReadOnlyMemory<byte> Key, int ValueBytes);
-
-    /// <summary>Visits the key-value pairs in a range that the transaction has not changed.</summary>
-    private struct Pairs(ResponseSizeEstimator estimate, RangeRequest request, long revision, bool isPast) : IKeyVisitor
-    {
-        private long _count;
-
-        public bool IsKeysOnly { get; } = request.KeysOnly && request.SortTarget != SortTarget.Value;
-
-        public long Limit { get; } = request.Limit > 0 && request.SortTarget != SortTarget.Value ? request.Limit : long.MaxValue;
-
-        public bool Visit(KeyHistory item) =>
-            !item.TryGet(revision, out KeyVersion version) || version.IsTombstone || Take(new Found(item, version));
-
-        public bool Take(in Found found)
-        {
-            if (!isPast && estimate._changed.Contains(found.Item.Key))
-                return true;
-            return estimate._budget.TryTake(IsKeysOnly ? found.Item.Key.Length : estimate._ranges.SizeOf(found)) && ++_count < Limit;
-        }
-    }
 }

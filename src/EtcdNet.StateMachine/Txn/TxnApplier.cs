@@ -84,7 +84,7 @@ public sealed class TxnApplier
         ReadView view = _store.View;
         try
         {
-            new ResponseSizeEstimator(_store.Ranges, view, budget).Add(request, _checks.ChooseBranches(request, view));
+            new ResponseSizeEstimator(view, budget).Add(request, _checks.ChooseBranches(request, view));
         }
         catch (RecordMissingException missing) when (
             RequestChecks.IsReadOnly(request) || _store.Explain(missing, view.CurrentRevision) is EtcdException)
@@ -216,7 +216,7 @@ public sealed class TxnApplier
     private static PutResponse Put(WriteTxn txn, PutRequest request, ResponseBudget? budget)
     {
         bool showsOld = request.PrevKv && budget is { IsExceeded: false };
-        KeyValue? old = showsOld || request.IgnoreValue || request.IgnoreLease ? txn.Get(request.Key.Span) : null;
+        KeyValue? old = showsOld || request.IgnoreValue || request.IgnoreLease ? txn.Get(request.Key) : null;
         ByteString value = request.IgnoreValue ? old!.Value : request.Value;
         long lease = request.IgnoreLease ? old!.Lease : request.Lease;
         txn.Put(request.Key, value, lease);

@@ -11,7 +11,7 @@ namespace EtcdNet.StateMachine.Txn;
 /// </summary>
 internal sealed class TxnChecks(MvccStore store)
 {
-    private readonly CompareEvaluator _compares = new(store.Ranges);
+    private readonly CompareEvaluator _compares = new(store.Records);
 
     /// <summary>
     /// Evaluates the comparisons and returns the branch taken (true for success) by the transaction and then by each
@@ -46,7 +46,7 @@ internal sealed class TxnChecks(MvccStore store)
     /// <exception cref="EtcdException">KeyNotFound.</exception>
     public static void RequireKey(PutRequest request, ReadView view)
     {
-        if (!RangeReader.TryFind(view, request.Key.Span, view.CurrentRevision, out _))
+        if (!view.Index.TryGetLive(request.Key.Span, view.CurrentRevision, out _))
             throw EtcdError.KeyNotFound.ToException();
     }
 

@@ -19,12 +19,6 @@ public sealed class PrefixUsage : IKeySizeObserver
     private readonly PinnedView _start;
     private readonly Action _replaced;
     private readonly PrefixAmount[] _amounts;
-
-    // Keys that changed while the size of their previous version was known only to Count.
-    private readonly HashSet<ReadOnlyMemory<byte>> _changedDuringCount = new(KeyComparer.Instance);
-
-    // The sizes that are too large for the index, so that the applier never has to read a record.
-    private Dictionary<ReadOnlyMemory<byte>, long> _largeSizes = new(KeyComparer.Instance);
     private volatile bool _isCounted;
 
     private PrefixUsage(MvccStore store, PrefixSet prefixes, Action replaced)
@@ -59,14 +53,11 @@ public sealed class PrefixUsage : IKeySizeObserver
     public static void Stop(MvccStore store) => store.SizeObserver = null;
 
     /// <summary>Adds the keys that existed when tracking started.</summary>
-    /// <exception cref="RecordMissingException">A snapshot was installed, or the store is damaged.</exception>
     /// <exception cref="OperationCanceledException">Cancelled.</exception>
-    public void Count(IBackend backend, CancellationToken cancellation)
+    public void Count(CancellationToken cancellation)
     {
         using PinnedView pinned = _start;
         var amounts = new PrefixAmount[_amounts.Length];
-        var large = new Dictionary<ReadOnlyMemory<byte>, long>(KeyComparer.Instance);
-        var visitor = new Visitor(this, new RecordReader(backend), amounts, large, cancellation);
         for (int i = 0; i < Prefixes.Count; i++)
         {
             if (Prefixes.ParentOf(i) >= 0)
@@ -74,21 +65,17 @@ public sealed class PrefixUsage : IKeySizeObserver
             // As in KeySelection, the empty key is excluded.
             byte[] first = Prefixes[i].IsEmpty ? [0] : Prefixes[i].ToArray();
             var interval = new KeySelection.Interval(first, KeySelection.EndOf(Prefixes[i]));
-            IndexReader.Visit(pinned.View.Root, interval.Range, ref visitor);
+            foreach (KeyHistory item in pinned.View.Index.Keys(interval.Range, pinned.Revision))
+            {
+                cancellation.ThrowIfCancellationRequested();
+                if (item.TryGetLive(pinned.Revision, out KeyVersion version))
+                    Add(amounts, Prefixes.Innermost(item.KeyToArray()), new PrefixAmount(version.Size, 1));
+            }
         }
         lock (_gate)
         {
             for (int i = 0; i < amounts.Length; i++)
                 _amounts[i] = _amounts[i].Plus(amounts[i]);
-            foreach (ReadOnlyMemory<byte> key in _changedDuringCount)
-            {
-                if (large.Remove(key, out long size))
-                    Add(_amounts, Prefixes.Innermost(key.Span), new PrefixAmount(-size, 0));
-            }
-            _changedDuringCount.Clear();
-            foreach ((ReadOnlyMemory<byte> key, long size) in _largeSizes)
-                large[key] = size;
-            _largeSizes = large;
             _isCounted = true;
         }
     }
@@ -107,7 +94,7 @@ public sealed class PrefixUsage : IKeySizeObserver
     public PrefixAmount GrowthOf(PutRequest put)
     {
         ReadView view = _store.View;
-        bool exists = RangeReader.TryFind(view, put.Key.Span, view.CurrentRevision, out RangeReader.Found found);
+        bool exists = view.Index.TryGetLive(put.Key.Span, view.CurrentRevision, out KeyVersion version);
         if (put.IgnoreValue)
             return default;
         var pair = new KeyValue { Key = put.Key, Value = put.Value };
@@ -117,69 +104,40 @@ public sealed class PrefixUsage : IKeySizeObserver
             (pair.Version, pair.Lease) = (1, put.Lease);
             return new PrefixAmount(pair.CalculateSize(), 1);
         }
-        KeyVersion version = found.Version;
         (pair.CreateRevision, pair.ModRevision, pair.Version) = (version.Create, version.Main, version.Version);
-        pair.Lease = version.HasLease ? _store.Leases.LeaseOf(put.Key.Memory) : 0;
-        return new PrefixAmount(pair.CalculateSize() - SizeOf(found), 0);
+        pair.Lease = version.Lease;
+        return new PrefixAmount(pair.CalculateSize() - version.Size, 0);
     }
 
     /// <summary>Reports the first keys that a deletion would remove now, with their sizes. Thread-safe.</summary>
     public void VisitDeleted(DeleteRangeRequest delete, int keysMax, Action<ReadOnlyMemory<byte>, long> visit)
     {
         ReadView view = _store.View;
-        var keys = new List<RangeReader.Found>();
         KeyRange range = KeyRange.Of(delete.Key.Memory, delete.RangeEnd.Memory);
-        RangeReader.Collect(view.Root, range, view.CurrentRevision, keysMax, keys);
-        foreach (RangeReader.Found found in keys)
-            visit(found.Item.Key, SizeOf(found));
-    }
-
-    void IKeySizeObserver.OnChanged(KeyHistory item, in KeyVersion before, int size)
-    {
-        int index = Prefixes.Innermost(item.Key);
-        if (index < 0)
-            return;
-        lock (_gate)
+        foreach (KeyHistory item in view.Index.Keys(range, view.CurrentRevision))
         {
-            long previous = before.IsTombstone ? 0 : before.Size;
-            if (!before.IsTombstone && previous == 0 && !_largeSizes.Remove(item.Key, out previous))
-                _changedDuringCount.Add(item.Key);
-            if (size > 0 && item.Last.Size == 0)
-                _largeSizes[item.Key] = size;
-            Add(_amounts, index, new PrefixAmount(size - previous, (size > 0 ? 1 : 0) - (before.IsTombstone ? 0 : 1)));
+            if (!item.TryGetLive(view.CurrentRevision, out KeyVersion version))
+                continue;
+            visit(item.KeyToArray(), version.Size);
+            if (--keysMax <= 0)
+                break;
         }
     }
 
-    void IKeySizeObserver.OnReplaced() => _replaced();
-
-    private long SizeOf(RangeReader.Found found)
+    void IKeySizeObserver.OnChanged(ReadOnlySpan<byte> key, int before, int size)
     {
-        if (found.Version.Size > 0)
-            return found.Version.Size;
+        int index = Prefixes.Innermost(key);
+        if (index < 0)
+            return;
         lock (_gate)
-            return _largeSizes.TryGetValue(found.Item.Key, out long size) ? size : 0;
+            Add(_amounts, index, new PrefixAmount(size - before, Math.Sign(size) - Math.Sign(before)));
     }
+
+    void IKeySizeObserver.OnReplaced() => _replaced();
 
     private void Add(PrefixAmount[] amounts, int innermost, PrefixAmount change)
     {
         for (int index = innermost; index >= 0; index = Prefixes.ParentOf(index))
             amounts[index] = amounts[index].Plus(change);
-    }
-
-    private readonly struct Visitor(
-        PrefixUsage usage, RecordReader records, PrefixAmount[] amounts, Dictionary<ReadOnlyMemory<byte>, long> large,
-        CancellationToken cancellation) : IKeyVisitor
-    {
-        public bool Visit(KeyHistory item)
-        {
-            cancellation.ThrowIfCancellationRequested();
-            if (!item.TryGet(usage._start.Revision, out KeyVersion version) || version.IsTombstone)
-                return true;
-            long size = version.Size;
-            if (size == 0)
-                large[item.Key] = size = records.SizeOf(version.Revision);
-            usage.Add(amounts, usage.Prefixes.Innermost(item.Key), new PrefixAmount(size, 1));
-            return true;
-        }
     }
 }

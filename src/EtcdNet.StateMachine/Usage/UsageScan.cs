@@ -1,72 +1,48 @@
 using EtcdNet.Protocol.Etcdnetpb;
-using EtcdNet.StateMachine.Errors;
 using EtcdNet.StateMachine.Inspection;
 using EtcdNet.StateMachine.Mvcc;
 using EtcdNet.StateMachine.Mvcc.Index;
 
 namespace EtcdNet.StateMachine.Usage;
 
-/// <summary>
-/// Computes usage from a pinned view of the index. It reads only the records whose size the index does not store, and
-/// takes no lock that the applier needs.
-/// </summary>
+/// <summary>Computes usage from a pinned view of the index. It reads no record and takes no lock.</summary>
 public static class UsageScan
 {
     /// <summary>Scans the selected keys at the current revision. Thread-safe.</summary>
-    /// <exception cref="EtcdException">
-    /// Compacted: a snapshot that lacks a record of the view was installed during the scan.
-    /// </exception>
-    /// <exception cref="BackendCorruptedException">A record is damaged or missing.</exception>
     /// <exception cref="OperationCanceledException">Cancelled.</exception>
     public static UsageResponse Run(
-        MvccStore store, IBackend backend, KeySelection keys, UsageRequest request, CancellationToken cancellation)
+        MvccStore store, KeySelection keys, UsageRequest request, CancellationToken cancellation)
     {
         using var pinned = new PinnedView(store);
-        try
-        {
-            return UsageAccumulator.Compute(request, usage =>
-            {
-                var visitor = new Visitor(pinned, new RecordReader(backend), usage, cancellation);
-                foreach (KeySelection.Interval interval in keys.Intervals)
-                    IndexReader.Visit(pinned.View.Root, interval.Range, ref visitor);
-                return usage.Finish(pinned.Revision);
-            });
-        }
-        catch (RecordMissingException missing)
-        {
-            throw store.Explain(missing, pinned.CompactRevision);
-        }
+        return Run(pinned, keys, request, cancellation);
     }
 
-    private readonly struct Visitor(
-        PinnedView pinned, RecordReader records, UsageAccumulator usage, CancellationToken cancellation) : IKeyVisitor
+    internal static UsageResponse Run(
+        PinnedView pinned, KeySelection keys, UsageRequest request, CancellationToken cancellation)
     {
-        public bool Visit(KeyHistory item)
+        return UsageAccumulator.Compute(request, usage =>
         {
-            cancellation.ThrowIfCancellationRequested();
-            KeyHistory.VersionList versions = item.Versions;
-            int index = versions.LastAtOrBefore(pinned.Revision);
-            long liveBytes = 0, historyBytes = 0, writes = 0;
-            if (index >= 0 && versions[index] is { IsTombstone: false } current)
+            foreach (KeySelection.Interval interval in keys.Intervals)
             {
-                liveBytes = SizeOf(item, current);
-                writes = current.Version;
-                index--;
+                foreach (KeyHistory item in pinned.View.Index.Keys(interval.Range))
+                {
+                    cancellation.ThrowIfCancellationRequested();
+                    Add(pinned, item, usage);
+                }
             }
-            for (; pinned.Retains(versions, index); index--)
-                historyBytes += SizeOf(item, versions[index]);
-            usage.Add(item.Key, liveBytes, historyBytes, writes);
-            return true;
-        }
+            return usage.Finish(pinned.Revision);
+        });
+    }
 
-        private int SizeOf(KeyHistory item, KeyVersion version)
+    private static void Add(PinnedView pinned, in KeyHistory item, UsageAccumulator usage)
+    {
+        long bytes = 0, liveBytes = 0, writes = 0;
+        VersionCursor versions = item.From(item.RetainedFrom(pinned.CompactRevision));
+        while (versions.TryRead(out KeyVersion version) && version.Main <= pinned.Revision)
         {
-            if (version.IsTombstone)
-                return UsageAccumulator.SizeOfDeletion(item.Key.Length);
-            if (version.Size > 0)
-                return version.Size;
-            cancellation.ThrowIfCancellationRequested();
-            return records.SizeOf(version.Revision);
+            bytes += pinned.Shows(version) ? version.Size : 0;
+            (liveBytes, writes) = (version.IsTombstone ? 0 : version.Size, version.Version);
         }
+        usage.Add(item.KeyToArray(), liveBytes, bytes - liveBytes, writes);
     }
 }

@@ -24,14 +24,19 @@ internal sealed class DatabaseRecords(BoltDatabase database) : IBackend, IRecord
     }
 
     /// <inheritdoc/>
-    public uint Release(Revision revision) => 0;
+    public void Release(in RecordLocation record)
+    {
+    }
 
     /// <inheritdoc/>
-    public uint Put(Revision revision, bool tombstone, ReadOnlySpan<byte> keyValue) => throw new NotSupportedException();
+    public RecordInfo Put(Revision revision, bool tombstone, ReadOnlySpan<byte> keyValue) =>
+        throw new NotSupportedException();
 
     /// <inheritdoc/>
-    public bool TryRead(Revision revision, IBufferWriter<byte> destination, out RecordInfo info) => throw new NotSupportedException();
+    public bool TryRead(in RecordLocation record, IBufferWriter<byte> destination, out RecordInfo info) =>
+        throw new NotSupportedException();
 
     /// <inheritdoc/>
-    public int ReadMany(ReadOnlySpan<Revision> revisions, IRecordVisitor taker) => throw new NotSupportedException();
+    public int ReadMany(ReadOnlySpan<RecordLocation> records, IRecordVisitor taker) =>
+        throw new NotSupportedException();
 }

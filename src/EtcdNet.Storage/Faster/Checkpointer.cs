@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using EtcdNet.StateMachine;
+using EtcdNet.StateMachine.Mvcc.Index;
 using EtcdNet.Storage.Checkpoints;
 using EtcdNet.Storage.Disk;
 
@@ -57,15 +58,30 @@ public sealed class Checkpointer : IDisposable
     internal ulong Generation => _generation;
 
     /// <summary>
+    /// Returns whether the next checkpoint should save the key index. A large index is saved less often, so that the
+    /// bytes written stay proportional to the number of records. Call it on the applier thread.
+    /// </summary>
+    /// <param name="liveRecords">The number of records in the index.</param>
+    /// <param name="isFinal">True at shutdown, when a restart is certain to follow.</param>
+    public bool WantsIndex(long liveRecords, bool isFinal)
+    {
+        // Low disk space may have prevented or removed the last image. The restart would then index all records.
+        bool hasImage = _backend.SavedIndexTail > _backend.BeginAddress;
+        long records = isFinal && !hasImage ? _backend.StoredRecords : _backend.RecordsAfterSavedIndex;
+        return records >= Math.Max(_backend.Options.RecordsPerSavedIndex, liveRecords / 4) / (isFinal ? 8 : 1);
+    }
+
+    /// <summary>
     /// Starts a checkpoint and returns within microseconds. Call it on the applier thread, between two entries, when no
     /// checkpoint is running. All entries up to the image's applied index must be durable in the local WAL.
     /// </summary>
     /// <param name="image">The current state of the state machine.</param>
+    /// <param name="index">Its key index, to be saved after the checkpoint and then disposed; may be null.</param>
     /// <returns>
     /// A task that completes when the checkpoint is durable. If it fails with <see cref="DiskFailedException"/> or
     /// <see cref="StoreCorruptedException"/>, the member must stop.
     /// </returns>
-    public Task<CheckpointResult> Begin(StateImage image)
+    public Task<CheckpointResult> Begin(StateImage image, IndexImage? index = null)
     {
         if (IsRunning)
             throw new InvalidOperationException("a checkpoint is running already");
@@ -73,8 +89,20 @@ public sealed class Checkpointer : IDisposable
         long begin = _backend.BeginAddress;
         long live = _backend.SizeInUseInBytes + image.ReleasedBytes;
         long started = Stopwatch.GetTimestamp();
+        if (index is not null)
+            _backend.RecordsAfterSavedIndex = 0;
         Task<CheckpointResult> task = Task.Factory.StartNew(
-            () => Finish(image, begin, tail, live, started), CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+            () =>
+            {
+                using (index)
+                {
+                    CheckpointResult result = Finish(image, begin, tail, live, started);
+                    if (!result.IsDiscarded)
+                        UpdateSavedIndex(result.Checkpoint, index);
+                    return result;
+                }
+            },
+            CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
         Volatile.Write(ref _running, task);
         return task;
     }
@@ -147,6 +175,16 @@ public sealed class Checkpointer : IDisposable
         {
             IsDiscarded = stored is null,
         };
+    }
+
+    private void UpdateSavedIndex(Checkpoint checkpoint, IndexImage? index)
+    {
+        if (index is null && _backend.SavedIndexTail > checkpoint.BeginAddress
+            && _backend.Device.Summaries.IndexPath is not null)
+            return;
+        _backend.Device.Summaries.RemoveIndex(() => IsUrgent);
+        bool isSaved = index is not null && IndexImageWriter.TrySave(_backend.Device, checkpoint, index);
+        _backend.SavedIndexTail = isSaved ? checkpoint.TailAddress : 0;
     }
 
     /// <summary>

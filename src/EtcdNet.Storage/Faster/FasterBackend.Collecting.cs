@@ -7,9 +7,6 @@ using FASTER.core;
 
 namespace EtcdNet.Storage.Faster;
 
-/// <summary>Returns whether the key index still refers to a revision. The bytes are the serialized KeyValue.</summary>
-public delegate bool RecordLiveness(Revision revision, ReadOnlySpan<byte> keyValue);
-
 /// <summary>The result of one call to <c>CollectStep</c>, which collects at most one page.</summary>
 /// <param name="ScannedBytes">
 /// The bytes removed from the start of the hybrid log. 0 means that nothing can be collected until the next flush.
@@ -25,7 +22,7 @@ public sealed partial class FasterBackend
     // The buffers take megabytes for large values, so the garbage collector may free them between steps.
     private readonly WeakReference<ArrayBufferWriter<byte>> _collected = new(new ArrayBufferWriter<byte>());
     private readonly WeakReference<byte[]> _chunk = new([]);
-    private (Revision Revision, bool Live)? _lastVerdict;
+    private Revision? _assembled;
     private StoreVerifier? _verifier;
 
     /// <summary>
@@ -34,11 +31,11 @@ public sealed partial class FasterBackend
     /// collection reaches the copy. Files are deleted later, when no checkpoint needs them. Writer thread only. Reads
     /// may run concurrently.
     /// </summary>
-    /// <param name="isLive">Called for each scanned record.</param>
+    /// <param name="owner">Decides which records are live, and receives their new addresses.</param>
     /// <param name="budgetBytes">The maximum number of bytes to scan. At least one record is scanned.</param>
     /// <exception cref="BackendCorruptedException">A record fails its checksum. Nothing was dropped.</exception>
     /// <exception cref="StoreCorruptedException">The range cannot be read. Nothing was dropped.</exception>
-    public CollectResult CollectStep(RecordLiveness isLive, long budgetBytes)
+    public CollectResult CollectStep(IRecordOwner owner, long budgetBytes)
     {
         long begin = Store.Log.BeginAddress;
         // Collect only pages that have been written completely.
@@ -46,13 +43,13 @@ public sealed partial class FasterBackend
         long limit = Math.Min(_device.WrittenUntil & -pageBytes, (begin & -pageBytes) + pageBytes);
         if (begin >= limit)
             return default;
-        _lastVerdict = null; // a record that was live in the last step may be dead now
         (long next, long moved) = (begin, 0);
         // A record may be longer than the budget, so double the range until it holds at least one record.
         for (long bytes = Math.Max(WordBytes, budgetBytes & -WordBytes); next == begin; bytes *= 2)
-            (next, moved) = CollectChunk(isLive, begin, Math.Min(limit, begin + bytes), limit);
+            (next, moved) = CollectChunk(owner, begin, Math.Min(limit, begin + bytes), limit);
+        if (moved > 0)
+            owner.PublishMoves();
         Store.Log.ShiftBeginAddress(next);
-        _index.BeginAddress = next;
         _totals.RemovePaddingBelow(next);
         return new CollectResult(next - begin, moved);
     }
@@ -103,14 +100,15 @@ public sealed partial class FasterBackend
     }
 
     // Reads the file directly, because FASTER's scan would allocate and read a full page in every step.
-    private (long Next, long Moved) CollectChunk(RecordLiveness isLive, long begin, long end, long limit)
+    private (long Next, long Moved) CollectChunk(IRecordOwner owner, long begin, long end, long limit)
     {
         var records = new RawRecords(_device, ReadWritten(begin, end), begin) { IsPartial = end < limit };
         long moved = 0;
         while (records.MoveNext())
         {
-            moved += MoveIfNeeded(records.Key, records.Stored, isLive);
+            moved += MoveIfNeeded(records.Key, records.Stored, owner);
             _totals.Remove(records.Key);
+            _split.Remove(records.Key, records.Stored, records.Address);
         }
 
         return (records.NextAddress, moved);
@@ -126,9 +124,9 @@ public sealed partial class FasterBackend
         return chunk.AsSpan((int)(from - first), (int)(to - from));
     }
 
-    private long MoveIfNeeded(RevisionKey key, ReadOnlySpan<byte> stored, RecordLiveness isLive)
+    private long MoveIfNeeded(RevisionKey key, ReadOnlySpan<byte> stored, IRecordOwner owner)
     {
-        bool live = IsLive(key, stored, isLive);
+        bool live = TryAssemble(key, stored, out ReadOnlySpan<byte> whole) && owner.IsLive(key.Revision, whole);
         if (!live && (!RecordCodec.Tombstone(stored) || RecordCodec.IsKeptOnceMore(stored)))
             return 0;
         stored.CopyTo(_scratch);
@@ -138,27 +136,27 @@ public sealed partial class FasterBackend
         if (!live)
             RecordCodec.KeepOnceMore(_scratch.AsSpan(0, stored.Length), key.Revision, key.Part);
         Append(key, _scratch.AsSpan(0, stored.Length));
+        if (live && key.Part == 0)
+            owner.Move(key.Revision, whole, Writer.Functions.WrittenAt);
         return RecordSize.OfPart(stored.Length - RecordCodec.HeaderBytes);
     }
 
-    // Returns whether a record is live. A large record is split into parts and the check needs the complete value, so
-    // the parts are assembled once and the result is reused for each of them.
-    private bool IsLive(RevisionKey key, ReadOnlySpan<byte> stored, RecordLiveness isLive)
+    // Gets the complete record that a part belongs to. If a part is missing, an earlier step found the record dead.
+    private bool TryAssemble(RevisionKey key, ReadOnlySpan<byte> stored, out ReadOnlySpan<byte> record)
     {
+        record = stored[RecordCodec.HeaderBytes..];
         if (RecordCodec.Parts(stored) == 1)
-            return isLive(key.Revision, stored[RecordCodec.HeaderBytes..]);
-        if (_lastVerdict is not { } verdict || verdict.Revision != key.Revision)
+            return true;
+        if (!_collected.TryGetTarget(out ArrayBufferWriter<byte>? whole) || _assembled != key.Revision)
         {
-            if (!_collected.TryGetTarget(out ArrayBufferWriter<byte>? whole))
-                _collected.SetTarget(whole = new ArrayBufferWriter<byte>());
+            _collected.SetTarget(whole ??= new ArrayBufferWriter<byte>());
             whole.ResetWrittenCount();
-            // If a part is missing, an earlier CollectStep found the record dead. It never becomes live again.
-            bool live = TryReadParts(Writer, key.Revision, whole, out _, out _)
-                && isLive(key.Revision, whole.WrittenSpan);
-            verdict = (key.Revision, live);
-            _lastVerdict = verdict;
+            _assembled = null;
+            if (!TryReadParts(Writer, key.Revision, whole, out _))
+                return false;
+            _assembled = key.Revision;
         }
-
-        return verdict.Live;
+        record = whole.WrittenSpan;
+        return true;
     }
 }

@@ -20,7 +20,7 @@ public sealed partial class FasterBackend
         FasterKV<RevisionKey, SpanByte> store = Build(options, device, new NoCheckpointManager());
         device.StartAt(0);
         return new FasterBackend(
-            directory, options, device, Task.FromResult(store), new RecordIndex(), new HybridLogTotals(),
+            directory, options, device, Task.FromResult(store), new SplitRecords(), new HybridLogTotals(),
                 recovered: null)
         {
             _verifier = new StoreVerifier(device, options.PageBits, 0),
@@ -68,19 +68,21 @@ public sealed partial class FasterBackend
             CompareSums(device, checkpoint, sums);
             if (summarized is not null)
                 device.Unverified = new UnverifiedPages(device, checkpoint, summarized);
-            var index = new RecordIndex();
+            IndexImageReader? index = options.ReadsIndex ? IndexImageReader.TryOpen(disk, device, checkpoint) : null;
+            var split = new SplitRecords();
             var totals = new HybridLogTotals();
             // Recover FASTER in the background. The caller can scan the records without it in the meantime.
             Task<FasterKV<RevisionKey, SpanByte>> opening =
-                Task.Run(() => Reopen(device, checkpoint, summarized, options, index, totals));
+                Task.Run(() => Reopen(device, checkpoint, summarized, options, split, totals));
             var backend = new FasterBackend(
-                checkpoint.StoreDirectory, options, device, opening, index, totals, checkpoint)
+                checkpoint.StoreDirectory, options, device, opening, split, totals, checkpoint)
             {
                 _verifier = verifier,
+                SavedIndexTail = index?.TailAddress ?? 0,
             };
             backend.RecoveredRecords = new MeteredRecords(
-                new StoreFileRecords(device, checkpoint, summarized, backend),
-                checkpoint.TailAddress - checkpoint.BeginAddress, progress);
+                new StoreFileRecords(device, checkpoint, summarized, backend, index),
+                checkpoint.TailAddress - (index?.TailAddress ?? checkpoint.BeginAddress), progress);
             return backend;
         }
         catch (Exception error)
@@ -94,7 +96,7 @@ public sealed partial class FasterBackend
 
     private static FasterKV<RevisionKey, SpanByte> Reopen(
         StoreDevice device, Checkpoint checkpoint, SummarizedPages? summarized, FasterOptions options,
-        RecordIndex index, HybridLogTotals totals)
+        SplitRecords split, HybridLogTotals totals)
     {
         var manager = new NoCheckpointManager();
         FasterKV<RevisionKey, SpanByte> store = Build(options, device, manager);
@@ -111,11 +113,10 @@ public sealed partial class FasterBackend
             throw failure;
         if (store.Log.TailAddress != checkpoint.TailAddress || store.Log.BeginAddress != checkpoint.BeginAddress)
             throw device.Damaged(checkpoint.TailAddress, $"recovery of address {checkpoint.TailAddress} ended at {store.Log.TailAddress}");
-        index.BeginAddress = checkpoint.BeginAddress;
         long previousEnd = checkpoint.BeginAddress;
-        StoreFileRecords.Walk(device, checkpoint, summarized, (in record) =>
+        StoreFileRecords.Walk(device, checkpoint, summarized, checkpoint.BeginAddress, (in record) =>
         {
-            index.Add(record.Key.Hash, new RecordPlace(record.Address, record.Bytes));
+            split.Add(record.Key, record.Stored, record.Address);
             totals.Add(record.Key, previousEnd, record.Address);
             previousEnd = record.Address + record.Bytes;
         });

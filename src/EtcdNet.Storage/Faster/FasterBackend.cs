@@ -12,7 +12,7 @@ using RecordInfo = EtcdNet.StateMachine.RecordInfo;
 namespace EtcdNet.Storage.Faster;
 
 /// <summary>
-/// The revision store: records in FASTER's hybrid log, located through EtcdNet's own in-memory hash index. It is never
+/// The revision store: records in FASTER's hybrid log, located by the addresses in the key index. It is never
 /// the source of truth. At startup it is rebuilt from a checkpoint and the WAL, which are both verified. One thread
 /// (the applier) writes. Readers may run on any thread and never wait for the writer.
 /// </summary>
@@ -22,9 +22,8 @@ public sealed partial class FasterBackend : IBackend, IRecordSource, IDisposable
 
     private readonly Task<FasterKV<RevisionKey, SpanByte>> _opening;
     private readonly StoreDevice _device;
-    private readonly RecordIndex _index;
+    private readonly SplitRecords _split;
     private readonly HybridLogTotals _totals;
-    private readonly ulong _linkMask;
     private FasterKV<RevisionKey, SpanByte>? _opened;
     private StoreReader? _ownReader;
     private readonly ConcurrentBag<StoreReader> _readers = [];
@@ -34,12 +33,11 @@ public sealed partial class FasterBackend : IBackend, IRecordSource, IDisposable
 
     private FasterBackend(
         string directory, FasterOptions options, StoreDevice device, Task<FasterKV<RevisionKey, SpanByte>> opening,
-        RecordIndex index, HybridLogTotals totals, Checkpoint? recovered)
+        SplitRecords split, HybridLogTotals totals, Checkpoint? recovered)
     {
         _totals = totals;
-        (Directory, Options, _device, _opening, _index) = (directory, options, device, opening, index);
+        (Directory, Options, _device, _opening, _split) = (directory, options, device, opening, split);
         _sizeInUse = recovered?.LiveBytes ?? 0;
-        _linkMask = RecordLinks.MaskFor(recovered?.Image.RecordCount ?? 0);
         RecoveredRecords = this;
     }
 
@@ -88,19 +86,25 @@ public sealed partial class FasterBackend : IBackend, IRecordSource, IDisposable
     /// </summary>
     public IRecordSource RecoveredRecords { get; private set; }
 
+    /// <summary>The address below which a saved key index describes the records; 0 without a usable one.</summary>
+    public long SavedIndexTail { get; internal set; }
+
+    /// <summary>The number of records that were stored after the saved key index. Writer thread only.</summary>
+    internal long RecordsAfterSavedIndex { get; set; }
+
     internal StoreDevice Device => _device;
 
     internal long BeginAddress => Store.Log.BeginAddress;
 
     internal long TailAddress => Store.Log.TailAddress;
 
-    // Recovery builds the hash index in the background, and the first access waits for it.
+    // Recovery opens FASTER in the background, and the first access waits for it.
     private FasterKV<RevisionKey, SpanByte> Store => _opened ??= _opening.GetAwaiter().GetResult();
 
     private StoreReader Writer => _ownReader ??= NewReader();
 
     /// <inheritdoc/>
-    public uint Put(Revision revision, bool tombstone, ReadOnlySpan<byte> keyValue)
+    public RecordInfo Put(Revision revision, bool tombstone, ReadOnlySpan<byte> keyValue)
     {
         _device.ThrowIfFailed();
         int parts = RecordCodec.PartCount(keyValue.Length);
@@ -112,20 +116,23 @@ public sealed partial class FasterBackend : IBackend, IRecordSource, IDisposable
         }
 
         Interlocked.Add(ref _sizeInUse, RecordSize.Of(keyValue.Length));
-        return crc;
+        long address = parts == 1 ? Writer.Functions.WrittenAt : _split.Find(new RevisionKey(revision, 0));
+        return new RecordInfo(tombstone, crc, address);
     }
 
     /// <inheritdoc/>
-    public bool TryRead(Revision revision, IBufferWriter<byte> destination, out RecordInfo info)
+    /// <remarks>A record that collection has passed stays readable until a checkpoint releases its page.</remarks>
+    public bool TryRead(in RecordLocation record, IBufferWriter<byte> destination, out RecordInfo info)
     {
         if (!_readers.TryTake(out StoreReader? reader))
             reader = NewReader();
         try
         {
-            // A large record is stored in parts. Collection drops the parts of a dead record one at a time, so a
-            // missing part need not be corruption. Only the caller knows whether the record should be live.
-            bool found = TryReadParts(reader, revision, destination, out info, out int missing);
-            return found || missing == 0 ? found : throw new RecordMissingException(revision);
+            if (record.Size > RecordCodec.PartBytesMax)
+                return TryReadParts(reader, record.Revision, destination, out info);
+            bool found = ReadAt(reader, new RevisionKey(record.Revision, 0), RecordPlace.Of(record), destination);
+            info = found ? RecordCodec.InfoOf(reader.Sink.Bytes, record.Address) : default;
+            return found;
         }
         finally
         {
@@ -134,13 +141,13 @@ public sealed partial class FasterBackend : IBackend, IRecordSource, IDisposable
     }
 
     /// <inheritdoc/>
-    public int ReadMany(ReadOnlySpan<Revision> revisions, IRecordVisitor taker)
+    public int ReadMany(ReadOnlySpan<RecordLocation> records, IRecordVisitor taker)
     {
         if (!_readers.TryTake(out StoreReader? reader))
             reader = NewReader();
         try
         {
-            return reader.ReadMany(revisions, taker);
+            return reader.ReadMany(records, taker);
         }
         finally
         {
@@ -151,24 +158,7 @@ public sealed partial class FasterBackend : IBackend, IRecordSource, IDisposable
     }
 
     /// <inheritdoc/>
-    public uint Release(Revision revision)
-    {
-        uint crc = 0;
-        long size = 0;
-        int parts = 1;
-        for (int part = 0; part < parts; part++)
-        {
-            if (!ReadPart(Writer, revision, part))
-                throw new BackendCorruptedException(revision, part == 0 ? "it is missing and was to be released" : $"part {part} is missing");
-            if (part == 0)
-                parts = RecordCodec.Parts(Writer.Sink.Bytes);
-            crc = RecordCodec.Combine(crc, part, RecordCodec.Crc(Writer.Sink.Bytes));
-            size += RecordSize.OfPart(Writer.Sink.Bytes.Length - RecordCodec.HeaderBytes);
-        }
-
-        Interlocked.Add(ref _sizeInUse, -size);
-        return crc;
-    }
+    public void Release(in RecordLocation record) => Interlocked.Add(ref _sizeInUse, -RecordSize.Of(record.Size));
 
     /// <summary>Visits every record, including dead ones. Writes may run concurrently, but not collection.</summary>
     /// <exception cref="BackendCorruptedException">A record's checksum does not match.</exception>
@@ -185,7 +175,7 @@ public sealed partial class FasterBackend : IBackend, IRecordSource, IDisposable
             RevisionKey key = iterator.GetKey();
             ReadOnlySpan<byte> stored = iterator.GetValue().AsReadOnlySpan();
             ThrowIfInvalid(stored, key.Revision, key.Part);
-            VisitPart(key, stored, reader, assembled, visitor);
+            VisitPart(new StoredPart(iterator.CurrentAddress, key, stored, 0), reader, assembled, visitor);
         }
     }
 
@@ -221,29 +211,30 @@ public sealed partial class FasterBackend : IBackend, IRecordSource, IDisposable
             _device.ReadVerified(page, buffer.AsSpan(0, (int)pageBytes));
             var records = new RawRecords(_device, buffer.AsSpan((int)(from - page), (int)(end - from)), from);
             while (records.MoveNext())
-                VisitPart(records.Key, records.Stored, reader, assembled, visitor);
+                VisitPart(new StoredPart(records.Address, records.Key, records.Stored, 0), reader, assembled, visitor);
             from = end;
         }
         return from;
     }
 
-    private void VisitPart(
-        RevisionKey key, ReadOnlySpan<byte> stored, StoreReader reader, ArrayBufferWriter<byte> assembled,
-        RecordVisitor visitor)
+    /// <summary>Passes a record to a visitor. Without a reader, a split record is read as the writer.</summary>
+    internal void VisitPart(
+        in StoredPart part, StoreReader? reader, ArrayBufferWriter<byte> assembled, RecordVisitor visitor)
     {
+        RevisionKey key = part.Key;
         if (key.Part != 0)
             return; // visited together with part 0
-        if (RecordCodec.Parts(stored) == 1)
+        if (RecordCodec.Parts(part.Stored) == 1)
         {
-            var single = new RecordInfo(RecordCodec.Tombstone(stored), RecordCodec.Crc(stored));
-            visitor(key.Revision, single, stored[RecordCodec.HeaderBytes..]);
+            RecordInfo single = RecordCodec.InfoOf(part.Stored, part.Address) with { OmittedBytes = part.OmittedBytes };
+            visitor(key.Revision, single, part.Stored[RecordCodec.HeaderBytes..]);
             return;
         }
 
         // Skip a record with missing parts: collection found it dead and has dropped some of them. If it should be
         // live, recovery notices that the record count differs from the checkpoint's.
         assembled.ResetWrittenCount();
-        if (TryReadParts(reader, key.Revision, assembled, out RecordInfo info, out _))
+        if (TryReadParts(reader ?? Writer, key.Revision, assembled, out RecordInfo info))
             visitor(key.Revision, info, assembled.WrittenSpan);
     }
 
@@ -263,7 +254,7 @@ public sealed partial class FasterBackend : IBackend, IRecordSource, IDisposable
     private static BackendCorruptedException Mismatch(Revision revision) =>
         new(revision, "its checksum does not match");
 
-    private StoreReader NewReader() => new(Store, Options.PageBits, _index, _device);
+    private StoreReader NewReader() => new(Store, Options.PageBits, _device);
 
     // Copies the bytes straight into the hybrid log, without an intermediate buffer.
     private unsafe uint AppendPart(Revision revision, int part, int parts, bool tombstone, ReadOnlySpan<byte> bytes)
@@ -281,6 +272,7 @@ public sealed partial class FasterBackend : IBackend, IRecordSource, IDisposable
             Writer.Functions.HeaderOfPart = 0;
         }
 
+        _split.Add(new RevisionKey(revision, part), header, Writer.Functions.WrittenAt);
         return crc;
     }
 
@@ -288,19 +280,19 @@ public sealed partial class FasterBackend : IBackend, IRecordSource, IDisposable
     {
         fixed (byte* pointer = stored)
             Append(key, pointer, stored.Length);
+        _split.Add(key, stored, Writer.Functions.WrittenAt);
     }
 
     private unsafe void Append(RevisionKey key, byte* pointer, int bytes)
     {
         SpanByte value = SpanByte.FromPointer(pointer, bytes);
-        (StoreReader writer, ulong hash, long tail) = (Writer, key.Hash, TailAddress);
-        writer.Functions.Link = _index.LinkOf(hash, _linkMask);
+        (StoreReader writer, long tail) = (Writer, TailAddress);
         if (writer.Session.Upsert(ref key, ref value).IsPending)
             writer.Session.CompletePending(wait: true);
         if (writer.Functions.WrittenAt < tail)
             throw new InvalidOperationException($"revision {key.Revision} was not written at the end of the log");
         _totals.Add(key, tail, writer.Functions.WrittenAt);
-        _index.Add(hash, new RecordPlace(writer.Functions.WrittenAt, (int)RecordSize.OfPart(bytes - RecordCodec.HeaderBytes)));
+        RecordsAfterSavedIndex++;
         WriteBehind();
     }
 
@@ -315,70 +307,54 @@ public sealed partial class FasterBackend : IBackend, IRecordSource, IDisposable
         Store.Log.ShiftReadOnlyAddress(tail, wait: false);
     }
 
-    /// <summary>Reads a multi-part record. Returns false if any part is missing.</summary>
-    internal bool TryReadAllParts(Revision revision, IBufferWriter<byte> destination, out RecordInfo info) =>
-        TryReadParts(Writer, revision, destination, out info, out _);
-
     /// <summary>Waits until recovery has finished.</summary>
     /// <exception cref="StoreCorruptedException">Recovery failed.</exception>
     internal void WaitUntilRecovered() => _ = Store;
 
-    // On failure, "missing" is the number of the first missing part. 0 means that the record does not exist.
-    private bool TryReadParts(StoreReader reader, Revision revision, IBufferWriter<byte> destination, out RecordInfo info, out int missing)
+    // Reads a split record. Collection drops the parts of a dead record one at a time, so any part may be missing.
+    private bool TryReadParts(
+        StoreReader reader, Revision revision, IBufferWriter<byte> destination, out RecordInfo info)
     {
         info = default;
-        missing = 0;
-        if (!ReadPart(reader, revision, 0, destination))
-            return false;
-        ReadOnlySpan<byte> stored = reader.Sink.Bytes;
-        uint crc = RecordCodec.Crc(stored);
-        bool tombstone = RecordCodec.Tombstone(stored);
-        int parts = RecordCodec.Parts(stored);
-        for (int part = 1; part < parts; part++)
+        for (int part = 0, parts = 1; part < parts; part++)
         {
-            if (!ReadPart(reader, revision, part, destination))
+            var key = new RevisionKey(revision, part);
+            long address = 0;
+            do
             {
-                missing = part;
-                return false;
+                long tried = address;
+                address = _split.Find(key);
+                if (address == 0 || address == tried)
+                    return false;
             }
-
-            stored = reader.Sink.Bytes;
-            crc = RecordCodec.Combine(crc, part, RecordCodec.Crc(stored));
+            while (!ReadAt(reader, key, new RecordPlace(address, RecordPlace.BytesMax), destination));
+            ReadOnlySpan<byte> header = reader.Sink.Bytes;
+            parts = RecordCodec.Parts(header);
+            info = part == 0
+                ? RecordCodec.InfoOf(header, address)
+                : info with { Crc = RecordCodec.Combine(info.Crc, part, RecordCodec.Crc(header)) };
         }
-
-        info = new RecordInfo(tombstone, crc);
         return true;
     }
 
-    // Reads one part of a record (large records are split into parts). Collection may move the record during the read.
-    // It then also advances the log's begin address, so a failed read is retried if that address changed.
-    private bool ReadPart(StoreReader reader, Revision revision, int part, IBufferWriter<byte>? destination = null)
+    private bool ReadAt(StoreReader reader, in RevisionKey key, RecordPlace place, IBufferWriter<byte> destination)
     {
-        long begin;
         reader.Sink.Target = destination;
         try
         {
-            do
-            {
-                begin = Store.Log.BeginAddress;
-                Volatile.ReadBarrier();
-                StoreDevice.TakeReadFailure();
-                bool found = reader.Read(new RevisionKey(revision, part));
-                StoreCorruptedException? failure = StoreDevice.TakeReadFailure();
-                Volatile.ReadBarrier();
-                // Ignore a read failure if a valid record was found: it may concern another record with the same hash.
-                if (found && reader.Sink.IsValid)
-                    return true;
-                if (failure is not null && begin == Store.Log.BeginAddress)
-                {
-                    _device.ReportCorruption(failure);
-                    throw new BackendCorruptedException(revision, failure.Message);
-                }
-                if (found && failure is null)
-                    throw Mismatch(revision);
-            }
-            while (begin != Store.Log.BeginAddress);
-            return false;
+            StoreDevice.TakeReadFailure();
+            bool found = reader.Read(key, place);
+            if (found && reader.Sink.IsValid)
+                return true;
+            StoreCorruptedException? failure = StoreDevice.TakeReadFailure();
+            // The begin address advances before the space below it is released.
+            Volatile.ReadBarrier();
+            if (place.Address < BeginAddress)
+                return false;
+            if (failure is null)
+                return found ? throw Mismatch(key.Revision) : false;
+            _device.ReportCorruption(failure);
+            throw new BackendCorruptedException(key.Revision, failure.Message);
         }
         finally
         {

@@ -32,6 +32,12 @@ public sealed record FasterOptions
     public long SummarizedBytesMin { get; init; } = 256L << 20;
 
     /// <summary>
+    /// The number of new records from which a checkpoint saves the key index. A restart indexes the default number in
+    /// about two seconds.
+    /// </summary>
+    public long RecordsPerSavedIndex { get; init; } = 2_000_000;
+
+    /// <summary>
     /// The disk space to keep free for unflushed records, and for the files that are written before a checkpoint
     /// releases space.
     /// </summary>
@@ -40,8 +46,11 @@ public sealed record FasterOptions
     /// <summary>Whether recovery may use page summaries. It does not affect whether they are written.</summary>
     internal bool ReadsSummaries { get; init; } = true;
 
+    /// <summary>Whether recovery may use a saved key index.</summary>
+    internal bool ReadsIndex { get; init; } = true;
+
     /// <summary>Returns settings with which recovery verifies the entire store, whatever its size.</summary>
-    public FasterOptions WithFullVerification() => this with { ReadsSummaries = false };
+    public FasterOptions WithFullVerification() => this with { ReadsSummaries = false, ReadsIndex = false };
 
     internal void Validate()
     {

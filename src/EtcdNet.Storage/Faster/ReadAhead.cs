@@ -35,13 +35,6 @@ internal sealed class ReadAhead(ReadAhead.ReadFile read)
         return _bytes.AsSpan(0, _length >= place.Bytes ? place.Bytes : read(_start, _bytes.AsSpan(0, place.Bytes)));
     }
 
-    /// <summary>Returns the buffered bytes from an address on, or an empty span. It never reads the file.</summary>
-    public ReadOnlySpan<byte> Peek(long address) =>
-        address >= _start && address < _start + _length ? _bytes.AsSpan((int)(address - _start).._length) : [];
-
-    /// <summary>Notes that the caller has consumed the bytes before an address, so that read-ahead continues.</summary>
-    public void AdvanceTo(long address) => _lastEnd = address;
-
     /// <summary>Discards the buffered data, so that the next read goes to the file.</summary>
     public void Forget() => _length = 0;
 

@@ -8,14 +8,14 @@ namespace EtcdNet.Storage.Faster;
 /// <summary>The callbacks for a FASTER session. Records are immutable, so nothing is updated in place.</summary>
 internal sealed class StoreFunctions : FunctionsBase<RevisionKey, SpanByte, Empty, Empty, Empty>
 {
+    // The link that ends a hash chain. All keys have the same hash, so FASTER would otherwise search all records.
+    private const long NoLink = 1;
+
     /// <summary>
     /// If nonzero, the header to write instead of the source's first 8 bytes, which are then never read. This lets a
     /// payload be copied straight from a buffer that has no space for a header before it.
     /// </summary>
     internal ulong HeaderOfPart { get; set; }
-
-    /// <summary>The address that the next record <see cref="RecordLinks">links to</see>.</summary>
-    internal long Link { get; set; }
 
     /// <summary>The address of the last written record.</summary>
     internal long WrittenAt { get; private set; }
@@ -25,7 +25,8 @@ internal sealed class StoreFunctions : FunctionsBase<RevisionKey, SpanByte, Empt
     {
         // Set the hash chain link in the record's info word (FASTER's 8-byte header). dst points into the hybrid log,
         // directly after that word and the key.
-        Unsafe.As<SpanByte, RecordInfo>(ref Unsafe.SubtractByteOffset(ref dst, RawRecords.LengthOffset)).PreviousAddress = Link;
+        ref SpanByte start = ref Unsafe.SubtractByteOffset(ref dst, RawRecords.LengthOffset);
+        Unsafe.As<SpanByte, RecordInfo>(ref start).PreviousAddress = NoLink;
         WrittenAt = upsertInfo.Address;
         if (HeaderOfPart == 0)
         {

@@ -1,6 +1,6 @@
 using EtcdNet.StateMachine;
-using EtcdNet.StateMachine.Mvcc;
 using EtcdNet.Storage.Disk;
+using EtcdNet.Storage.Records;
 using FASTER.core;
 
 namespace EtcdNet.Storage.Faster;
@@ -9,16 +9,15 @@ namespace EtcdNet.Storage.Faster;
 internal sealed class StoreReader : IDisposable
 {
     private readonly LogAccessor<RevisionKey, SpanByte> _log;
-    private readonly RecordIndex _index;
     private readonly StoreDevice _device;
     private readonly HybridLogPages _pages;
     private readonly ReadSink _sink = new();
     private RecordFileReader? _files;
     private bool _isInEpoch;
 
-    internal StoreReader(FasterKV<RevisionKey, SpanByte> store, int pageBits, RecordIndex index, StoreDevice device)
+    internal StoreReader(FasterKV<RevisionKey, SpanByte> store, int pageBits, StoreDevice device)
     {
-        (_log, _index, _device) = (store.Log, index, device);
+        (_log, _device) = (store.Log, device);
         _pages = new HybridLogPages(store, pageBits);
         Session = store.For(Functions).NewSession<StoreFunctions>();
     }
@@ -33,11 +32,11 @@ internal sealed class StoreReader : IDisposable
     /// <summary>
     /// Reads a record, or one part of a split record, into <see cref="Sink"/>. Returns whether it was found.
     /// </summary>
-    internal bool Read(RevisionKey key)
+    internal bool Read(in RevisionKey key, RecordPlace place)
     {
         try
         {
-            return Find(key);
+            return ReadAt(key, place);
         }
         finally
         {
@@ -49,22 +48,21 @@ internal sealed class StoreReader : IDisposable
     /// Passes single-part records to a visitor. Stops at the first record that is missing, invalid or declined.
     /// </summary>
     /// <returns>The number of records that the visitor accepted.</returns>
-    internal int ReadMany(ReadOnlySpan<Revision> revisions, IRecordVisitor taker)
+    internal int ReadMany(ReadOnlySpan<RecordLocation> records, IRecordVisitor taker)
     {
         _sink.RecordCopier = taker;
         try
         {
             // Enter FASTER's epoch (its guard for in-memory pages) once for consecutive reads from memory, because
             // entering costs as much as a read.
-            for (int taken = 0; taken < revisions.Length; taken++)
+            for (int taken = 0; taken < records.Length; taken++)
             {
-                var key = new RevisionKey(revisions[taken], 0);
-                _sink.Found = false;
-                bool follows = _files is not null && _files.TryReadFollowing(key, _log.BeginAddress);
-                if (follows ? !_sink.Found : !ReadAt(key, _index.Find(key.Hash)))
+                ref readonly RecordLocation record = ref records[taken];
+                if (record.Size > RecordCodec.PartBytesMax
+                    || !ReadAt(new RevisionKey(record.Revision, 0), RecordPlace.Of(record)))
                     return taken;
             }
-            return revisions.Length;
+            return records.Length;
         }
         finally
         {
@@ -75,21 +73,9 @@ internal sealed class StoreReader : IDisposable
 
     public void Dispose() => Session.Dispose();
 
-    private bool Find(RevisionKey key)
-    {
-        for (RecordPlace place = _index.Find(key.Hash); place.Address != 0; place = _index.Find(key.Hash, below: place.Address))
-        {
-            if (ReadAt(key, place))
-                return true;
-        }
-        return false;
-    }
-
     private bool ReadAt(in RevisionKey key, RecordPlace place)
     {
         _sink.Found = false;
-        if (place.Address < _log.BeginAddress)
-            return false;
         if (!_isInEpoch && place.Address >= _log.HeadAddress)
             EnterEpoch();
         // Read the head address (the lowest address in memory) again. Once this thread is inside FASTER's epoch, the

@@ -12,6 +12,10 @@ internal sealed class SummaryFiles
 {
     private const string Prefix = "summary.";
 
+    // The saved key index is named like the summary of an address that no store reaches. Releases that cannot read it
+    // then still count its size and delete it with the summaries.
+    private const long IndexAddress = 1L << 48;
+
     // The free space, in multiples of the disk reserve, that is needed to write summaries and to keep them. A member
     // starts to reclaim space at 1.5 times the reserve.
     private const long ReservesToWrite = 4;
@@ -26,6 +30,7 @@ internal sealed class SummaryFiles
     private long _current = -1;
     private long _currentBytes;
     private bool _isDiscarded;
+    private bool _hasCreatedIndex;
 
     /// <param name="disk">The file system.</param>
     /// <param name="directory">The store's directory.</param>
@@ -54,6 +59,50 @@ internal sealed class SummaryFiles
         }
     }
 
+    /// <summary>The path of the saved key index, or null.</summary>
+    internal string? IndexPath
+    {
+        get
+        {
+            lock (_lock)
+                return _addresses.Contains(IndexAddress) ? PathOf(IndexAddress) : null;
+        }
+    }
+
+    /// <summary>Creates the file for the key index, unless disk space is low or the summaries were discarded.</summary>
+    internal IDiskFile? TryReserveIndex(long bytes)
+    {
+        IDiskFile file;
+        lock (_lock)
+        {
+            if (_isDiscarded || !HasSpaceFor(bytes))
+                return null;
+            file = _disk.Open(PathOf(IndexAddress), DiskOpenMode.Create);
+            _addresses.Add(IndexAddress);
+            _hasCreatedIndex = true;
+        }
+        if (file.TryAllocate(bytes))
+            return file;
+        file.Dispose();
+        RemoveIndex(isUrgent: static () => true);
+        return null;
+    }
+
+    /// <summary>Deletes the saved key index if it exists.</summary>
+    internal void RemoveIndex(Func<bool> isUrgent)
+    {
+        lock (_lock)
+        {
+            if (!_addresses.Remove(IndexAddress))
+                return;
+        }
+        // A file from an earlier run may belong to another user, so only one from this run is truncated first.
+        if (_hasCreatedIndex)
+            _disk.DeleteInSteps(PathOf(IndexAddress), isUrgent);
+        else
+            _disk.Delete(PathOf(IndexAddress));
+    }
+
     /// <summary>Returns the paths of the files.</summary>
     internal List<string> Paths()
     {
@@ -70,8 +119,7 @@ internal sealed class SummaryFiles
     /// <exception cref="DiskFailedException">The disk has failed.</exception>
     internal void Append(ReadOnlySpan<byte> summary)
     {
-        if (_disk.FreeBytes(_directory) < ReservesToWrite * _reserveBytes
-            || _disk.FreeFiles(_directory) < 2 * DiskSpaceGuard.ReserveFiles)
+        if (!HasSpaceFor(0))
             return;
         IDiskFile? file = null;
         try
@@ -146,6 +194,9 @@ internal sealed class SummaryFiles
             }
         }
     }
+
+    private bool HasSpaceFor(long bytes) => _disk.FreeBytes(_directory) - bytes >= ReservesToWrite * _reserveBytes
+        && _disk.FreeFiles(_directory) >= 2 * DiskSpaceGuard.ReserveFiles;
 
     private IDiskFile OpenFor(long page)
     {

@@ -25,33 +25,33 @@ public sealed class MemoryBackend : IBackend, IRecordSource
     public int Count => _records.Count;
 
     /// <inheritdoc/>
-    public uint Put(Revision revision, bool tombstone, ReadOnlySpan<byte> keyValue)
+    public RecordInfo Put(Revision revision, bool tombstone, ReadOnlySpan<byte> keyValue)
     {
         uint crc = CrcOf(revision, tombstone, keyValue);
         if (!_records.TryAdd(revision, (keyValue.ToArray(), tombstone, crc)))
             throw new InvalidOperationException($"revision {revision} was written before");
         Interlocked.Add(ref _size, RecordSize.Of(keyValue.Length));
         Interlocked.Add(ref _sizeInUse, RecordSize.Of(keyValue.Length));
-        return crc;
+        return new RecordInfo(tombstone, crc);
     }
 
     /// <inheritdoc/>
-    public bool TryRead(Revision revision, IBufferWriter<byte> destination, out RecordInfo info)
+    public bool TryRead(in RecordLocation record, IBufferWriter<byte> destination, out RecordInfo info)
     {
         info = default;
-        if (!_records.TryGetValue(revision, out (byte[] Bytes, bool Tombstone, uint Crc) record))
+        if (!_records.TryGetValue(record.Revision, out (byte[] Bytes, bool Tombstone, uint Crc) stored))
             return false;
-        destination.Write(record.Bytes);
-        info = new RecordInfo(record.Tombstone, record.Crc);
+        destination.Write(stored.Bytes);
+        info = new RecordInfo(stored.Tombstone, stored.Crc);
         return true;
     }
 
     /// <inheritdoc/>
-    public int ReadMany(ReadOnlySpan<Revision> revisions, IRecordVisitor taker)
+    public int ReadMany(ReadOnlySpan<RecordLocation> records, IRecordVisitor taker)
     {
         int taken = 0;
-        while (taken < revisions.Length && _records.TryGetValue(revisions[taken], out (byte[] Bytes, bool Tombstone, uint Crc) record)
-            && taker.Take(record.Tombstone, record.Bytes))
+        while (taken < records.Length && _records.TryGetValue(records[taken].Revision, out var stored)
+            && taker.Take(stored.Tombstone, stored.Bytes))
         {
             taken++;
         }
@@ -59,13 +59,12 @@ public sealed class MemoryBackend : IBackend, IRecordSource
     }
 
     /// <inheritdoc/>
-    public uint Release(Revision revision)
+    public void Release(in RecordLocation record)
     {
-        if (!_records.TryRemove(revision, out (byte[] Bytes, bool Tombstone, uint Crc) record))
-            throw new InvalidOperationException($"revision {revision} is not there to be released");
-        Interlocked.Add(ref _size, -RecordSize.Of(record.Bytes.Length));
-        Interlocked.Add(ref _sizeInUse, -RecordSize.Of(record.Bytes.Length));
-        return record.Crc;
+        if (!_records.TryRemove(record.Revision, out (byte[] Bytes, bool Tombstone, uint Crc) stored))
+            throw new InvalidOperationException($"revision {record.Revision} is not there to be released");
+        Interlocked.Add(ref _size, -RecordSize.Of(stored.Bytes.Length));
+        Interlocked.Add(ref _sizeInUse, -RecordSize.Of(stored.Bytes.Length));
     }
 
     /// <inheritdoc/>

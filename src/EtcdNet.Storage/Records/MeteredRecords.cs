@@ -1,4 +1,5 @@
 using EtcdNet.StateMachine;
+using EtcdNet.StateMachine.Slabs;
 using EtcdNet.Storage.Progress;
 
 namespace EtcdNet.Storage.Records;
@@ -9,6 +10,12 @@ namespace EtcdNet.Storage.Records;
 /// <param name="progress">Receives the progress; may be null.</param>
 public sealed class MeteredRecords(IRecordSource records, long storedBytes, ProgressMeter? progress) : IRecordSource
 {
+    /// <inheritdoc/>
+    public IImageReader? SavedIndex => records.SavedIndex;
+
+    /// <inheritdoc/>
+    public long FirstAddress => records.FirstAddress;
+
     /// <inheritdoc/>
     public void Scan(RecordVisitor visitor)
     {

@@ -54,6 +54,9 @@ internal static class RecordCodec
 
     internal static uint Crc(ReadOnlySpan<byte> stored) => BinaryPrimitives.ReadUInt32LittleEndian(stored);
 
+    internal static RecordInfo InfoOf(ReadOnlySpan<byte> stored, long address) =>
+        new(Tombstone(stored), Crc(stored), address);
+
     internal static bool Tombstone(ReadOnlySpan<byte> stored) => (Flags(stored) & TombstoneFlag) != 0;
 
     /// <summary>Returns whether <see cref="KeepOnceMore"/> has marked this dead tombstone.</summary>

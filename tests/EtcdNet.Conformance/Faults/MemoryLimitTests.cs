@@ -14,10 +14,10 @@ public sealed class MemoryLimitTests
     private const int PutsPerTxn = 128;
 
     [Theory]
-    [InlineData(int.MaxValue, 16, false, 100_000)]
+    [InlineData(int.MaxValue, 16, false, 250_000)]
     [InlineData(int.MaxValue, 1000, false, 15_000)]
-    [InlineData(int.MaxValue, 16, true, 50_000)]
-    [InlineData(PutsPerTxn, 16, false, 300_000)]
+    [InlineData(int.MaxValue, 16, true, 170_000)]
+    [InlineData(PutsPerTxn, 16, false, 500_000)]
     public async Task Growth_is_rejected_before_memory_runs_out(
         int distinctKeys, int keyBytes, bool leased, int putsMin)
     {

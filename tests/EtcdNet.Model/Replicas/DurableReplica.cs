@@ -27,6 +27,8 @@ public sealed class DurableReplica : IReplica
     private MemberFiles _files;
     private StateMachine.StateMachine? _machine;
     private Task<CheckpointResult>? _checkpoint;
+    private int _checkpoints;
+    private bool _hasLostPower;
 
     /// <summary>Creates an empty replica.</summary>
     /// <param name="minLeaseTtl">The minimum lease TTL in seconds.</param>
@@ -41,7 +43,7 @@ public sealed class DurableReplica : IReplica
         {
             CatchUpEntries = 5,
             Wal = new WalOptions { SegmentBytes = Math.Max(64 << 10, (2 * largestEntry) & -4096), PrepareAhead = false },
-            Faster = new FasterOptions { PageBits = 21, MemoryBits = 23, SegmentBits = 21 },
+            Faster = new FasterOptions { PageBits = 21, MemoryBits = 23, SegmentBits = 21, RecordsPerSavedIndex = 1 },
         };
         _files = Open();
     }
@@ -74,7 +76,7 @@ public sealed class DurableReplica : IReplica
     public void Collect(long bytes)
     {
         if (!Machine.Compactor.IsRunning)
-            _tally.AddCollected(_files.Backend.CollectStep(Machine.Store.IsReferenced, bytes).ScannedBytes);
+            _tally.AddCollected(_files.Backend.CollectStep(Machine.Store, bytes).ScannedBytes);
     }
 
     /// <inheritdoc/>
@@ -82,7 +84,7 @@ public sealed class DurableReplica : IReplica
     {
         if (_checkpoint is { IsCompleted: true })
             FinishCheckpoint();
-        _checkpoint ??= _files.Checkpointer.Begin(Machine.Capture());
+        _checkpoint ??= BeginCheckpoint();
         if (wait)
             FinishCheckpoint();
     }
@@ -98,7 +100,9 @@ public sealed class DurableReplica : IReplica
         _files = Open();
         if (_files.Recovered is not null)
             _tally.AddFromCheckpoint();
-        if (_files.Problems.Count > 0)
+        if (_files.Backend.SavedIndexTail > 0)
+            _tally.AddFromSavedIndex();
+        if (!_files.Problems.All(IsIncompleteIndex))
             throw new InvalidDataException($"after a restart: {string.Join("; ", _files.Problems)}");
         if (_files.Wal.LastIndex != last)
             throw new InvalidDataException($"the log ended at entry {last} and ends at {_files.Wal.LastIndex} after a restart");
@@ -107,7 +111,20 @@ public sealed class DurableReplica : IReplica
     /// <inheritdoc/>
     public void Dispose() => _files.Dispose();
 
+    // The saved index is never synced, so a power loss may leave it incomplete.
+    private bool IsIncompleteIndex(string problem) => _hasLostPower
+        && problem.StartsWith("cannot use the saved key index", StringComparison.Ordinal)
+        && problem.Contains("incomplete or damaged", StringComparison.Ordinal);
+
     private Answer Apply(Entry entry) => Replica.Apply(Machine, entry.Index, InternalRaftRequest.Parser.ParseFrom(entry.Data.Span));
+
+    private Task<CheckpointResult> BeginCheckpoint()
+    {
+        StateImage state = Machine.Capture();
+        // Some checkpoints keep the older image, which recovery then has to update.
+        bool savesIndex = ++_checkpoints % 3 != 0 && _files.Checkpointer.WantsIndex(state.RecordCount, isFinal: false);
+        return _files.Checkpointer.Begin(state, savesIndex ? Machine.Store.CaptureIndex() : null);
+    }
 
     private void FinishCheckpoint()
     {
@@ -136,7 +153,13 @@ public sealed class DurableReplica : IReplica
         }
 
         _checkpoint = null; // an unfinished checkpoint is lost
+        string file = Path.Combine(_files.Backend.Directory, "summary.0001000000000000");
+        byte[]? index = _disk.FileExists(file) ? _disk.Bytes(file) : null;
         _disk.Crash(random);
+        // The kernel has usually written the saved index back by the time that the power fails.
+        if (random.Next(4) > 0 && index is not null)
+            _disk.Put(file, index);
+        _hasLostPower = true;
     }
 
     private MemberFiles Open()
@@ -163,7 +186,7 @@ public sealed class DurableReplica : IReplica
             return;
         try
         {
-            _machine.Restore(checkpoint.Image, backend);
+            _machine.Restore(checkpoint.Image, backend.RecoveredRecords);
         }
         catch (StateCorruptedException damaged)
         {

@@ -27,14 +27,12 @@ public sealed class MemoryQuotaTests
     {
         var sink = new MessageSink();
         using Logger log = new LoggerConfiguration().WriteTo.Sink(sink).CreateLogger();
-        long revisions = 0;
-        var quota = new MemoryQuota(
-            () => default(StoreFootprint) with { Revisions = revisions },
-            () => 100 * MemoryQuota.BytesPerRevision, log);
+        long indexBytes = 0;
+        var quota = new MemoryQuota(() => default(StoreFootprint) with { IndexBytes = indexBytes }, () => 100, log);
 
         foreach ((long percent, int warnings) in new[] { (69, 0), (70, 1), (65, 1), (100, 1), (59, 1), (90, 2) })
         {
-            revisions = percent;
+            indexBytes = percent;
             quota.WarnWhenNearlyFull();
             Assert.Equal(warnings, sink.Messages.Count);
             Assert.Equal(percent / 100.0, quota.UsedFraction);

@@ -205,7 +205,7 @@ internal sealed class ClusterWorld : IAsyncDisposable
         CatchUpEntries = 5,
         SnapshotCount = 5,
         CheckpointAfterBytes = 200_000,
-        Store = new FasterOptions { PageBits = 21, MemoryBits = 23, SegmentBits = 21 },
+        Store = new FasterOptions { PageBits = 21, MemoryBits = 23, SegmentBits = 21, RecordsPerSavedIndex = 16 },
     });
 
     private void OnFatal(Exception error)

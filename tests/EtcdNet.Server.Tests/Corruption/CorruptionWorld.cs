@@ -51,7 +51,8 @@ internal sealed class CorruptionWorld : StubProposer
         Apply(new InternalRaftRequest { Put = new PutRequest { Key = ByteString.CopyFromUtf8(key), Value = ByteString.CopyFromUtf8(value) } }, members);
 
     /// <summary>Removes a record from a member's backend.</summary>
-    public void Damage(ulong member, long revision) => _backends[member].Release(new Revision(revision, 0));
+    public void Damage(ulong member, long revision) =>
+        _backends[member].Release(new StateMachine.RecordLocation(new Revision(revision, 0), Address: 0, Size: 0));
 
     /// <summary>Compacts and stores the compaction hash, as a running member does.</summary>
     public void Compact(long revision, params IEnumerable<ulong> members)

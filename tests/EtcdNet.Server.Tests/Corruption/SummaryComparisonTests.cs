@@ -97,7 +97,7 @@ public sealed class SummaryComparisonTests(ITestOutputHelper output)
         machine.Compactor.Step(100);
 
         var records = new MemoryBackend();
-        backend.Scan((revision, info, bytes) => _ = info.Tombstone ? 0 : records.Put(revision, false, bytes));
+        backend.Scan((revision, info, bytes) => _ = info.Tombstone ? default : records.Put(revision, false, bytes));
         var imported = new StateMachine.StateMachine(records, minLeaseTtl: 2);
         imported.Import(machine.Capture(), records);
         Assert.NotEqual(machine.Capture().RecordCount, imported.Capture().RecordCount);

@@ -46,7 +46,7 @@ internal static class MemberYard
     {
         Name = "m", DataDirectory = "/data", ClientUrls = ["http://127.0.0.1:2379"], PeerUrls = ["http://127.0.0.1:2380"],
         HeartbeatInterval = TimeSpan.FromMilliseconds(10), ElectionTimeout = TimeSpan.FromMilliseconds(100),
-        Store = new FasterOptions { PageBits = 21, MemoryBits = 23, SegmentBits = 21 },
+        Store = new FasterOptions { PageBits = 21, MemoryBits = 23, SegmentBits = 21, RecordsPerSavedIndex = 16 },
         LogSegmentBytes = 512 << 10, CheckpointAfterBytes = 600 << 10, CollectDeadBytesMin = 300_000,
         CatchUpEntries = 20, SnapshotCount = 50,
     };
@@ -86,7 +86,8 @@ internal static class MemberYard
 
     internal static IReadOnlyList<string> Manifests(SimDisk disk) => [.. disk.Files().Where(path => path.EndsWith(".manifest", StringComparison.Ordinal))];
 
-    internal static IReadOnlyList<string> StoreFiles(SimDisk disk) => [.. disk.Files().Where(path => path.Contains("/store/", StringComparison.Ordinal))];
+    internal static IReadOnlyList<string> StoreFiles(SimDisk disk) => [.. disk.Files().Where(static path =>
+        path.Contains("/store/", StringComparison.Ordinal) && !path.Contains("/summary.", StringComparison.Ordinal))];
 
     // Returns the disk of a first startup that only got as far as locking the directory.
     private static SimDisk BeingMade()

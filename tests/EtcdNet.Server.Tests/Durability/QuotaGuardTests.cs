@@ -254,13 +254,15 @@ public sealed class QuotaGuardTests
 
         public long SizeInUseInBytes { get; set; }
 
-        public uint Put(Revision revision, bool tombstone, ReadOnlySpan<byte> keyValue) => throw new NotSupportedException();
-
-        public bool TryRead(Revision revision, IBufferWriter<byte> destination, out RecordInfo info) => throw new NotSupportedException();
-
-        public int ReadMany(ReadOnlySpan<Revision> revisions, IRecordVisitor taker) =>
+        public RecordInfo Put(Revision revision, bool tombstone, ReadOnlySpan<byte> keyValue) =>
             throw new NotSupportedException();
 
-        public uint Release(Revision revision) => throw new NotSupportedException();
+        public bool TryRead(in RecordLocation record, IBufferWriter<byte> destination, out RecordInfo info) =>
+            throw new NotSupportedException();
+
+        public int ReadMany(ReadOnlySpan<RecordLocation> records, IRecordVisitor taker) =>
+            throw new NotSupportedException();
+
+        public void Release(in RecordLocation record) => throw new NotSupportedException();
     }
 }

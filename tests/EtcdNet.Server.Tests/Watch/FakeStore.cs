@@ -1,5 +1,6 @@
 using EtcdNet.Protocol.Mvccpb;
 using EtcdNet.Server.Auth;
+using EtcdNet.StateMachine;
 using EtcdNet.StateMachine.Errors;
 using EtcdNet.StateMachine.Mvcc;
 using Google.Protobuf;
@@ -85,14 +86,16 @@ internal sealed class FakeStore : IHistory
         return new Cursor(this, new WatchRange(key, rangeEnd), from, to);
     }
 
-    public KeyValue? Read(Revision revision)
+    public KeyValue? Read(ReadOnlySpan<byte> key, in RecordLocation record)
     {
+        Revision revision = record.Revision;
         BeforeReadValue?.Invoke();
         lock (_gate)
         {
             if (revision.Main < CompactRevision)
                 return null;
             StoreEvent found = _revisions[(int)revision.Main - 2][revision.Sub];
+            Assert.True(key.SequenceEqual(found.KeyValue.Key.Span));
             return found.Type == Event.Types.EventType.Put ? found.KeyValue : null;
         }
     }
@@ -106,17 +109,19 @@ internal sealed class FakeStore : IHistory
     private StoreEvent Apply(Revision revision, Change change)
     {
         StoreEvent? before = _live.GetValueOrDefault(change.Key);
+        RecordLocation? previous =
+            before is null ? null : new RecordLocation(before.Revision, 0, before.KeyValue.CalculateSize());
         KeyValue? old = before?.KeyValue;
         var pair = new KeyValue { Key = ByteString.CopyFromUtf8(change.Key), ModRevision = revision.Main };
         if (change.Value is null)
         {
             _live.Remove(change.Key);
-            return new StoreEvent(revision, Event.Types.EventType.Delete, pair, before?.Revision);
+            return new StoreEvent(revision, Event.Types.EventType.Delete, pair, previous);
         }
         pair.Value = ByteString.CopyFromUtf8(change.Value);
         pair.CreateRevision = old?.CreateRevision ?? revision.Main;
         pair.Version = (old?.Version ?? 0) + 1;
-        var put = new StoreEvent(revision, Event.Types.EventType.Put, pair, before?.Revision);
+        var put = new StoreEvent(revision, Event.Types.EventType.Put, pair, previous);
         _live[change.Key] = put;
         return put;
     }

@@ -274,7 +274,9 @@ public sealed class WatchOrderTests(ITestOutputHelper output)
             {
                 StoreEvent expected = wanted[i];
                 Assert.Equal((expected.Type, expected.KeyValue), (_seen[i].Type, _seen[i].Kv));
-                Assert.Equal(previous && expected.Previous is { } before ? store.Read(before) : null, _seen[i].PrevKv);
+                Assert.Equal(
+                    previous && expected.Previous is { } before ? store.Read(expected.KeyValue.Key.Span, before) : null,
+                    _seen[i].PrevKv);
             }
         }
 

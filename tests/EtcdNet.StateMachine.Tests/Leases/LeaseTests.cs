@@ -10,6 +10,34 @@ public sealed class LeaseTests
 {
     private readonly Machine _machine = new();
 
+    [Theory]
+    [InlineData(0, "short")]
+    [InlineData(3, "long")]
+    [InlineData(256, "short")]
+    [InlineData(1000, "limit")]
+    [InlineData(1000, "mixed")]
+    public void A_lease_lists_and_deletes_exactly_its_own_keys_of_any_length(int count, string shape)
+    {
+        (var machine, var random) = (new Machine(), new Random(count));
+        var keys = new SortedSet<string>(StringComparer.Ordinal);
+        foreach (long id in new long[] { 1, 2, 3 })
+            machine.Grant(id);
+        while (keys.Count < count)
+        {
+            (string key, long lease) = (KeyShapes.Next(random, shape), random.Next(4));
+            machine.Put(key, lease: lease);
+            _ = lease == 2 ? keys.Add(key) : keys.Remove(key);
+        }
+        long liveKeys = machine.Store.LiveKeys;
+
+        Assert.Equal(keys.ToList(), machine.State.Leases.KeysOf(2).Select(Text));
+        Assert.Equal(keys.ToList(), machine.State.Leases.EnumerateKeys(2).Select(Text).Order(StringComparer.Ordinal));
+        machine.Revoke(2);
+        Assert.Equal(liveKeys - count, machine.Store.LiveKeys);
+
+        static string Text(ReadOnlyMemory<byte> key) => KeyShapes.Text(key.Span);
+    }
+
     [Fact]
     public void Grants_follow_the_bounds()
     {

@@ -55,5 +55,6 @@ public sealed class ExactRecordTests
         }
     }
 
-    private static KeyVersion VersionOf(KeyValue pair) => new(pair.ModRevision, 0, pair.CreateRevision, pair.Version, pair.Lease != 0);
+    private static KeyVersion VersionOf(KeyValue pair) =>
+        new() { Main = pair.ModRevision, Create = pair.CreateRevision, Version = pair.Version, Lease = pair.Lease };
 }

@@ -17,11 +17,12 @@ public sealed class FootprintTests
         _machine.Put("bbb");
         _machine.Put("bbb");
         _machine.Delete("bbb");
-        var expected = new StoreFootprint(Keys: 2, LiveKeys: 1, KeyBytes: 4, Revisions: 4, Leases: 1, LeasedKeys: 1);
-        Assert.Equal(expected, _machine.Store.Footprint);
+        Assert.True(_machine.Store.Footprint is { Keys: 2, LiveKeys: 1, Revisions: 4, Leases: 1 });
+        long bytes = _machine.Store.Footprint.TemporaryBytes;
 
         _machine.Compact(_machine.Put("cc").Header.Revision);
-        Assert.Equal(expected with { LiveKeys = 2, KeyBytes = 3, Revisions = 2 }, _machine.Store.Footprint);
+        Assert.True(_machine.Store.Footprint is { Keys: 2, LiveKeys: 2, Revisions: 2, Leases: 1 });
+        Assert.InRange(_machine.Store.Footprint.TemporaryBytes, 1, bytes - 1);
     }
 
     [Fact]

@@ -109,15 +109,17 @@ public sealed class HistoryTests
                 sink.Events.Where(e => e.Revision.Main is >= 5 and <= 30 && e.KeyValue.Key[0] == 'k').Select(Show), past.Select(Show));
         }
         Assert.Equal(sink.Events.Select(Show), ReadAll("\0", "\0", 1, _machine.Store.CurrentRevision, 4).Select(Show));
-        Assert.Equal("2", _machine.Store.Read(new Revision(4, 0) with { Main = FindRevision(sink, "2") })!.Value.ToStringUtf8());
-        Assert.Null(_machine.Store.Read(new Revision(999, 0)));
+        StoreEvent next = sink.Events.First(e => e.Previous?.Revision.Main == FindRevision(sink, "2"));
+        _machine.Backend.MoveAll(_machine.Store);
+        Assert.Equal("2", _machine.Store.Read(next.KeyValue.Key.Span, next.Previous!.Value)!.Value.ToStringUtf8());
+        Assert.Null(_machine.Store.Read("k1"u8, new RecordLocation(new Revision(999, 0), 0, 0)));
     }
 
     [Theory]
     [InlineData(1)]
-    [InlineData(4)]
-    [InlineData(50)]
-    public void Small_windows_lose_nothing_even_where_one_revision_is_larger(int windowSize)
+    [InlineData(2500)]
+    [InlineData(6000)]
+    public void Small_windows_lose_nothing_even_where_one_revision_is_larger(int bytesMax)
     {
         var sink = new CollectingSink();
         _machine.Store.WatchSink = sink;
@@ -128,8 +130,7 @@ public sealed class HistoryTests
             Assert.Equal(20, _machine.Delete("k05", "k25").Deleted);
         }
         long to = _machine.Store.CurrentRevision;
-        using var cursor = new HistoryCursor(
-            _machine.Store, new RecordReader(_machine.Backend), KeyRange.All, 1, to, windowSize);
+        using var cursor = new HistoryCursor(_machine.Store, KeyRange.All, 1, to, bytesMax);
         var events = new List<StoreEvent>();
         while (cursor.ReadNext(events, 3) < to)
         {
@@ -170,5 +171,6 @@ public sealed class HistoryTests
         sink.Events.First(e => e.KeyValue.Value.ToStringUtf8() == value).Revision.Main;
 
     private static string Show(StoreEvent one) =>
-        $"{one.Revision} {one.Type} {one.KeyValue.Key.ToStringUtf8()}={one.KeyValue.Value.ToStringUtf8()} {one.Previous}";
+        $"{one.Revision} {one.Type} {one.KeyValue.Key.ToStringUtf8()}={one.KeyValue.Value.ToStringUtf8()} "
+        + one.Previous?.Revision;
 }

@@ -39,7 +39,7 @@ public sealed class PinnedHistoryTests(ITestOutputHelper output)
             }
             using PinnedHistory history = windowRows is null
                 ? _machine.Store.PinHistory()
-                : new PinnedHistory(_machine.Store, new RecordReader(_machine.Backend), windowRows);
+                : new PinnedHistory(_machine.Store, windowRows);
             Assert.Equal((_machine.Store.CurrentRevision, compacted), (history.Revision, history.CompactRevision));
             string[] expected = [.. Kept(changes, compacted).Select(static change => Show(change.Revision, change.IsTombstone, change.Key))];
             Assert.Equal(expected, ReadAll(history));
@@ -55,7 +55,7 @@ public sealed class PinnedHistoryTests(ITestOutputHelper output)
     }
 
     [Fact]
-    public void Measuring_reads_only_the_records_whose_size_is_not_in_the_index()
+    public void Measuring_reads_no_record()
     {
         var backend = new InMemoryBackend();
         var machine = new Machine(backend);
@@ -68,10 +68,10 @@ public sealed class PinnedHistoryTests(ITestOutputHelper output)
 
         List<int> sizes = MeasureAll(history);
 
-        Assert.Equal(reads + 2, backend.Reads);
+        Assert.Equal(reads, backend.Reads);
         history.Rewind();
         Assert.Equal(sizes, Batches.ReadAll(history).Sizes);
-        Assert.Equal(reads + 2 + 202, backend.Reads);
+        Assert.Equal(reads + 202, backend.Reads);
     }
 
     [Fact]

@@ -1,4 +1,3 @@
-using EtcdNet.Protocol.Mvccpb;
 using EtcdNet.StateMachine.Mvcc;
 using EtcdNet.StateMachine.Tests.Support;
 
@@ -23,7 +22,7 @@ public sealed class PrunedHistoryTests
         {
             for (int i = random.Next(6); i >= 0; i--)
                 Change(random);
-            _machine.Backend.Scan((revision, _, bytes) => _written[revision] = KeyValue.Parser.ParseFrom(bytes).Key.ToByteArray());
+            _machine.Backend.Scan((revision, _, bytes) => _written[revision] = bytes.ToArray());
             long oldest = Math.Max(1, _machine.Store.View.CompactRevision + 1);
             if (_machine.Compact(random.NextInt64(oldest, _machine.Store.CurrentRevision + 1), physically: false) is not null)
                 continue;
@@ -33,7 +32,8 @@ public sealed class PrunedHistoryTests
                 if (random.Next(3) == 0)
                     Change(random);
             }
-            _machine.Backend.Scan((revision, _, bytes) => _written[revision] = KeyValue.Parser.ParseFrom(bytes).Key.ToByteArray());
+            _machine.Backend.Scan((revision, _, bytes) => _written[revision] = bytes.ToArray());
+            _machine.Backend.MoveAll(_machine.Store);
             CompareWithRecords();
         }
     }
@@ -60,7 +60,8 @@ public sealed class PrunedHistoryTests
         var fresh = new Machine(_machine.Backend, _machine.State.Capture());
         var stored = new HashSet<Revision>();
         _machine.Backend.Scan((revision, _, _) => stored.Add(revision));
-        Assert.All(_written, written => Assert.Equal(stored.Contains(written.Key), _machine.Store.Contains(written.Value, written.Key)));
+        Assert.All(_written, written =>
+            Assert.Equal(stored.Contains(written.Key), _machine.Store.IsLive(written.Key, written.Value)));
         Assert.Equal(fresh.State.HashKv(0), _machine.State.HashKv(0));
         ReadView view = _machine.Store.View;
         for (long revision = Math.Max(1, view.CompactRevision); revision <= view.CurrentRevision; revision++)

@@ -29,7 +29,7 @@ internal sealed class InMemoryBackend(bool dropReleased = false) : IBackend, IRe
     /// <summary>Called once, at the start of the next read.</summary>
     public Action? AtNextRead { get; set; }
 
-    public uint Put(Revision revision, bool tombstone, ReadOnlySpan<byte> keyValue)
+    public RecordInfo Put(Revision revision, bool tombstone, ReadOnlySpan<byte> keyValue)
     {
         Span<byte> head = stackalloc byte[13];
         BinaryPrimitives.WriteInt64LittleEndian(head, revision.Main);
@@ -37,27 +37,26 @@ internal sealed class InMemoryBackend(bool dropReleased = false) : IBackend, IRe
         head[12] = tombstone ? (byte)1 : (byte)0;
         uint crc = ~Crc32C.Update(Crc32C.Update(~0u, head), keyValue);
         Assert.True(_records.TryAdd(revision, (keyValue.ToArray(), new RecordInfo(tombstone, crc))), $"{revision} written twice");
-        return crc;
+        return new RecordInfo(tombstone, crc);
     }
 
-    public bool TryRead(Revision revision, IBufferWriter<byte> destination, out RecordInfo info)
+    public bool TryRead(in RecordLocation record, IBufferWriter<byte> destination, out RecordInfo info)
     {
-        Action? action = AtNextRead;
-        AtNextRead = null;
-        action?.Invoke();
+        BeginRead();
         Reads++;
-        bool found = _records.TryGetValue(revision, out (byte[] Bytes, RecordInfo Info) record);
-        info = record.Info;
+        bool found = _records.TryGetValue(record.Revision, out var stored) && stored.Info.Address == record.Address;
+        info = stored.Info;
         if (found)
-            destination.Write(record.Bytes);
+            destination.Write(stored.Bytes);
         return found;
     }
 
-    public int ReadMany(ReadOnlySpan<Revision> revisions, IRecordVisitor taker)
+    public int ReadMany(ReadOnlySpan<RecordLocation> records, IRecordVisitor taker)
     {
+        BeginRead();
         int taken = 0;
-        while (taken < revisions.Length && _records.TryGetValue(revisions[taken], out (byte[] Bytes, RecordInfo Info) record)
-            && taker.Take(record.Info.Tombstone, record.Bytes))
+        while (taken < records.Length && _records.TryGetValue(records[taken].Revision, out var stored)
+            && stored.Info.Address == records[taken].Address && taker.Take(stored.Info.Tombstone, stored.Bytes))
         {
             taken++;
         }
@@ -65,14 +64,25 @@ internal sealed class InMemoryBackend(bool dropReleased = false) : IBackend, IRe
         return taken;
     }
 
-    public uint Release(Revision revision)
+    public void Release(in RecordLocation record)
     {
-        uint crc = _records[revision].Info.Crc;
+        Assert.Equal(_records[record.Revision].Bytes.Length, record.Size);
         if (dropReleased)
-            Assert.True(_records.TryRemove(revision, out _));
+            Remove(record.Revision);
         else
-            _released.Add(revision);
-        return crc;
+            _released.Add(record.Revision);
+    }
+
+    /// <summary>Gives every live record a new address, and makes the old one unreadable.</summary>
+    public void MoveAll(IRecordOwner owner)
+    {
+        foreach ((Revision revision, (byte[] bytes, RecordInfo info)) in _records.ToArray())
+        {
+            _records[revision] = (bytes, info with { Address = info.Address + 1 });
+            if (owner.IsLive(revision, bytes))
+                owner.Move(revision, bytes, info.Address + 1);
+        }
+        owner.PublishMoves();
     }
 
     /// <summary>Drops the released records.</summary>
@@ -108,5 +118,12 @@ internal sealed class InMemoryBackend(bool dropReleased = false) : IBackend, IRe
         }
         foreach (Revision revision in order)
             visitor(revision, _records[revision].Info, _records[revision].Bytes);
+    }
+
+    private void BeginRead()
+    {
+        Action? action = AtNextRead;
+        AtNextRead = null;
+        action?.Invoke();
     }
 }

@@ -28,7 +28,7 @@ public sealed class PrefixUsageTests(ITestOutputHelper output)
             string[] prefixes = [.. s_prefixes.Where(_ => random.Next(3) > 0)];
             PrefixUsage usage = Start(machine, prefixes);
             Change(machine, random, 20);
-            usage.Count(machine.Backend, CancellationToken.None);
+            usage.Count(CancellationToken.None);
             for (int step = 0; step < 20; step++)
             {
                 for (int i = 0; i < prefixes.Length; i++)
@@ -46,7 +46,7 @@ public sealed class PrefixUsageTests(ITestOutputHelper output)
         machine.Put("a1", new string('x', 20_000));
         machine.Put("a2", new string('x', 30_000));
         PrefixUsage usage = Start(machine, ["a"]);
-        usage.Count(machine.Backend, CancellationToken.None);
+        usage.Count(CancellationToken.None);
         int reads = machine.Backend.Reads;
         var same = new PutRequest { Key = Machine.Bytes("a1"), Value = Machine.Bytes(new string('y', 20_000)) };
         Assert.Equal(new PrefixAmount(0, 0), usage.GrowthOf(same));
@@ -64,12 +64,12 @@ public sealed class PrefixUsageTests(ITestOutputHelper output)
         PrefixUsage? next = null;
         var prefixes = new PrefixSet(["a"u8.ToArray()]);
         PrefixUsage.Start(behind.Store, prefixes, () => next = PrefixUsage.Start(behind.Store, prefixes, () => { }))
-            .Count(behind.Backend, CancellationToken.None);
+            .Count(CancellationToken.None);
         var restored = new StateMachine(ahead.Backend, minLeaseTtl: 2);
         restored.Restore(ahead.State.Capture(), ahead.Backend);
         behind.State.Adopt(restored);
         Assert.NotNull(next);
-        next.Count(behind.State.Backend, CancellationToken.None);
+        next.Count(CancellationToken.None);
         Assert.Equal(Recount(ahead, "a"), next.AmountOf(0));
     }
 
@@ -81,7 +81,7 @@ public sealed class PrefixUsageTests(ITestOutputHelper output)
     {
         var request = new UsageRequest { Prefix = Machine.Bytes(prefix) };
         KeySelection keys = KeySelection.Of(request.Prefix.Memory, machine.State.Auth.View, Caller.Anonymous);
-        UsageGroup total = UsageScan.Run(machine.Store, machine.Backend, keys, request, CancellationToken.None).Total;
+        UsageGroup total = UsageScan.Run(machine.Store, keys, request, CancellationToken.None).Total;
         return new PrefixAmount(total.LiveBytes, total.Keys);
     }
 

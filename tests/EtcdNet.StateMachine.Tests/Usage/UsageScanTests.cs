@@ -1,6 +1,5 @@
 using EtcdNet.Protocol.Etcdnetpb;
 using EtcdNet.StateMachine.Auth;
-using EtcdNet.StateMachine.Errors;
 using EtcdNet.StateMachine.Inspection;
 using EtcdNet.StateMachine.Tests.Support;
 using EtcdNet.StateMachine.Usage;
@@ -13,11 +12,11 @@ public sealed class UsageScanTests
     private readonly Machine _machine = Filled();
 
     [Fact]
-    public void Only_large_records_are_read()
+    public void No_record_is_read()
     {
         int before = _machine.Backend.Reads;
         UsageGroup total = Scan().Total;
-        Assert.Equal(4, _machine.Backend.Reads - before);
+        Assert.Equal(before, _machine.Backend.Reads);
         Assert.Equal(SizeAt(0), total.LiveBytes);
         Assert.Equal(SizeAt(4), total.HistoryBytes);
     }
@@ -26,29 +25,27 @@ public sealed class UsageScanTests
     public void Writes_and_a_compaction_during_a_scan_do_not_change_its_result()
     {
         UsageResponse expected = Scan();
-        _machine.Backend.AtNextRead = () =>
+        Assert.Equal(expected, ScanDuring(() =>
         {
             _machine.Delete("a", "z");
             _machine.Put("new");
             Assert.Null(_machine.Compact(_machine.Store.CurrentRevision));
             _machine.Backend.Purge();
-        };
-        Assert.Equal(expected, Scan());
+        }));
         Assert.Equal(0, _machine.Store.Pins.Count);
         UsageGroup after = Scan().Total;
         Assert.Equal((1L, 0L), (after.Keys, after.HistoryBytes));
     }
 
     [Fact]
-    public void A_snapshot_that_lacks_the_scanned_records_is_not_reported_as_corruption()
+    public void A_snapshot_that_lacks_the_scanned_records_does_not_change_the_result()
     {
         Machine ahead = Filled();
         Assert.Null(ahead.Compact(ahead.Store.CurrentRevision));
         ahead.Backend.Purge();
         var restored = new StateMachine(ahead.Backend, minLeaseTtl: 2);
         restored.Restore(ahead.State.Capture(), ahead.Backend);
-        _machine.Backend.AtNextRead = () => _machine.State.Adopt(restored);
-        Assert.Equal(EtcdError.Compacted.Message, Assert.Throws<EtcdException>(() => Scan()).Message);
+        Assert.Equal(Scan(), ScanDuring(() => _machine.State.Adopt(restored)));
         UsageGroup after = Scan().Total;
         Assert.Equal((3L, 0L), (after.Keys, after.HistoryBytes));
     }
@@ -56,11 +53,16 @@ public sealed class UsageScanTests
     [Fact]
     public void A_cancelled_scan_stops_and_releases_its_pin()
     {
-        using var stop = new CancellationTokenSource();
-        int before = _machine.Backend.Reads;
-        _machine.Backend.AtNextRead = stop.Cancel;
-        Assert.Throws<OperationCanceledException>(() => Scan(stop.Token));
-        Assert.Equal((1, 0), (_machine.Backend.Reads - before, _machine.Store.Pins.Count));
+        Assert.Throws<OperationCanceledException>(() => Scan(new CancellationToken(canceled: true)));
+        Assert.Equal(0, _machine.Store.Pins.Count);
+    }
+
+    private UsageResponse ScanDuring(Action change)
+    {
+        using var pinned = new PinnedView(_machine.Store);
+        change();
+        KeySelection keys = KeySelection.Of(default, AuthView.Initial, Caller.Anonymous);
+        return UsageScan.Run(pinned, keys, new UsageRequest(), CancellationToken.None);
     }
 
     private static Machine Filled()
@@ -79,6 +81,6 @@ public sealed class UsageScanTests
         _machine.Range("a", "z", revision).Kvs.Sum(static pair => pair.CalculateSize());
 
     private UsageResponse Scan(CancellationToken cancellation = default) => UsageScan.Run(
-        _machine.Store, _machine.State.Backend, KeySelection.Of(default, AuthView.Initial, Caller.Anonymous),
+        _machine.Store, KeySelection.Of(default, AuthView.Initial, Caller.Anonymous),
         new UsageRequest(), cancellation);
 }

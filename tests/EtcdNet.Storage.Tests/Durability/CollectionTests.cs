@@ -102,27 +102,28 @@ public sealed class CollectionTests
         disk.CreateDirectory("/store");
         using FasterBackend backend = FasterBackend.Create(disk, "/store", new FasterOptions { PageBits = 21, MemoryBits = 23, SegmentBits = 21 });
         var large = new Revision(2, 0);
-        backend.Put(large, false, new byte[3 << 20]);
+        var records = new RecordMap(backend);
+        records.Put(large, false, new byte[3 << 20]);
         for (int main = 3; main < 30; main++)
             backend.Put(new Revision(main, 0), false, new byte[FillerBytes]);
 
         // Each step handles one part. The first parts are moved, and the record dies before the last part.
-        bool live = true;
-        RecordLiveness isLive = (revision, _) => revision == large && live;
-        Assert.True(backend.CollectStep(isLive, 1).MovedBytes > 0);
-        live = false;
-        long moved = backend.CollectStep(isLive, 2 << 20).MovedBytes + backend.CollectStep(isLive, 2 << 20).MovedBytes;
-        Assert.Throws<StateMachine.RecordMissingException>(() => backend.TryRead(large, new ArrayBufferWriter<byte>(), out _));
+        Assert.True(backend.CollectStep(records, 1).MovedBytes > 0);
+        StateMachine.RecordLocation location = records[large];
+        records.Release(large);
+        long moved = backend.CollectStep(records, 2 << 20).MovedBytes
+            + backend.CollectStep(records, 2 << 20).MovedBytes;
+        Assert.False(backend.TryRead(location, new ArrayBufferWriter<byte>(), out _));
         for (int main = 30; main < 90; main++)
         {
             backend.Put(new Revision(main, 0), false, new byte[FillerBytes]);
-            moved += backend.CollectStep(isLive, 1 << 20).MovedBytes;
+            moved += backend.CollectStep(records, 1 << 20).MovedBytes;
             backend.Scan((_, _, _) => { });
         }
 
         Assert.Equal(0, moved);
         backend.Scan((revision, _, _) => Assert.NotEqual(large, revision));
-        Assert.False(backend.TryRead(large, new ArrayBufferWriter<byte>(), out _));
+        Assert.False(backend.TryRead(location, new ArrayBufferWriter<byte>(), out _));
     }
 
     [Fact]

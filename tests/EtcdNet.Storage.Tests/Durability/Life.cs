@@ -17,12 +17,14 @@ namespace EtcdNet.Storage.Tests.Durability;
 internal sealed class Life : IDisposable
 {
     internal const string Data = "/data";
+    internal const string IndexFile = Data + "/member/store/0000000000000001/summary.0001000000000000";
+    internal const string IndexProblem = "cannot use the saved key index";
     private static readonly WalMetadata s_identity = new(7, 9);
     private Task<CheckpointResult>? _checkpoint;
 
-    internal Life(IDisk disk, int segmentBits = 21, bool usesSummaries = false)
+    internal Life(IDisk disk, int segmentBits = 21, bool usesSummaries = false, string directory = Data)
     {
-        Store = MemberFiles.Open(disk, Data, new MemberFilesOptions
+        Store = MemberFiles.Open(disk, directory, new MemberFilesOptions
         {
             CatchUpEntries = 5,
             Wal = new WalOptions { SegmentBytes = 6 << 20, PrepareAhead = false },
@@ -32,6 +34,7 @@ internal sealed class Life : IDisposable
                 MemoryBits = 22, // two pages, as with a small heap
                 SegmentBits = segmentBits,
                 SummarizedBytesMin = usesSummaries ? 0 : long.MaxValue,
+                RecordsPerSavedIndex = 16,
             },
         });
         try
@@ -54,6 +57,12 @@ internal sealed class Life : IDisposable
     internal ulong LastIndex => Store.Wal.LastIndex;
 
     internal long CollectedBytes { get; private set; }
+
+    /// <summary>Whether the key index was loaded from its image, without scanning the records in the image.</summary>
+    internal bool UsedSavedIndex { get; private set; }
+
+    /// <summary>The number of records and further parts that recovery scanned to build the key index.</summary>
+    internal long ScannedRecords { get; private set; }
 
     public void Dispose() => Store.Dispose();
 
@@ -83,16 +92,16 @@ internal sealed class Life : IDisposable
 
     internal CollectResult Collect(long budgetBytes)
     {
-        CollectResult result = Store.Backend.CollectStep(Machine.Store.IsReferenced, budgetBytes);
+        CollectResult result = Store.Backend.CollectStep(Machine.Store, budgetBytes);
         CollectedBytes += result.ScannedBytes;
         return result;
     }
 
     /// <summary>Begins a checkpoint unless one is running.</summary>
-    internal void BeginCheckpoint()
+    internal void BeginCheckpoint(bool savesIndex = false)
     {
         if (_checkpoint is null)
-            _checkpoint = Store.Checkpointer.Begin(Machine.Capture());
+            _checkpoint = Store.Checkpointer.Begin(Machine.Capture(), savesIndex ? Machine.Store.CaptureIndex() : null);
         else if (_checkpoint.IsCompleted)
             FinishCheckpoint();
     }
@@ -107,10 +116,10 @@ internal sealed class Life : IDisposable
         Store.Wal.ReleaseBefore(result.LowestNeededIndex);
     }
 
-    internal void Checkpoint()
+    internal void Checkpoint(bool savesIndex = false)
     {
         FinishCheckpoint();
-        BeginCheckpoint();
+        BeginCheckpoint(savesIndex);
         FinishCheckpoint();
     }
 
@@ -143,7 +152,7 @@ internal sealed class Life : IDisposable
         long bytes = 0;
         Store.Backend.Scan((revision, _, record) =>
         {
-            if (Machine.Store.IsReferenced(revision, record) && seen.Add(revision))
+            if (Machine.Store.IsLive(revision, record) && seen.Add(revision))
                 bytes += Records.RecordSize.Of(record.Length);
         });
         return bytes;
@@ -156,7 +165,9 @@ internal sealed class Life : IDisposable
             return;
         try
         {
-            Machine.Restore(checkpoint.Image, backend.SkippedBytes > 0 ? backend.RecoveredRecords : backend);
+            Machine.Restore(checkpoint.Image, backend.RecoveredRecords);
+            UsedSavedIndex = backend.RecoveredRecords.SavedIndex is not null;
+            ScannedRecords = backend.RecordsAfterSavedIndex;
         }
         catch (StateCorruptedException damaged)
         {

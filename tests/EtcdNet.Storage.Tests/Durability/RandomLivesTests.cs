@@ -28,6 +28,8 @@ public sealed class RandomLivesTests(ITestOutputHelper output)
     private long _nextLease = 1;
     private int _starts;
     private long _skippedBytes;
+    private int _fromSavedIndex;
+    private bool _hasLostPower;
 
     [Fact]
     public void Random_lives_lose_nothing_and_bring_nothing_back()
@@ -59,7 +61,9 @@ public sealed class RandomLivesTests(ITestOutputHelper output)
         // The amount depends on the timing of FASTER's background flushes. It is typically 35 to 80 MiB.
         Assert.True(collected > 16L << 20, $"{collected} bytes were collected");
         Assert.True(fromCheckpoint > Lives / 4);
+        Assert.True(_fromSavedIndex > 0);
         output.WriteLine($"{_skippedBytes >> 20} MiB recovered from summaries");
+        output.WriteLine($"{_fromSavedIndex} starts from a saved index");
     }
 
     private Life Start()
@@ -68,7 +72,13 @@ public sealed class RandomLivesTests(ITestOutputHelper output)
         // Every fourth run ignores the page summaries, as an older release does, and so may leave stale ones.
         var member = new Life(_disk, segmentBits: _random.Next(21, 24), usesSummaries: ++_starts % 4 != 0);
         _skippedBytes += member.Store.Backend.SkippedBytes;
-        Assert.Empty(member.Store.Problems);
+        _fromSavedIndex += member.UsedSavedIndex ? 1 : 0;
+        // The saved index is never synced, so a power loss may leave it incomplete.
+        Assert.All(member.Store.Problems, problem =>
+        {
+            Assert.True(_hasLostPower, problem);
+            Assert.Matches($"^{Life.IndexProblem}.*incomplete or damaged", problem);
+        });
         // Any prefix of the batch that was in flight at the power loss may have survived.
         Assert.InRange(member.LastIndex, _acknowledged, _acknowledged + (ulong)_inFlight.Count);
         foreach (InternalRaftRequest request in _inFlight.Take((int)(member.LastIndex - _acknowledged)))
@@ -108,11 +118,14 @@ public sealed class RandomLivesTests(ITestOutputHelper output)
                     if (_random.Next(10) == 0)
                         member.Store.Backend.EndPage();
                     member.Collect(_random.Next(1, 3 << 20));
+                    // The index can be saved only between compactions, which is rare here.
+                    if (_random.Next(4) == 0)
+                        member.Checkpoint(savesIndex: true);
                 }
 
                 break;
             case < 98:
-                member.BeginCheckpoint();
+                member.BeginCheckpoint(savesIndex: _random.Next(3) > 0);
                 break;
             case 98:
                 member.FinishCheckpoint();
@@ -225,7 +238,13 @@ public sealed class RandomLivesTests(ITestOutputHelper output)
             // The failed disk prevents a clean shutdown.
         }
 
+        string file = Path.Combine(member.Store.Backend.Directory, Path.GetFileName(Life.IndexFile));
+        byte[]? index = _disk.FileExists(file) ? _disk.Bytes(file) : null;
         _disk.Crash(_random);
+        // The kernel has usually written the saved index back by the time that the power fails.
+        if (_random.Next(4) > 0 && index is not null)
+            _disk.Put(file, index);
+        _hasLostPower = true;
     }
 
     private void AssertSame(Life member)

@@ -67,7 +67,6 @@ public sealed class SummaryRecoveryTests(ITestOutputHelper output)
 
     [Theory]
     [InlineData("read")]
-    [InlineData("compact")]
     [InlineData("collect")]
     [InlineData("scan")]
     public void Corruption_that_an_operation_finds_is_found_by_the_next_startup(string operation)
@@ -78,7 +77,6 @@ public sealed class SummaryRecoveryTests(ITestOutputHelper output)
         Action act = operation switch
         {
             "read" => () => _ = member.Dump(0).Count(),
-            "compact" => () => member.Compact(member.Machine.Store.CurrentRevision),
             "collect" => () => member.Collect(PageBytes),
             _ => () => member.Store.Backend.Scan(static (_, _, _) => { }),
         };
@@ -86,6 +84,15 @@ public sealed class SummaryRecoveryTests(ITestOutputHelper output)
         Assert.Empty(Summaries);
         member.Dispose();
         Assert.Throws<DataDirectoryException>(Start);
+    }
+
+    [Fact]
+    public void Compaction_reads_no_record()
+    {
+        using Life member = Start();
+        _disk.BeforeRead = static (path, _) => Assert.Fail($"{path} was read");
+        member.Compact(member.Machine.Store.CurrentRevision);
+        Assert.Equal(2, member.Machine.Compactor.ReleasedTotal);
     }
 
     [Fact]
@@ -291,7 +298,7 @@ public sealed class SummaryRecoveryTests(ITestOutputHelper output)
     {
         var lines = new List<string>();
         backend.RecoveredRecords.Scan((revision, info, bytes) =>
-            lines.Add($"{revision} {info.Tombstone} {info.Crc} {bytes.Length + info.OmittedBytes}"));
+            lines.Add($"{revision} {info.Tombstone} {info.Crc} {info.Address} {bytes.Length + info.OmittedBytes}"));
         return lines;
     }
 

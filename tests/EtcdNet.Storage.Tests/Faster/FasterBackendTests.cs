@@ -27,6 +27,7 @@ public sealed class FasterBackendTests(ITestOutputHelper output)
         var random = new Random(seed);
         using FasterBackend faster = FasterBackend.Create(kind.Create(), temp.Sub("store"), s_small);
         var memory = new MemoryBackend();
+        var records = new RecordMap(faster);
         var live = new List<Revision>();
         for (int main = 2; main < 4000; main++)
         {
@@ -36,23 +37,25 @@ public sealed class FasterBackendTests(ITestOutputHelper output)
                 byte[] bytes = new byte[SizeOf(random)];
                 random.NextBytes(bytes);
                 bool tombstone = random.Next(5) == 0;
-                Assert.Equal(memory.Put(revision, tombstone, bytes), faster.Put(revision, tombstone, bytes));
+                RecordInfo stored = records.Put(revision, tombstone, bytes);
+                Assert.Equal(memory.Put(revision, tombstone, bytes), stored with { Address = 0 });
                 live.Add(revision);
             }
 
             if (random.Next(3) == 0)
             {
                 int victim = random.Next(live.Count);
-                Assert.Equal(memory.Release(live[victim]), faster.Release(live[victim]));
+                memory.Release(records[live[victim]]);
+                records.Release(live[victim]);
                 live.RemoveAt(victim);
             }
 
             if (random.Next(200) == 0)
-                faster.CollectStep((revision, _) => memory.TryRead(revision, new ArrayBufferWriter<byte>(), out RecordInfo _), 3 << 20);
+                faster.CollectStep(records, 3 << 20);
         }
 
         Assert.Equal(memory.SizeInUseInBytes, faster.SizeInUseInBytes);
-        AssertSame(memory, faster, live);
+        AssertSame(memory, faster, [.. live.Select(revision => records[revision])]);
         AssertScanCovers(memory, faster);
     }
 
@@ -62,16 +65,21 @@ public sealed class FasterBackendTests(ITestOutputHelper output)
     {
         using var temp = new TempDirectory();
         using FasterBackend faster = FasterBackend.Create(kind.Create(), temp.Sub("store"), s_small);
-        Revision[] revisions = [.. Enumerable.Range(2, 10).Select(static main => new Revision(main, 0))];
-        foreach (Revision revision in revisions.Where(static revision => revision.Main != 7))
-            faster.Put(revision, revision.Main == 4, [(byte)revision.Main]);
+        var records = new RecordLocation[10];
+        for (int main = 2; main < 12; main++)
+        {
+            // Revision 7 is missing: its address holds another record.
+            long address = faster.Put(new Revision(main, main == 7 ? 1 : 0), main == 4, [(byte)main]).Address;
+            records[main - 2] = new RecordLocation(new Revision(main, 0), address, 1);
+        }
         var all = new TakenRecords(long.MaxValue);
-        Assert.Equal(5, faster.ReadMany(revisions, all));
+        Assert.Equal(5, faster.ReadMany(records, all));
         Assert.Equal(["02", "03", "04 tombstone", "05", "06"], all.Records.Select(static record => record.Bytes + (record.IsTombstone ? " tombstone" : "")));
         var some = new TakenRecords(3);
-        Assert.Equal(3, faster.ReadMany(revisions, some));
-        Assert.Equal(0, faster.ReadMany(revisions.AsSpan(5), all));
-        Assert.True(faster.TryRead(revisions[6], new ArrayBufferWriter<byte>(), out _));
+        Assert.Equal(3, faster.ReadMany(records, some));
+        Assert.Equal(0, faster.ReadMany(records.AsSpan(5), all));
+        Assert.False(faster.TryRead(records[5], new ArrayBufferWriter<byte>(), out _));
+        Assert.True(faster.TryRead(records[6], new ArrayBufferWriter<byte>(), out _));
     }
 
     [Theory]
@@ -95,7 +103,7 @@ public sealed class FasterBackendTests(ITestOutputHelper output)
                 byte[] bytes = new byte[300];
                 random.NextBytes(bytes);
                 var revision = new Revision(main, 0);
-                sum += backend.Put(revision, false, bytes);
+                sum += backend.Put(revision, false, bytes).Crc;
                 memory.Put(revision, false, bytes);
                 if (main % 10_000 == 0)
                     await checkpointer.Begin(Image(main, memory.Count, sum));
@@ -114,10 +122,11 @@ public sealed class FasterBackendTests(ITestOutputHelper output)
         AssertScanCovers(memory, recovered);
         (long count, ulong found) = CountAndSum(recovered);
         Assert.Equal((again.Candidates[0].Image.RecordCount, again.Candidates[0].Image.RecordCrcSum), (count, found));
-        Assert.False(recovered.TryRead(new Revision(30_000, 0), new ArrayBufferWriter<byte>(), out _));
-        recovered.Put(new Revision(30_000, 0), false, "again"u8);
+        RecordMap records = RecordMap.Of(recovered);
+        Assert.False(records.TryRead(new Revision(30_000, 0), new ArrayBufferWriter<byte>(), out _));
+        records.Put(new Revision(30_000, 0), false, "again"u8);
         var read = new ArrayBufferWriter<byte>();
-        Assert.True(recovered.TryRead(new Revision(30_000, 0), read, out _));
+        Assert.True(records.TryRead(new Revision(30_000, 0), read, out _));
         Assert.Equal("again"u8.ToArray(), read.WrittenSpan.ToArray());
     }
 
@@ -131,19 +140,23 @@ public sealed class FasterBackendTests(ITestOutputHelper output)
         (ulong generation, string directory) = checkpoints.NewGeneration();
         using FasterBackend backend = FasterBackend.Create(disk, directory, s_small);
         using var checkpointer = new Checkpointer(checkpoints, backend, generation);
-        backend.Put(new Revision(2, 0), false, BytesOf(2));
+        var records = new RecordMap(backend);
+        records.Put(new Revision(2, 0), false, BytesOf(2));
         int published = 2;
         bool stop = false;
-        Task[] readers = [.. Enumerable.Range(1, 2).Select(seed => Task.Run(() => ReadUntil(backend, new Random(seed), () => Volatile.Read(ref published), () => Volatile.Read(ref stop))))];
+        Task[] readers = [.. Enumerable.Range(1, 2).Select(seed => Task.Run(() => ReadUntil(
+            records, new Random(seed), () => Volatile.Read(ref published), () => Volatile.Read(ref stop))))];
         long collected = 0;
         try
         {
             for (int main = 3; main < 60_000; main++)
             {
-                backend.Put(new Revision(main, 0), false, BytesOf(main));
+                records.Put(new Revision(main, 0), false, BytesOf(main));
+                if (!IsKept(main))
+                    records.Release(new Revision(main, 0));
                 Volatile.Write(ref published, main);
                 if (main % 1000 == 0)
-                    collected += backend.CollectStep((revision, _) => IsKept(revision.Main), 1 << 20).ScannedBytes;
+                    collected += backend.CollectStep(records, 1 << 20).ScannedBytes;
                 if (main % 20_000 == 0)
                     await checkpointer.Begin(Image(main, main, 0));
             }
@@ -168,7 +181,7 @@ public sealed class FasterBackendTests(ITestOutputHelper output)
         return bytes;
     }
 
-    private static void ReadUntil(FasterBackend backend, Random random, Func<int> published, Func<bool> stop)
+    private static void ReadUntil(RecordMap records, Random random, Func<int> published, Func<bool> stop)
     {
         var read = new ArrayBufferWriter<byte>();
         while (!stop())
@@ -176,8 +189,7 @@ public sealed class FasterBackendTests(ITestOutputHelper output)
             int main = random.Next(1, published()) + 1;
             if (!IsKept(main))
                 continue;
-            read.ResetWrittenCount();
-            Assert.True(backend.TryRead(new Revision(main, 0), read, out _), $"revision {main} is gone");
+            Assert.True(records.TryRead(new Revision(main, 0), read, out _), $"revision {main} is gone");
             Assert.True(read.WrittenSpan.SequenceEqual(BytesOf(main)));
         }
     }
@@ -218,27 +230,27 @@ public sealed class FasterBackendTests(ITestOutputHelper output)
         }
     }
 
-    private static void AssertSame(MemoryBackend memory, FasterBackend faster, List<Revision> live)
+    private static void AssertSame(MemoryBackend memory, FasterBackend faster, List<RecordLocation> live)
     {
-        foreach (Revision revision in live)
+        foreach (RecordLocation record in live)
         {
             var expected = new ArrayBufferWriter<byte>();
             var actual = new ArrayBufferWriter<byte>();
-            Assert.True(memory.TryRead(revision, expected, out RecordInfo expectedInfo));
-            Assert.True(faster.TryRead(revision, actual, out RecordInfo actualInfo));
-            Assert.Equal(expectedInfo, actualInfo);
+            Assert.True(memory.TryRead(record, expected, out RecordInfo expectedInfo));
+            Assert.True(faster.TryRead(record, actual, out RecordInfo actualInfo));
+            Assert.Equal(expectedInfo with { Address = record.Address }, actualInfo);
             Assert.True(expected.WrittenSpan.SequenceEqual(actual.WrittenSpan));
         }
         AssertSameTogether(memory, faster, live);
     }
 
     /// <summary>Compares batched reads. A batch may stop early only before a large record with several parts.</summary>
-    private static void AssertSameTogether(MemoryBackend memory, FasterBackend faster, List<Revision> live)
+    private static void AssertSameTogether(MemoryBackend memory, FasterBackend faster, List<RecordLocation> live)
     {
-        ReadOnlySpan<Revision> left = CollectionsMarshal.AsSpan(live);
+        ReadOnlySpan<RecordLocation> left = CollectionsMarshal.AsSpan(live);
         while (!left.IsEmpty)
         {
-            ReadOnlySpan<Revision> next = left[..Math.Min(left.Length, 100)];
+            ReadOnlySpan<RecordLocation> next = left[..Math.Min(left.Length, 100)];
             var expected = new TakenRecords(long.MaxValue);
             Assert.Equal(next.Length, memory.ReadMany(next, expected));
             var actual = new TakenRecords(long.MaxValue);
@@ -257,9 +269,9 @@ public sealed class FasterBackendTests(ITestOutputHelper output)
         faster.Scan((revision, info, bytes) =>
         {
             var expected = new ArrayBufferWriter<byte>();
-            if (!memory.TryRead(revision, expected, out RecordInfo expectedInfo))
+            if (!memory.TryRead(new RecordLocation(revision, 0, bytes.Length), expected, out RecordInfo expectedInfo))
                 return; // released, not yet collected
-            Assert.Equal(expectedInfo, info);
+            Assert.Equal(expectedInfo, info with { Address = 0 });
             Assert.True(expected.WrittenSpan.SequenceEqual(bytes));
             missing.Remove(revision);
         });

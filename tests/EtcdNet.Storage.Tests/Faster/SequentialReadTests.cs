@@ -9,15 +9,20 @@ using EtcdNet.Storage.Tests.Support;
 
 namespace EtcdNet.Storage.Tests.Faster;
 
-/// <summary>Tests scans and batched reads of adjacent records from the files, which skip the record index.</summary>
+/// <summary>Tests scans and batched reads of adjacent records from the files.</summary>
 public sealed class SequentialReadTests : IDisposable
 {
     private static readonly FasterOptions s_small = new() { PageBits = 21, MemoryBits = 23, SegmentBits = 22 };
 
     private readonly TempDirectory _temp = new();
     private readonly FasterBackend _backend;
+    private readonly RecordMap _records;
 
-    public SequentialReadTests() => _backend = FasterBackend.Create(FileDisk.Create(), _temp.Sub("store"), s_small);
+    public SequentialReadTests()
+    {
+        _backend = FasterBackend.Create(FileDisk.Create(), _temp.Sub("store"), s_small);
+        _records = new RecordMap(_backend);
+    }
 
     public void Dispose()
     {
@@ -34,14 +39,14 @@ public sealed class SequentialReadTests : IDisposable
         for (int i = 0; i < values.Length; i++)
         {
             random.NextBytes(values[i] = new byte[random.Next(random.Next(50) == 0 ? 70_000 : 600)]);
-            _backend.Put(new Revision(i + 2, 0), tombstone: false, values[i]);
+            _records.Put(new Revision(i + 2, 0), tombstone: false, values[i]);
         }
         EvictFromMemory();
 
         int[] order = [.. Enumerable.Range(0, values.Length).Where(_ => random.Next(20) != 0)];
         random.Shuffle(order.AsSpan(1000, 100));
         var read = new Collected();
-        Assert.Equal(order.Length, _backend.ReadMany([.. order.Select(static i => new Revision(i + 2, 0))], read));
+        Assert.Equal(order.Length, _records.ReadMany([.. order.Select(static i => new Revision(i + 2, 0))], read));
         Assert.True(order.Zip(read.Values).All(pair => values[pair.First].SequenceEqual(pair.Second)), $"seed {seed}");
     }
 
@@ -50,7 +55,7 @@ public sealed class SequentialReadTests : IDisposable
     {
         Revision[] revisions = [.. Enumerable.Range(2, 20).Select(static main => new Revision(main, 0))];
         foreach (Revision revision in revisions)
-            _backend.Put(revision, tombstone: false, new byte[100]);
+            _records.Put(revision, tombstone: false, new byte[100]);
         EvictFromMemory();
         using (IDiskFile file = FileDisk.Create().Open(
             Path.Combine(_backend.Directory, StoreDevice.SegmentName(0)), DiskOpenMode.ReadWrite))
@@ -59,28 +64,28 @@ public sealed class SequentialReadTests : IDisposable
         }
 
         var read = new Collected();
-        Assert.Equal(10, _backend.ReadMany(revisions, read));
+        Assert.Equal(10, _records.ReadMany(revisions, read));
         Assert.Equal(10, read.Values.Count);
         Assert.Throws<BackendCorruptedException>(
-            () => _backend.TryRead(revisions[10], new ArrayBufferWriter<byte>(), out _));
+            () => _records.TryRead(revisions[10], new ArrayBufferWriter<byte>(), out _));
     }
 
     [Fact]
     public void A_value_that_looks_like_a_record_is_not_read_as_one()
     {
-        // The index caps a record's size, so the capped end lies inside this value.
+        // The first read of a record has a size limit, so it ends inside this value.
         byte[] value = new byte[20_000];
         Span<byte> forged = value.AsSpan(RecordPlace.BytesMax - RecordSize.OverheadBytes);
         BinaryPrimitives.WriteInt64LittleEndian(forged[8..], 4);
         BinaryPrimitives.WriteInt32LittleEndian(forged[RawRecords.LengthOffset..], RecordCodec.HeaderBytes + 6);
         RecordCodec.Encode(forged[RawRecords.HeaderBytes..], new Revision(4, 0), 0, 1, tombstone: false, "forged"u8);
-        _backend.Put(new Revision(2, 0), tombstone: false, "first"u8);
-        _backend.Put(new Revision(3, 0), tombstone: false, value);
-        _backend.Put(new Revision(4, 0), tombstone: false, "real"u8);
+        _records.Put(new Revision(2, 0), tombstone: false, "first"u8);
+        _records.Put(new Revision(3, 0), tombstone: false, value);
+        _records.Put(new Revision(4, 0), tombstone: false, "real"u8);
         EvictFromMemory();
 
         var read = new Collected();
-        Assert.Equal(3, _backend.ReadMany([new(2, 0), new(3, 0), new(4, 0)], read));
+        Assert.Equal(3, _records.ReadMany([new(2, 0), new(3, 0), new(4, 0)], read));
         Assert.Equal("real"u8.ToArray(), read.Values[2]);
     }
 
@@ -89,7 +94,7 @@ public sealed class SequentialReadTests : IDisposable
     {
         EvictFromMemory();
         var newest = new Revision(2, 0);
-        _backend.Put(newest, tombstone: false, "in memory"u8);
+        _records.Put(newest, tombstone: false, "in memory"u8);
         using var visited = new ManualResetEventSlim();
         Task scan = Task.CompletedTask;
         // A record in memory is passed to the visitor inside FASTER's epoch.
@@ -99,7 +104,7 @@ public sealed class SequentialReadTests : IDisposable
             return visited.Wait(TimeSpan.FromSeconds(60));
         });
 
-        int accepted = _backend.ReadMany([newest], inEpoch);
+        int accepted = _records.ReadMany([newest], inEpoch);
 
         await scan;
         Assert.Equal(1, accepted);
@@ -109,7 +114,7 @@ public sealed class SequentialReadTests : IDisposable
     {
         byte[] filler = new byte[500_000];
         for (int i = 0; i < 30; i++)
-            _backend.Put(new Revision(1_000_000 + i, 0), tombstone: false, filler);
+            _records.Put(new Revision(1_000_000 + i, 0), tombstone: false, filler);
     }
 
     private sealed class Callback(Func<bool> take) : IRecordVisitor

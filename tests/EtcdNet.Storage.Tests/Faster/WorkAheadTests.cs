@@ -45,13 +45,14 @@ public sealed class WorkAheadTests : IDisposable
         _checkpointer.WaitForWorkAhead();
         CheckpointResult result = await _checkpointer.Begin(FasterBackendTests.Image(_records + 1, _records, _crcSum));
 
+        StateMachine.RecordLocation first = RecordMap.Of(_backend)[new Revision(2, 0)];
         foreach (FasterOptions options in new[] { _backend.Options, _backend.Options.WithFullVerification() })
         {
             using FasterBackend recovered = FasterBackend.Recover(_disk, result.Checkpoint, options);
             ulong sum = 0;
             recovered.RecoveredRecords.Scan((_, info, _) => sum += info.Crc);
             Assert.Equal(_crcSum, sum);
-            Assert.True(recovered.TryRead(new Revision(2, 0), new ArrayBufferWriter<byte>(), out _));
+            Assert.True(recovered.TryRead(first, new ArrayBufferWriter<byte>(), out _));
         }
     }
 
@@ -97,5 +98,5 @@ public sealed class WorkAheadTests : IDisposable
         Assert.Throws<DiskFailedException>(() => backend.Device.WriteOutFrom(0));
     }
 
-    private void Put() => _crcSum += _backend.Put(new Revision(2 + _records++, 0), false, new byte[ValueBytes]);
+    private void Put() => _crcSum += _backend.Put(new Revision(2 + _records++, 0), false, new byte[ValueBytes]).Crc;
 }

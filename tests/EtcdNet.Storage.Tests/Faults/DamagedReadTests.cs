@@ -19,6 +19,7 @@ public sealed class DamagedReadTests(ITestOutputHelper output)
     private const int Records = 2600;
     private const int MeanBytes = 6540;
     private static readonly FasterOptions s_options = new() { PageBits = 21, MemoryBits = 23, SegmentBits = 22 };
+    private RecordMap _records = null!;
 
     [Fact]
     public void Every_damage_hits_only_the_records_under_it()
@@ -37,14 +38,15 @@ public sealed class DamagedReadTests(ITestOutputHelper output)
             disk.Corrupt(file, bytes => Strike(bytes, at, round % 3));
             // Records are contiguous. Read the ones near the damage and a sample of the rest.
             int near = at / MeanBytes;
-            int damaged = CountDamaged(backend, $"seed {seed}, round {round}", main => Math.Abs(main - near) < 30 || main % 100 == 0);
+            int damaged = CountDamaged($"seed {seed}, round {round}",
+                main => Math.Abs(main - near) < 30 || main % 100 == 0);
             Assert.InRange(damaged, 0, 4);
             refused += damaged;
             disk.Put(file, whole);
         }
 
         Assert.True(refused > 30, $"only {refused} reads were refused");
-        Assert.Equal(0, CountDamaged(backend, "in the end"));
+        Assert.Equal(0, CountDamaged("in the end"));
     }
 
     [Fact]
@@ -57,12 +59,12 @@ public sealed class DamagedReadTests(ITestOutputHelper output)
             if (offset is >= 100 << 12 and < 110 << 12)
                 throw new IOException($"{path} cannot be read at offset {offset}: Input/output error (planted)");
         };
-        BackendCorruptedException first = Assert.Throws<BackendCorruptedException>(() => ReadAll(backend));
+        BackendCorruptedException first = Assert.Throws<BackendCorruptedException>(ReadAll);
         Assert.Contains("Input/output error", first.Message, StringComparison.Ordinal);
         Assert.Contains(Directory + "/log.0000000", first.Message, StringComparison.Ordinal);
-        Assert.InRange(CountDamaged(backend, "while the disk fails"), 1, 30);
+        Assert.InRange(CountDamaged("while the disk fails"), 1, 30);
         disk.BeforeRead = null;
-        ReadAll(backend);
+        ReadAll();
     }
 
     [Theory]
@@ -79,17 +81,17 @@ public sealed class DamagedReadTests(ITestOutputHelper output)
             disk.BeforeRead = (path, offset) => throw new IOException($"{path} cannot be read at offset {offset}: Input/output error (planted)");
         Exception stopped = Assert.ThrowsAny<Exception>(() =>
         {
-            while (backend.CollectStep(static (_, _) => true, 1 << 20).ScannedBytes > 0)
+            while (backend.CollectStep(_records, 1 << 20).ScannedBytes > 0)
             {
             }
         });
         Assert.True(stopped is StoreCorruptedException or BackendCorruptedException, stopped.ToString());
         disk.BeforeRead = null;
-        Assert.InRange(CountDamaged(backend, how), 0, 4);
+        Assert.InRange(CountDamaged(how), 0, 4);
     }
 
     // One damaged sector can affect the record that ends in it, the record that starts in it, and any in between.
-    private static int CountDamaged(FasterBackend backend, string when, Predicate<int>? asked = null)
+    private int CountDamaged(string when, Predicate<int>? asked = null)
     {
         int damaged = 0;
         for (int main = 1; main <= Records; main++)
@@ -98,7 +100,7 @@ public sealed class DamagedReadTests(ITestOutputHelper output)
                 continue;
             try
             {
-                Read(backend, main, when);
+                Read(main, when);
             }
             catch (BackendCorruptedException)
             {
@@ -109,16 +111,17 @@ public sealed class DamagedReadTests(ITestOutputHelper output)
         return damaged;
     }
 
-    private static void ReadAll(FasterBackend backend)
+    private void ReadAll()
     {
         for (int main = 1; main <= Records; main++)
-            Read(backend, main, "all");
+            Read(main, "all");
     }
 
-    private static void Read(FasterBackend backend, int main, string when)
+    private void Read(int main, string when)
     {
         var read = new ArrayBufferWriter<byte>();
-        Assert.True(backend.TryRead(new Revision(main, 0), read, out _), $"{when}: revision {main} is gone without an error");
+        bool found = _records.TryRead(new Revision(main, 0), read, out _);
+        Assert.True(found, $"{when}: revision {main} is gone without an error");
         Assert.True(read.WrittenSpan.SequenceEqual(BytesOf(main)), $"{when}: revision {main} has other bytes");
     }
 
@@ -131,11 +134,12 @@ public sealed class DamagedReadTests(ITestOutputHelper output)
     }
 
     // Writes twice as much as fits in memory, so that the first file is read from disk.
-    private static FasterBackend Filled(SimDisk disk)
+    private FasterBackend Filled(SimDisk disk)
     {
         FasterBackend backend = FasterBackend.Create(disk, Directory, s_options);
+        _records = new RecordMap(backend);
         for (int main = 1; main <= Records; main++)
-            backend.Put(new Revision(main, 0), false, BytesOf(main));
+            _records.Put(new Revision(main, 0), false, BytesOf(main));
         return backend;
     }
 

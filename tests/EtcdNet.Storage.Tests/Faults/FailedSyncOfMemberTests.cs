@@ -136,7 +136,7 @@ public sealed class FailedSyncOfMemberTests(ITestOutputHelper output)
             using (member)
             {
                 IncomingStore incoming = member.Store.BeginInstall();
-                uint crc = incoming.Backend.Put(new Revision(5000, 0), false, ToyMember.BytesOf(5000, BytesMax));
+                uint crc = incoming.Backend.Put(new Revision(5000, 0), false, ToyMember.BytesOf(5000, BytesMax)).Crc;
                 await incoming.Checkpointer.Begin(FasterBackendTests.Image(5000, 1, crc));
                 member.Store.Wal.SaveSnapshot(new WalSnapshotMark(5000, 1), new HardState(1, 0, 5000));
                 member.Store.CompleteInstall(incoming).Dispose();

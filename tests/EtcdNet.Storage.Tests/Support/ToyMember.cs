@@ -18,7 +18,7 @@ internal sealed class ToyMember : IDisposable
     internal static readonly MemberFilesOptions KillOptions = OptionsOf(1 << 20);
     internal static readonly MemberFilesOptions SimOptions = OptionsOf(64 << 10);
     internal static readonly WalMetadata Identity = new(7, 9);
-    private readonly HashSet<Revision> _known = [];
+    private readonly Dictionary<Revision, RecordLocation> _known = [];
     private ulong _sum;
 
     internal ToyMember(IDisk disk, string directory, MemberFilesOptions options)
@@ -29,7 +29,7 @@ internal sealed class ToyMember : IDisposable
             Store.Start(Identity, Load);
             foreach (Entry entry in Store.Contents.Entries)
             {
-                if (!_known.Contains(new Revision((long)entry.Index, 0)))
+                if (!_known.ContainsKey(new Revision((long)entry.Index, 0)))
                     Apply(entry);
             }
         }
@@ -61,7 +61,7 @@ internal sealed class ToyMember : IDisposable
     {
         ulong sum = 0;
         for (ulong revision = 1; revision <= index; revision++)
-            sum += backend.Put(new Revision((long)revision, 0), false, BytesOf(revision, bytesMax));
+            sum += backend.Put(new Revision((long)revision, 0), false, BytesOf(revision, bytesMax)).Crc;
         return new StateImage(index, term, (long)index, 0, 0, (long)index, sum, new byte[10]);
     }
 
@@ -86,7 +86,9 @@ internal sealed class ToyMember : IDisposable
         for (ulong index = 1; index <= LastIndex; index++)
         {
             var read = new ArrayBufferWriter<byte>();
-            Assert.True(Store.Backend.TryRead(new Revision((long)index, 0), read, out _), $"revision {index} of {LastIndex} is gone");
+            bool found = _known.TryGetValue(new Revision((long)index, 0), out RecordLocation record)
+                && Store.Backend.TryRead(record, read, out _);
+            Assert.True(found, $"revision {index} of {LastIndex} is gone");
             Assert.True(read.WrittenSpan.SequenceEqual(BytesOf(index, bytesMax)));
         }
     }
@@ -104,9 +106,9 @@ internal sealed class ToyMember : IDisposable
         _sum = 0;
         if (checkpoint is null)
             return;
-        backend.Scan((revision, info, _) =>
+        backend.Scan((revision, info, bytes) =>
         {
-            if (_known.Add(revision))
+            if (_known.TryAdd(revision, new RecordLocation(revision, info.Address, bytes.Length)))
                 _sum += info.Crc;
         });
         if (_known.Count != checkpoint.Image.RecordCount || _sum != checkpoint.Image.RecordCrcSum)
@@ -116,7 +118,8 @@ internal sealed class ToyMember : IDisposable
     private void Apply(Entry entry)
     {
         var revision = new Revision((long)entry.Index, 0);
-        _sum += Store.Backend.Put(revision, false, entry.Data.Span);
-        _known.Add(revision);
+        RecordInfo info = Store.Backend.Put(revision, false, entry.Data.Span);
+        _sum += info.Crc;
+        _known[revision] = new RecordLocation(revision, info.Address, entry.Data.Length);
     }
 }

@@ -133,8 +133,8 @@ internal static class StateStream
                     more?.Invoke();
                     sinceCheck = 0;
                 }
-                uint crc = backend.Put(revision, header[12] == 1, bytes.AsSpan(0, length));
-                visitor?.Invoke(revision, new RecordInfo(header[12] == 1, crc), bytes.AsSpan(0, length));
+                RecordInfo info = backend.Put(revision, header[12] == 1, bytes.AsSpan(0, length));
+                visitor?.Invoke(revision, info, bytes.AsSpan(0, length));
                 count++;
             }
         }

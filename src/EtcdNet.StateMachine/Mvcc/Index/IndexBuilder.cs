@@ -1,19 +1,50 @@
-using EtcdNet.StateMachine.Errors;
+using EtcdNet.StateMachine.Leases;
 
 namespace EtcdNet.StateMachine.Mvcc.Index;
 
-/// <summary>
-/// Builds the key index from records that arrive in any order. Records are first stored as small structs in one linked
-/// list per key. Each list is then sorted, stripped of duplicates and dead records, and converted to a key history.
-/// </summary>
-internal sealed class IndexBuilder(long currentRevision, long finishedCompactRevision)
+/// <summary>Builds the key index from records that arrive in any order, including duplicates and dead ones.</summary>
+internal sealed class IndexBuilder
 {
-    private readonly Dictionary<byte[], int> _keyNumbers = new(BytesComparer.Instance);
-    private readonly ChunkedList<byte[]> _keys = new();
-    private readonly ChunkedList<int> _newestOfKey = new();
-    private readonly ChunkedList<Row> _rows = new();
-    private readonly Dictionary<int, long> _leases = [];
-    private readonly List<int> _chain = [];
+    private readonly StateImage _state;
+    private readonly IBackend? _imported;
+    private readonly long _firstAddress;
+
+    /// <summary>Builds the index and attaches the keys to their leases.</summary>
+    /// <param name="state">The state that the records belong to.</param>
+    /// <param name="source">The records.</param>
+    /// <param name="leases">The state's leases.</param>
+    /// <param name="imported">
+    /// The backend, if its records come from an etcd database. Records that a finished compaction should have removed
+    /// are then released, and keys whose lease no longer exists are accepted. Otherwise the backend already knows that
+    /// such records are dead, and a missing lease counts as corruption.
+    /// </param>
+    /// <param name="keySource">An index whose long keys are reused instead of copied; may be null.</param>
+    public IndexBuilder(
+        StateImage state, IRecordSource source, LeaseStore leases, IBackend? imported, IndexReader? keySource)
+    {
+        (_state, _imported, _firstAddress) = (state, imported, source.FirstAddress);
+        Index = new KeyIndex(source.SavedIndex);
+        Index.ShareKeysWith(keySource);
+        source.Scan(Add);
+        Index.ShareKeysWith(null);
+        var pass = new KeyIndex.PrunePass(Index, state.FinishedCompactRevision, Discard);
+        Invariant.Check(!pass.Step(long.MaxValue));
+        foreach (KeyHistory item in Index.WorkingReader.Keys(KeyRange.All))
+        {
+            if (item.TryGetOnly(out KeyVersion newest))
+                Count(newest);
+            else
+                CountVersions(item);
+            if (newest.HasLease && leases.Contains(newest.Lease))
+                leases.Attach(newest.Lease, item.KeyToArray());
+            else if (newest.HasLease && imported is null)
+                throw new StateCorruptedException(
+                    $"a key is attached to lease {newest.Lease:x16}, which does not exist");
+        }
+    }
+
+    /// <summary>The result, which is not published yet.</summary>
+    public KeyIndex Index { get; }
 
     /// <summary>The number of live records found.</summary>
     public long RecordCount { get; private set; }
@@ -24,37 +55,29 @@ internal sealed class IndexBuilder(long currentRevision, long finishedCompactRev
     /// <summary>The sum of the checksums of the live records that are not tombstones.</summary>
     public ulong PutCrcSum { get; private set; }
 
-    /// <summary>
-    /// If set, receives the revisions of records that a finished compaction should have removed, and keys whose lease
-    /// no longer exists are accepted. etcd databases can contain both. If null, such records are only skipped, which
-    /// suits a backend that already knows that they are dead, and a missing lease counts as corruption.
-    /// </summary>
-    public ICollection<Revision>? Dead { get; init; }
-
-    /// <summary>An index whose key arrays are reused instead of copying equal keys; may be null.</summary>
-    public IndexNode? KeySource { get; set; }
-
-    /// <summary>Adds a record from a backend scan.</summary>
-    public void Add(Revision revision, RecordInfo info, ReadOnlySpan<byte> keyValue)
+    private void Add(Revision revision, RecordInfo info, ReadOnlySpan<byte> keyValue)
     {
         RecordFields fields = Read(revision, info, keyValue);
-        if (revision.Main > currentRevision)
-            throw new StateCorruptedException($"record {revision} is newer than the checkpoint's revision {currentRevision}");
-        int number = KeyNumber(fields.Key);
-        var packed = default(PackedVersion);
-        KeyVersion version = info.Tombstone
-            ? new KeyVersion(revision.Main, revision.Sub, 0, 0, false)
-            : new KeyVersion(
-                revision.Main, revision.Sub, fields.CreateRevision, fields.Version, fields.Lease != 0,
-                keyValue.Length + info.OmittedBytes);
-        if (!PackedVersion.CanHold(version))
+        if (revision.Main > _state.Revision)
+            throw new StateCorruptedException(
+                $"record {revision} is newer than the checkpoint's revision {_state.Revision}");
+        var version = new KeyVersion { Main = revision.Main, Sub = revision.Sub, Crc = info.Crc };
+        (version.Address, version.Size) = (info.Address, keyValue.Length + info.OmittedBytes);
+        if (!info.Tombstone)
+            (version.Create, version.Version, version.Lease) = (fields.CreateRevision, fields.Version, fields.Lease);
+        if (!version.IsInRange)
             throw new BackendCorruptedException(revision, "its revision, create revision or version is out of range");
-        packed.SetRest(version);
-        packed.MainAndSize = PackedVersion.PackMain(version);
-        if (fields.Lease != 0)
-            _leases[_rows.Count] = fields.Lease;
-        _rows.Add(new Row(packed, info.Crc, _newestOfKey[number]));
-        _newestOfKey[number] = _rows.Count - 1;
+        // Most dead records are recognized here and never take memory. The final pass removes the others.
+        long compacted = _state.FinishedCompactRevision;
+        KeyVersion newest = version.Main <= compacted ? Index.Newest(fields.Key) : default;
+        if (newest.Main == 0 || newest.Main > compacted || newest.Revision == revision)
+        {
+            Index.Set(fields.Key, version);
+            return;
+        }
+        Discard(newest.Revision < revision ? newest : version);
+        if (newest.Revision < revision)
+            Index.ReplaceNewest(fields.Key, version);
     }
 
     private static RecordFields Read(Revision revision, RecordInfo info, ReadOnlySpan<byte> keyValue)
@@ -70,185 +93,21 @@ internal sealed class IndexBuilder(long currentRevision, long finishedCompactRev
             : throw new BackendCorruptedException(revision, "its revision or version fields are inconsistent");
     }
 
-    /// <summary>Loads the store's index, attaches keys to their leases and fills the prune queue.</summary>
-    public void Build(MvccStore store)
+    private void Discard(in KeyVersion version) => _imported?.Release(version.Location);
+
+    private void CountVersions(in KeyHistory item)
     {
-        var histories = new List<KeyHistory>(_keys.Count);
-        long keyBytes = 0;
-        // Free each temporary table as soon as it is unused, because a member's memory use peaks during this method.
-        _keyNumbers.Clear();
-        _keyNumbers.TrimExcess();
-        for (int number = 0; number < _keys.Count; number++)
-        {
-            if (BuildHistory(_keys[number], _newestOfKey[number], store) is not { } history)
-                continue;
-            histories.Add(history);
-            keyBytes += history.Key.Length;
-        }
-        _rows.Clear();
-        _keys.Clear();
-        _newestOfKey.Clear();
-        KeyHistory[] sorted = [.. histories];
-        KeySort.Sort(sorted);
-        store.Index.Load(BuildTree(sorted), sorted.Length, keyBytes);
+        VersionCursor versions = item.From(default);
+        while (versions.TryRead(out KeyVersion version))
+            Count(version);
     }
 
-    private int KeyNumber(ReadOnlySpan<byte> key)
+    private void Count(in KeyVersion version)
     {
-        var lookup = _keyNumbers.GetAlternateLookup<ReadOnlySpan<byte>>();
-        if (lookup.TryGetValue(key, out int number))
-            return number;
-        byte[] own = (KeySource is null ? null : IndexReader.Find(KeySource, key)?.Key) ?? key.ToArray();
-        number = _keys.Count;
-        _keys.Add(own);
-        _keyNumbers.Add(own, number);
-        _newestOfKey.Add(-1);
-        return number;
-    }
-
-    private KeyHistory? BuildHistory(byte[] key, int newest, MvccStore store)
-    {
-        CollectChain(newest);
-        int dead = DeadInChain();
-        for (int i = 0; i < dead; i++)
-            Dead?.Add(_rows[_chain[i]].Version.Revision);
-        KeyHistory? history = null;
-        for (int i = dead; i < _chain.Count; i++)
-        {
-            Row row = _rows[_chain[i]];
-            KeyVersion version = row.Version;
-            if (history is null)
-            {
-                history = new KeyHistory(key, version, store.VersionTable);
-                history.Reserve(_chain.Count - dead);
-            }
-            else
-            {
-                history.Append(version);
-            }
-
-            RecordCount++;
-            RecordCrcSum += row.Crc;
-            PutCrcSum += version.IsTombstone ? 0 : row.Crc;
-        }
-        if (history is null)
-            return null;
-        if (history.Last.HasLease && (Dead is null || store.Leases.Contains(_leases[_chain[^1]])))
-            Attach(store, _leases[_chain[^1]], key);
-        store.QueueForPruning(history);
-        return history;
-    }
-
-    /// <summary>
-    /// Fills _chain with the indexes of a key's records in _rows, oldest first and without duplicates.
-    /// </summary>
-    private void CollectChain(int newest)
-    {
-        _chain.Clear();
-        bool ordered = true;
-        for (int row = newest; row >= 0; row = _rows[row].Next)
-        {
-            ordered &= _chain.Count == 0 || _rows[row].Version.Revision < _rows[_chain[^1]].Version.Revision;
-            _chain.Add(row);
-        }
-        if (ordered)
-        {
-            _chain.Reverse();
-            return;
-        }
-        _chain.Sort((left, right) => _rows[left].Version.Revision.CompareTo(_rows[right].Version.Revision));
-        int kept = 0;
-        for (int i = 0; i < _chain.Count; i++)
-        {
-            if (kept == 0 || _rows[_chain[i]].Version.Revision != _rows[_chain[kept - 1]].Version.Revision)
-                _chain[kept++] = _chain[i];
-        }
-        _chain.RemoveRange(kept, _chain.Count - kept);
-    }
-
-    /// <summary>
-    /// Returns how many of the oldest records in _chain the last finished compaction removed, using the same rule as
-    /// <see cref="KeyHistory.PrunableAt(long)"/>.
-    /// </summary>
-    private int DeadInChain()
-    {
-        int newest = _chain.Count - 1;
-        while (newest >= 0 && _rows[_chain[newest]].Version.Main > finishedCompactRevision)
-            newest--;
-        if (newest < 0)
-            return 0;
-        KeyVersion version = _rows[_chain[newest]].Version;
-        return version.IsTombstone && version.Main < finishedCompactRevision ? newest + 1 : newest;
-    }
-
-    private static void Attach(MvccStore store, long lease, byte[] key)
-    {
-        try
-        {
-            store.Leases.Attach(lease, key);
-        }
-        catch (EtcdException)
-        {
-            throw new StateCorruptedException($"a key is attached to lease {lease:x16}, which does not exist");
-        }
-    }
-
-    private static IndexNode BuildTree(KeyHistory[] sorted)
-    {
-        if (sorted.Length == 0)
-            return new LeafNode();
-        List<(IndexNode Node, byte[] Lower)> level = [];
-        const int fill = IndexNode.Capacity * 7 / 8;
-        for (int from = 0; from < sorted.Length; from += fill)
-        {
-            var leaf = new LeafNode();
-            foreach (KeyHistory item in sorted.AsSpan(from, Math.Min(fill, sorted.Length - from)))
-            {
-                leaf.InsertAt(leaf.Count, item);
-                KeyVersion last = item.Last;
-                leaf.Live += last.IsTombstone ? 0 : 1;
-                leaf.LastChange = Math.Max(leaf.LastChange, last.IsTombstone ? last.Main : last.Create);
-            }
-            level.Add((leaf, sorted[from].Key));
-        }
-        while (level.Count > 1)
-        {
-            List<(IndexNode Node, byte[] Lower)> upper = [];
-            foreach ((IndexNode Node, byte[] Lower)[] part in level.Chunk(fill))
-            {
-                var inner = new InnerNode();
-                inner.Append(Array.ConvertAll(part, static child => child.Node), Array.ConvertAll(part, static child => child.Lower));
-                KeyIndex.Recount(inner);
-                upper.Add((inner, part[0].Lower));
-            }
-            level = upper;
-        }
-        return level[0].Node;
-    }
-
-    private readonly record struct Row(PackedVersion Packed, uint Crc, int Next)
-    {
-        public KeyVersion Version => Packed.Unpack(Packed.MainAndSize);
-    }
-
-    /// <summary>Compares byte arrays by content and supports lookup by span.</summary>
-    private sealed class BytesComparer : IEqualityComparer<byte[]>, IAlternateEqualityComparer<ReadOnlySpan<byte>, byte[]>
-    {
-        public static BytesComparer Instance { get; } = new();
-
-        public bool Equals(byte[]? x, byte[]? y) => x.AsSpan().SequenceEqual(y);
-
-        public int GetHashCode(byte[] obj) => GetHashCode(obj.AsSpan());
-
-        public bool Equals(ReadOnlySpan<byte> alternate, byte[] other) => alternate.SequenceEqual(other);
-
-        public int GetHashCode(ReadOnlySpan<byte> alternate)
-        {
-            var hash = new HashCode();
-            hash.AddBytes(alternate);
-            return hash.ToHashCode();
-        }
-
-        public byte[] Create(ReadOnlySpan<byte> alternate) => alternate.ToArray();
+        if (version.Address < _firstAddress)
+            throw new StateCorruptedException($"the saved index has an outdated address of record {version.Revision}");
+        RecordCount++;
+        RecordCrcSum += version.Crc;
+        PutCrcSum += version.IsTombstone ? 0 : version.Crc;
     }
 }

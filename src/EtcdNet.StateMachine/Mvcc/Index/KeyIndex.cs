@@ -1,207 +1,155 @@
+using System.Diagnostics.CodeAnalysis;
+using EtcdNet.StateMachine.Slabs;
+
 namespace EtcdNet.StateMachine.Mvcc.Index;
 
 /// <summary>
-/// The key index: a copy-on-write B+tree in byte order, with a single writer. After <see cref="Seal"/>, the root is
-/// immutable and any number of threads may read it. Overwriting a live key does not modify the tree.
+/// The key index, which consists of two trees. One maps each key to its newest version. The other has the older
+/// versions, ordered by the history ID of their key and by revision. A key has a history ID while it is prunable, that
+/// is, while it has older versions or is deleted. One thread writes, and all others use <see cref="Reader"/>.
 /// </summary>
-internal sealed class KeyIndex
+[SuppressMessage("Design", "CA1001", Justification = "Only readers dispose an epoch.")]
+internal sealed partial class KeyIndex
 {
-    private const int MergeBelow = IndexNode.Capacity / 4;
-    private const int MergeUpTo = IndexNode.Capacity * 3 / 4;
+    // Readers ignore versions after their revision, so a large batch may publish early to reuse the pages it replaced.
+    private const int RetiredBlocksMax = 128;
 
-    private long _batch = 1;
+    private const int LeavesPerShrink = 32;
 
-    /// <summary>The root of the writer's working tree.</summary>
-    public IndexNode Root { get; private set; } = new LeafNode();
+    private readonly PagePool _pool = new();
+    private readonly PageTree _keys;
+    private readonly PageTree _history;
+    private readonly IndexEpoch _working;
+    private IndexEpoch _published;
+    private long _nextHistoryId = 1;
 
-    /// <summary>Number of keys in the tree, including deleted ones.</summary>
+    /// <summary>Creates an empty index, or loads one. Call <see cref="Publish"/> before the first read.</summary>
+    /// <exception cref="InvalidDataException">The image is damaged.</exception>
+    public KeyIndex(IImageReader? image = null)
+    {
+        (_working, _published) = (new IndexEpoch(_pool), new IndexEpoch(_pool) { Number = 0 });
+        (Reader, WorkingReader) = (new IndexReader(this, isWriter: false), new IndexReader(this, isWriter: true));
+        if (image is not null)
+            (KeyCount, _nextHistoryId) = IndexImage.ReadCounters(image);
+        _keys = image is null ? new PageTree(_pool) : TreeImage.Read(image, _pool);
+        _history = image is null ? new PageTree(_pool) : TreeImage.Read(image, _pool);
+    }
+
+    /// <summary>Reads the published state. Thread-safe.</summary>
+    public IndexReader Reader { get; }
+
+    /// <summary>Reads all changes, on the writer's thread.</summary>
+    public IndexReader WorkingReader { get; }
+
+    /// <summary>The backend that the addresses refer to; see <see cref="RecordLocation.Generation"/>.</summary>
+    public int Generation { get; set; }
+
+    /// <summary>The number of keys, including deleted ones.</summary>
     public long KeyCount { get; private set; }
 
-    /// <summary>Total length of the keys in the tree.</summary>
-    public long KeyBytes { get; private set; }
+    public long LiveKeys => _keys.Root.Live;
 
-    /// <summary>Makes all existing nodes immutable, so that the root can be shared with readers.</summary>
-    public void Seal() => _batch++;
+    /// <summary>The size of the pages and long keys in use.</summary>
+    public long UsedBytes => _pool.UsedBytes;
 
-    /// <summary>Replaces the tree with one that was built from a checkpoint.</summary>
-    public void Load(IndexNode root, long keyCount, long keyBytes)
+    /// <summary>The size that a second index with the same content may have.</summary>
+    public long CopyBytes => _pool.CopyBytes;
+
+    /// <summary>The size of the slabs, including free pages and pages that only readers use.</summary>
+    public long SlabBytes => _pool.Slabs.Bytes;
+
+    public IndexEpoch Published => Volatile.Read(ref _published);
+
+    public IndexEpoch Working => WithRoots(_working);
+
+    /// <summary>Makes all changes visible to <see cref="Reader"/>.</summary>
+    public void Publish() => _pool.EndEpoch(Interlocked.Exchange(ref _published, WithRoots(new IndexEpoch(_pool))));
+
+    /// <summary>Reuses the long keys of another index for new keys, or stops doing so.</summary>
+    public void ShareKeysWith(IndexReader? other) => _pool.FindSharedKey = other is null ? null : other.FindKey;
+
+    /// <summary>Does a little work toward returning unneeded slabs to the heap. Returns true if more remains.</summary>
+    public bool Shrink()
     {
-        (Root, KeyCount, KeyBytes) = (root, keyCount, keyBytes);
-        Seal();
-    }
-
-    /// <summary>Returns the history of a live or deleted key, or null.</summary>
-    public KeyHistory? Find(ReadOnlySpan<byte> key) => IndexReader.Find(Root, key);
-
-    /// <summary>Inserts a new key that was created at the given revision.</summary>
-    public void Insert(KeyHistory item, long revision)
-    {
-        IndexNode root = Own(Root);
-        IndexNode? right = Insert(root, item, revision, out byte[] lower);
-        if (right is not null)
+        if (_pool.RetainsBlocks)
+            Publish();
+        // While readers retain the old pages, moving them would only take more memory.
+        if (_pool.RetainsBlocks || !_pool.Slabs.IsSparse)
+            return false;
+        for (int i = 0; i < LeavesPerShrink; i++)
         {
-            var top = new InnerNode { Batch = _batch };
-            top.InsertAt(0, root, []);
-            top.InsertAt(1, right, lower);
-            Recount(top);
-            root = top;
+            _keys.EvacuateNext();
+            _history.EvacuateNext();
         }
-        Root = root;
-        KeyCount++;
-        KeyBytes += item.Key.Length;
+        Publish();
+        return _pool.Slabs.IsSparse;
     }
 
-    /// <summary>Records that a key in the tree was recreated (+1) or deleted (−1) at a revision.</summary>
-    public void ChangeLiveness(ReadOnlySpan<byte> key, int delta, long revision)
+    /// <summary>Retains the current state, so that another thread can save it.</summary>
+    public IndexImage CaptureImage()
     {
-        Root = Own(Root);
-        IndexNode node = Root;
-        while (true)
+        Publish();
+        return new IndexImage(Reader.Enter(), _history.Root, KeyCount, _nextHistoryId, UsedBytes);
+    }
+
+    /// <summary>Returns the newest version of a key, or a tombstone at revision 0 if the key is unknown.</summary>
+    public KeyVersion Newest(ReadOnlySpan<byte> key)
+    {
+        Find(key, out KeyVersion newest);
+        return newest;
+    }
+
+    /// <summary>Adds a version of a key, or replaces the one with the same revision.</summary>
+    public void Set(ReadOnlySpan<byte> key, in KeyVersion version)
+    {
+        long historyId = Find(key, out KeyVersion newest);
+        bool hasOlder = newest.Main > 0 && newest.Revision != version.Revision;
+        bool isNewest = version.Revision >= newest.Revision;
+        bool becomesPrunable = historyId == 0 && (hasOlder || version.IsTombstone);
+        if (becomesPrunable)
+            historyId = _nextHistoryId++;
+        if (hasOlder)
         {
-            node.Live += delta;
-            node.LastChange = revision;
-            Invariant.Check(node.Live >= 0);
-            if (node is not InnerNode inner)
-                return;
-            int slot = inner.ChildOf(key);
-            node = inner.Children[slot] = Own(inner.Children[slot]);
+            ref readonly KeyVersion older = ref isNewest ? ref newest : ref version;
+            _history.Set(
+                VersionCodec.HistoryKey(historyId, older.Revision, stackalloc byte[VersionCodec.HistoryKeyBytesMax]),
+                VersionCodec.Encode(older, historyId: 0, stackalloc byte[VersionCodec.ValueBytesMax]));
         }
+        if (isNewest || becomesPrunable)
+            SetNewest(key, isNewest ? version : newest, historyId);
+        PublishIfMuchIsRetired();
     }
 
-    /// <summary>Removes a deleted key from the tree.</summary>
-    public void Remove(ReadOnlySpan<byte> key)
+    /// <summary>Replaces the newest version of a key with a later one, and discards it.</summary>
+    public void ReplaceNewest(ReadOnlySpan<byte> key, in KeyVersion version)
     {
-        Root = Own(Root);
-        Remove(Root, key);
-        KeyCount--;
-        KeyBytes -= key.Length;
-        while (Root is InnerNode { Count: 1 } inner)
-            Root = inner.Children[0];
-        if (Root is InnerNode { Count: 0 })
-            Root = new LeafNode { Batch = _batch, LastChange = Root.LastChange };
+        long historyId = Find(key, out _);
+        SetNewest(key, version, historyId == 0 && version.IsTombstone ? _nextHistoryId++ : historyId);
     }
 
-    private IndexNode Own(IndexNode node) => node.Batch == _batch ? node : node.Copy(_batch);
-
-    private IndexNode? Insert(IndexNode node, KeyHistory item, long revision, out byte[] lower)
+    private long Find(ReadOnlySpan<byte> key, out KeyVersion newest)
     {
-        node.Live++;
-        node.LastChange = revision;
-        if (node is LeafNode leaf)
-            return InsertIntoLeaf(leaf, item, out lower);
-        var inner = (InnerNode)node;
-        int slot = inner.ChildOf(item.Key);
-        IndexNode child = inner.Children[slot] = Own(inner.Children[slot]);
-        IndexNode? right = Insert(child, item, revision, out lower);
-        return right is null ? null : InsertIntoInner(inner, slot + 1, right, ref lower);
+        newest = default;
+        return _keys.TryGet(key, out ReadOnlySpan<byte> value) ? VersionCodec.Decode(value, Generation, out newest) : 0;
     }
 
-    private LeafNode? InsertIntoLeaf(LeafNode leaf, KeyHistory item, out byte[] lower)
+    private void SetNewest(ReadOnlySpan<byte> key, in KeyVersion version, long historyId)
     {
-        int slot = leaf.LowerBound(item.Key, out bool equal);
-        Invariant.Check(!equal);
-        lower = [];
-        if (leaf.Count < IndexNode.Capacity)
-        {
-            leaf.InsertAt(slot, item);
-            return null;
-        }
-        // When the new key sorts last, leave the full leaf intact, so that ascending inserts produce full leaves.
-        int keep = slot == leaf.Count ? leaf.Count : leaf.Count / 2;
-        var right = new LeafNode { Batch = _batch, LastChange = leaf.LastChange };
-        right.Append(leaf, keep);
-        leaf.Truncate(keep);
-        if (slot < keep)
-            leaf.InsertAt(slot, item);
-        else
-            right.InsertAt(slot - keep, item);
-        right.Live = CountLive(right);
-        leaf.Live -= right.Live;
-        lower = right.Items[0].Key;
-        return right;
+        ReadOnlySpan<byte> value = VersionCodec.Encode(version, historyId, stackalloc byte[VersionCodec.ValueBytesMax]);
+        if (_keys.Set(key, value, lastChange: version.IsTombstone ? version.Main : version.Create))
+            KeyCount++;
     }
 
-    private InnerNode? InsertIntoInner(InnerNode inner, int slot, IndexNode child, ref byte[] lower)
+    private void PublishIfMuchIsRetired()
     {
-        if (inner.Count < IndexNode.Capacity)
-        {
-            inner.InsertAt(slot, child, lower);
-            return null;
-        }
-        int keep = slot == inner.Count ? inner.Count : inner.Count / 2;
-        var right = new InnerNode { Batch = _batch };
-        right.Append(inner.Children[keep..inner.Count], inner.Lower[keep..]);
-        inner.Truncate(keep);
-        if (slot < keep || (slot == keep && right.Count > 0))
-            inner.InsertAt(slot, child, lower);
-        else
-            right.InsertAt(slot - keep, child, lower);
-        Recount(inner);
-        Recount(right);
-        lower = right.Lower[0];
-        return right;
+        if (_pool.RetiredCount >= RetiredBlocksMax)
+            Publish();
     }
 
-    private void Remove(IndexNode node, ReadOnlySpan<byte> key)
+    private IndexEpoch WithRoots(IndexEpoch epoch)
     {
-        if (node is LeafNode leaf)
-        {
-            int slot = leaf.LowerBound(key, out bool equal);
-            Invariant.Check(equal);
-            leaf.RemoveAt(slot);
-            return;
-        }
-        var inner = (InnerNode)node;
-        int place = inner.ChildOf(key);
-        IndexNode child = inner.Children[place] = Own(inner.Children[place]);
-        Remove(child, key);
-        if (child.Count == 0)
-            inner.RemoveAt(place);
-        else if (child.Count < MergeBelow)
-            MergeWithNeighbour(inner, place);
-    }
-
-    private void MergeWithNeighbour(InnerNode inner, int place)
-    {
-        if (place + 1 < inner.Count && inner.Children[place].Count + inner.Children[place + 1].Count <= MergeUpTo)
-            Merge(inner, place);
-        else if (place > 0 && inner.Children[place - 1].Count + inner.Children[place].Count <= MergeUpTo)
-            Merge(inner, place - 1);
-    }
-
-    private void Merge(InnerNode inner, int place)
-    {
-        IndexNode left = inner.Children[place] = Own(inner.Children[place]);
-        IndexNode right = inner.Children[place + 1];
-        if (right is InnerNode rightInner)
-            ((InnerNode)left).Append(rightInner.Children[..right.Count], [inner.Lower[place + 1], .. rightInner.Lower[1..]]);
-        else
-            ((LeafNode)left).Append((LeafNode)right, 0);
-        left.Live += right.Live;
-        left.LastChange = Math.Max(left.LastChange, right.LastChange);
-        inner.RemoveAt(place + 1);
-    }
-
-    private static int CountLive(LeafNode leaf)
-    {
-        int live = 0;
-        for (int i = 0; i < leaf.Count; i++)
-        {
-            if (!leaf.Items[i].Last.IsTombstone)
-                live++;
-        }
-        return live;
-    }
-
-    /// <summary>Recomputes an inner node's live count and last change from its children.</summary>
-    public static void Recount(InnerNode inner)
-    {
-        inner.Live = 0;
-        inner.LastChange = 0;
-        for (int i = 0; i < inner.Count; i++)
-        {
-            inner.Live += inner.Children[i].Live;
-            inner.LastChange = Math.Max(inner.LastChange, inner.Children[i].LastChange);
-        }
+        (epoch.Keys, epoch.History) = (_keys.Root, _history.Root.Page);
+        (epoch.Number, epoch.Generation) = (_pool.CurrentEpoch, Generation);
+        return epoch;
     }
 }

@@ -1,224 +1,172 @@
-using System.Text;
 using EtcdNet.StateMachine.Mvcc;
 using EtcdNet.StateMachine.Mvcc.Index;
+using static EtcdNet.StateMachine.Tests.Support.KeyShapes;
 
 namespace EtcdNet.StateMachine.Tests.Mvcc.Index;
 
-/// <summary>Compares the index with a sorted dictionary, and checks that published roots never change.</summary>
+/// <summary>Compares the index with lists of versions, and checks its memory use.</summary>
 public sealed class KeyIndexTests
 {
-    private static readonly VersionTable s_versions = new();
+    private readonly KeyIndex _index = new();
+    private readonly SortedDictionary<string, List<KeyVersion>> _model = new(StringComparer.Ordinal);
+    private long _revision = 1;
+    private long _pruned;
 
     [Theory]
-    [InlineData(1)]
-    [InlineData(2)]
-    [InlineData(3)]
-    public void Counts_and_walks_are_right_at_every_revision(int seed)
+    [InlineData(1, "short", 3000)]
+    [InlineData(2, "short", 5)]
+    [InlineData(3, "wide", 3000)]
+    [InlineData(4, "mixed", 1000)]
+    public void Counts_and_versions_are_right_at_every_retained_revision(int seed, string shape, int keyCount)
     {
-        Console.WriteLine($"seed {seed}");
         var random = new Random(seed);
-        var index = new KeyIndex();
-        var model = new SortedDictionary<string, List<(long Revision, bool Live)>>(StringComparer.Ordinal);
-        var published = new List<(IndexNode Root, long Revision, int Keys)>();
-        for (long revision = 1; revision <= 6000; revision++)
+        string[] keys = [.. Enumerable.Range(0, keyCount).Select(_ => Next(random, shape))];
+        long compacted = 1;
+        KeyIndex.PrunePass? pass = null;
+        for (int i = 0; i < 30_000; i++)
         {
-            Change(random, index, model, revision);
-            if (random.Next(5) == 0)
-            {
-                published.Add((index.Root, revision, model.Count));
-                index.Seal();
-            }
-            if (random.Next(20) == 0)
-                Compare(random, index.Root, model, revision);
+            string key = keys[random.Next(keys.Length)];
+            List<KeyVersion> versions = _model.TryGetValue(key, out var known) ? known : _model[key] = [];
+            versions.Add(Write(key, deletes: versions is [.., { IsTombstone: false }] && random.Next(3) == 0));
+            if (pass is null && random.Next(2000) == 0)
+                pass = Prune(compacted = random.NextInt64(compacted, _revision + 1));
+            pass = pass is not null && pass.Step(random.Next(1, 20)) ? pass : null;
+            if (random.Next(200) == 0)
+                Compare(random.GetItems(keys, 2), Math.Max(compacted, _revision - random.Next(1 << random.Next(14))));
         }
-        foreach ((IndexNode root, long revision, int keys) in published.Where(_ => random.Next(20) == 0))
+        Prune(_revision + 1).Step(long.MaxValue);
+        Assert.Equal(_model.Values.Count(static versions => !versions[^1].IsTombstone), _index.KeyCount);
+        Assert.Equal(30_000 - _index.KeyCount, _pruned);
+    }
+
+    [Fact]
+    public void Versions_with_numbers_of_any_length_are_stored_exactly()
+    {
+        var random = new Random(5);
+        long Any(int bits) => random.NextInt64(1L << random.Next(bits + 1));
+        for (int i = 0; i < 10_000; i++)
         {
-            var all = new Walker();
-            IndexReader.Visit(root, KeyRange.All, ref all);
-            Assert.Equal(keys, all.Keys.Count);
-            Assert.Equal(IndexReader.Count(root, KeyRange.All, revision), all.Items.Count(item => item.IsLiveAt(revision)));
+            var version = new KeyVersion { Main = 1 + Any(49), Sub = (int)Any(30), Version = 1 + Any(45) };
+            (version.Create, version.Lease) = (1 + random.NextInt64(version.Main), Any(62) * random.Next(-1, 2));
+            (version.Address, version.Size, version.Crc) = (Any(48), (int)Any(31), (uint)Any(32));
+            _index.Set("k"u8, version);
+            Assert.True(_index.WorkingReader.TryGetExact("k"u8, version.Revision, out KeyVersion found));
+            Assert.Equal(version, found);
         }
     }
 
     [Fact]
-    public void Dead_keys_go_until_nothing_is_left()
+    public void A_key_can_have_a_million_versions_and_their_slabs_return_to_the_heap()
     {
-        var index = new KeyIndex();
-        for (int i = 0; i < 5000; i++)
-            index.Insert(New($"{i:d5}", i + 1), i + 1);
-        var random = new Random(4);
-        int[] order = [.. Enumerable.Range(0, 5000)];
-        random.Shuffle(order);
-        for (int i = 0; i < order.Length; i++)
-        {
-            byte[] key = Encoding.ASCII.GetBytes($"{order[i]:d5}");
-            KeyHistory item = index.Find(key)!;
-            item.Append(new KeyVersion(5001 + i, 0, 0, 0, false));
-            index.ChangeLiveness(key, -1, 5001 + i);
-            index.Remove(key);
-            Assert.Null(index.Find(key));
-            if (i % 500 == 0)
-            {
-                index.Seal();
-                var walker = new Walker();
-                IndexReader.Visit(index.Root, KeyRange.All, ref walker);
-                Assert.Equal(order[(i + 1)..].Order().Select(n => $"{n:d5}"), walker.Keys);
-                Assert.Equal(4999 - i, index.Root.Live);
-            }
-        }
-        Assert.Equal(0, index.Root.Count);
+        for (int i = 0; i < 1_000_000; i++)
+            Write("k");
+        for (long revision = 2; revision <= _revision; revision += 997)
+            Assert.True(_index.WorkingReader.TryGetLive("k"u8, revision, out KeyVersion one) && one.Main == revision);
+        Assert.InRange(_index.SlabBytes, 20_000_000, 45_000_000);
+
+        Prune(_revision).Step(long.MaxValue);
+        Shrink();
+        Assert.Equal(999_999, _pruned);
+        Assert.InRange(_index.SlabBytes, 0, 3 << 20);
     }
 
     [Theory]
-    [InlineData(5)]
-    [InlineData(6)]
-    public void Keys_are_sorted_by_bytes(int seed)
+    [InlineData(true)]
+    [InlineData(false)]
+    public void Slabs_return_to_the_heap_after_a_large_deletion(bool isScattered)
     {
-        var random = new Random(seed);
-        string[] parts = ["", "a", "/registry/pods/", "\0", "\0\0\0\0\0\0\0\0\0", "\u00ff\u00ff", "xxxxxxxxyyyyyyyyzzzzzzzz"];
-        var keys = new HashSet<string>();
-        while (keys.Count < 3000)
-            keys.Add("p" + string.Concat(Enumerable.Range(0, random.Next(6)).Select(_ => parts[random.Next(parts.Length)])) + (char)random.Next(256));
-        KeyHistory[] items = [.. keys.Select(key => New(key, 1))];
-        KeySort.Sort(items);
-        Assert.Equal(keys.Order(StringComparer.Ordinal), items.Select(item => Encoding.Latin1.GetString(item.Key)));
-    }
-
-    /// <summary>
-    /// Inner nodes store a common prefix of up to 64 bytes and the next four bytes of each key. Leaves store one hash
-    /// byte.
-    /// </summary>
-    [Theory]
-    [InlineData(7, 0)]
-    [InlineData(8, 0)]
-    [InlineData(9, 63)]
-    [InlineData(10, 200)]
-    public void Keys_that_differ_late_or_only_in_length_are_told_apart(int seed, int commonBytes)
-    {
-        var random = new Random(seed);
-        string[] parts = ["a", "/registry/pods/", "\0", "\0\0\0\0\0", "\u00ff", "\u00ff\u00ff\u00ff\u00ff"];
-        var index = new KeyIndex();
-        var model = new SortedSet<string>(StringComparer.Ordinal);
-        string AnyKey() => new string('p', commonBytes) + string.Concat(random.GetItems(parts, random.Next(1, 9)));
-        for (long revision = 1; revision <= 40_000; revision++)
+        const int Keys = 300_000;
+        for (int i = 0; i < Keys; i++)
+            Write($"key{i:d6}");
+        _index.Publish();
+        for (int i = 0; i < Keys; i++)
         {
-            string key = AnyKey();
-            Assert.Equal(model.Contains(key), index.Find(Encoding.Latin1.GetBytes(key)) is not null);
-            if (model.Add(key))
-                index.Insert(New(key, revision), revision);
+            if (isScattered ? i % 20 > 0 : i < Keys - (Keys / 20))
+                Write($"key{i:d6}", deletes: true);
         }
+        // A deletion in one batch must not retain all the pages that it replaces.
+        Assert.InRange(_index.SlabBytes, 15 << 20, _index.UsedBytes + (1 << 20));
 
-        foreach (string key in model.OrderBy(_ => random.Next()).ToArray())
-        {
-            byte[] bytes = Encoding.Latin1.GetBytes(key);
-            index.Find(bytes)!.Append(new KeyVersion(50_000, 0, 0, 0, false));
-            index.ChangeLiveness(bytes, -1, 50_000);
-            index.Remove(bytes);
-            model.Remove(key);
-            if (random.Next(50) > 0)
-                continue;
-            index.Seal();
-            string from = AnyKey();
-            long count = IndexReader.Count(index.Root, KeyRange.Of(Encoding.Latin1.GetBytes(from), new byte[1]), 50_000);
-            Assert.Equal(model.Count(other => string.CompareOrdinal(other, from) >= 0), count);
-        }
+        using (_index.CaptureImage())
+            Prune(_revision + 1).Step(long.MaxValue);
+        Shrink();
+        Assert.Equal(Keys / 20, _index.Reader.Count(KeyRange.All, _revision));
+        Assert.InRange(_index.SlabBytes, 0, 4 << 20);
     }
 
     [Fact]
-    public void A_removed_key_does_not_show_the_versions_of_the_key_that_has_its_slot()
+    public void Keys_and_versions_allocate_nothing_but_slabs()
     {
-        var table = new VersionTable();
-        var removed = new KeyHistory([1], new KeyVersion(2, 0, 2, 1, false), table);
-        removed.Append(new KeyVersion(3, 0, 0, 0, false));
-        removed.Remove();
-        var next = new KeyHistory([2], new KeyVersion(4, 0, 4, 1, false), table);
-        next.Append(new KeyVersion(5, 0, 4, 2, false));
-        Assert.NotNull(table[0]);
-        Assert.True(next.IsLiveAt(5));
-        Assert.False(removed.IsLiveAt(5) || removed.TryGet(5, out _));
+        byte[][] keys = [.. Enumerable.Range(0, 100_000).Select(static i => Bytes($"/registry/pods/default/{i}"))];
+        long before = GC.GetAllocatedBytesForCurrentThread();
+        for (int i = 1; i <= 2 * keys.Length; i++)
+            _index.Set(keys[i % keys.Length], new KeyVersion { Main = i, Create = 1, Version = 1 });
+        Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - before, 0, _index.SlabBytes + (2 * keys.Length));
     }
 
-    [Theory]
-    [InlineData(16_382, 16_382)]
-    [InlineData(16_383, 0)]
-    [InlineData(16_384, 0)]
-    public void No_size_of_a_record_is_taken_for_a_slot(int size, int known)
+    [Fact]
+    public void Keys_of_the_largest_size_that_differ_only_at_the_end_are_told_apart()
     {
-        var first = new KeyVersion(2, 0, 2, 1, false, size);
-        Assert.Equal(first with { Size = known }, new KeyHistory([1], first, s_versions).Last);
+        string[] keys = [.. Enumerable.Range(10, 20).Select(static i => new string('k', 1_500_000) + i)];
+        foreach (string key in Enumerable.Reverse(keys))
+            _model[key] = [Write(key)];
+        Compare([keys[3], keys[9]], _revision);
+        Assert.InRange(_index.UsedBytes, 30_000_000, 30_100_000);
     }
 
-    private static void Change(
-        Random random, KeyIndex index, SortedDictionary<string, List<(long Revision, bool Live)>> model, long revision)
+    [Fact]
+    public void A_scan_returns_each_key_once_while_every_page_is_replaced()
     {
-        string key = $"{random.Next(1500):d4}";
-        byte[] bytes = Encoding.ASCII.GetBytes(key);
-        if (!model.TryGetValue(key, out List<(long Revision, bool Live)>? life))
+        string[] keys = [.. Enumerable.Range(0, 3000).Select(static i => $"{i:d4}".PadRight(i % 300))];
+        Array.ForEach(keys, key => Write(key));
+        _index.Publish();
+        (var random, var seen, long revision) = (new Random(6), new List<string>(), _revision);
+        foreach (KeyHistory item in _index.Reader.Keys(KeyRange.All, revision))
         {
-            model[key] = [(revision, true)];
-            index.Insert(New(key, revision), revision);
-            return;
+            foreach (string key in random.GetItems(keys, 3))
+            {
+                Write(random.Next(2) == 0 ? key : $"{key}+", deletes: random.Next(2) == 0);
+                _index.Publish();
+            }
+            if (item.TryGetLive(revision, out _))
+                seen.Add(Text(item.KeyToArray()));
         }
-        KeyHistory item = index.Find(bytes)!;
-        bool lives = life[^1].Live;
-        if (!lives && random.Next(3) == 0)
-        {
-            // Simulate compaction. The key's old revisions can no longer be read, so the model drops it too.
-            model.Remove(key);
-            index.Remove(bytes);
-            return;
-        }
-        KeyVersion version = lives && random.Next(2) == 0
-            ? new KeyVersion(revision, 0, 0, 0, false)
-            : new KeyVersion(revision, 0, lives ? item.Last.Create : revision, lives ? item.Last.Version + 1 : 1, false);
-        item.Append(version);
-        life.Add((revision, !version.IsTombstone));
-        if (lives == version.IsTombstone)
-            index.ChangeLiveness(bytes, lives ? -1 : +1, revision);
+        Assert.Equal(keys, seen);
     }
 
-    private static void Compare(
-        Random random, IndexNode root, SortedDictionary<string, List<(long Revision, bool Live)>> model, long newest)
+    private void Shrink()
     {
-        string from = $"{random.Next(1500):d4}";
-        string to = $"{random.Next(1500):d4}";
-        bool open = random.Next(4) == 0;
-        KeyRange range = KeyRange.Of(Encoding.ASCII.GetBytes(from), open ? new byte[1] : Encoding.ASCII.GetBytes(to));
-        string[] inside = [.. model.Keys.Where(key => string.CompareOrdinal(key, from) >= 0 && (open || string.CompareOrdinal(key, to) < 0))];
-        var walker = new Walker();
-        IndexReader.Visit(root, range, ref walker);
-        Assert.Equal(inside, walker.Keys);
-        foreach (long revision in new[] { newest, newest - random.Next((int)newest), newest - Math.Min(newest, random.Next(20)) })
-        {
-            int expected = inside.Count(key => model[key].FindLast(change => change.Revision <= revision) is { Revision: > 0, Live: true });
-            Assert.Equal(expected, IndexReader.Count(root, range, revision));
-        }
+        for (int steps = 0; _index.Shrink(); steps++)
+            Assert.InRange(steps, 0, 100);
     }
 
-    [Theory]
-    [InlineData('a')]
-    [InlineData('\0')]
-    public void Keys_that_are_prefixes_of_each_other_are_sorted_by_length(char letter)
+    private KeyIndex.PrunePass Prune(long revision) => new(_index, revision, (in _) => _pruned++);
+
+    private KeyVersion Write(string key, bool deletes = false)
     {
-        KeyHistory[] expected = [.. Enumerable.Range(1, 3000).Select(length => New(new string(letter, length), 1))];
-        KeyHistory[] keys = [.. Enumerable.Reverse(expected)];
-        KeySort.Sort(keys);
-        Assert.Equal(expected, keys);
+        KeyVersion last = _index.Newest(Bytes(key));
+        var version = new KeyVersion { Main = ++_revision, Address = 300 * _revision, Size = 300 };
+        if (!deletes)
+            (version.Create, version.Version) = (last.IsTombstone ? _revision : last.Create, last.Version + 1);
+        _index.Set(Bytes(key), version);
+        return version;
     }
 
-    internal static KeyHistory New(string key, long revision) =>
-        new(Encoding.Latin1.GetBytes(key), new KeyVersion(revision, 0, revision, 1, false), s_versions);
-
-    private readonly struct Walker() : IKeyVisitor
+    private void Compare(string[] bounds, long revision)
     {
-        public List<KeyHistory> Items { get; } = [];
-
-        public List<string> Keys => Items.ConvertAll(item => Encoding.Latin1.GetString(item.Key));
-
-        public bool Visit(KeyHistory item)
+        _index.Publish();
+        KeyRange range = KeyRange.Of(Bytes(bounds[0]), revision % 4 == 0 ? [0] : Bytes(bounds[1]));
+        var found = new List<(string, KeyVersion)>();
+        foreach (KeyHistory item in _index.Reader.Keys(range, revision))
         {
-            Items.Add(item);
-            return true;
+            if (item.TryGetLive(revision, out KeyVersion version))
+                found.Add((Text(item.KeyToArray()), version));
         }
+        Assert.True(found.SequenceEqual(
+            from pair in _model
+            let version = pair.Value.FindLast(version => version.Main <= revision)
+            where !version.IsTombstone && range.Contains(Bytes(pair.Key))
+            select (pair.Key, version)));
+        Assert.Equal(found.Count, _index.Reader.Count(range, revision));
     }
 }

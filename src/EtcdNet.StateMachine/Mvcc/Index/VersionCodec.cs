@@ -1,0 +1,99 @@
+using System.Buffers.Binary;
+using System.Numerics;
+using System.Runtime.CompilerServices;
+using EtcdNet.StateMachine.Slabs;
+
+namespace EtcdNet.StateMachine.Mvcc.Index;
+
+/// <summary>
+/// Encodes the entries of the index's trees. A version typically takes 20 bytes:
+/// <code>
+/// flags (1 byte) · the lengths of the seven numbers, 3 bits each (3) · CRC (4) · the numbers · the lease, if any (8)
+/// </code>
+/// </summary>
+internal static class VersionCodec
+{
+    /// <summary>The size of a buffer for <see cref="Encode"/>.</summary>
+    public const int ValueBytesMax = HeaderBytes + (8 * sizeof(long));
+
+    /// <summary>The size of a buffer for <see cref="HistoryKey"/>.</summary>
+    public const int HistoryKeyBytesMax = 3 * (1 + sizeof(long));
+
+    private const int HeaderBytes = 8;
+
+    /// <summary>Encodes a version and the ID of its key's history, which is 0 if the key is not prunable.</summary>
+    public static ReadOnlySpan<byte> Encode(scoped in KeyVersion version, long historyId, Span<byte> buffer)
+    {
+        Invariant.Check(version.IsInRange);
+        long age = version.IsTombstone ? 0 : version.Main - version.Create;
+        ReadOnlySpan<long> numbers =
+            [historyId, version.Main, version.Sub, version.Version, age, version.Size, version.Address];
+        int header = (version.IsTombstone ? 0 : Subtree.LiveFlag) | (historyId == 0 ? 0 : Subtree.PrunableFlag);
+        int at = HeaderBytes;
+        for (int i = 0; i < numbers.Length; i++)
+        {
+            int length = LengthOf(numbers[i]);
+            Invariant.Check(length < sizeof(long));
+            BinaryPrimitives.WriteInt64LittleEndian(buffer[at..], numbers[i]);
+            header |= length << (8 + (3 * i));
+            at += length;
+        }
+        BinaryPrimitives.WriteInt32LittleEndian(buffer, header);
+        BinaryPrimitives.WriteUInt32LittleEndian(buffer[4..], version.Crc);
+        BinaryPrimitives.WriteInt64LittleEndian(buffer[at..], version.Lease);
+        return buffer[..(version.HasLease ? at + sizeof(long) : at)];
+    }
+
+    /// <summary>Decodes a version and returns the history ID.</summary>
+    public static long Decode(ReadOnlySpan<byte> value, int generation, out KeyVersion version)
+    {
+        ulong header = BinaryPrimitives.ReadUInt64LittleEndian(value);
+        int lengths = (int)header >> 8, read = 0;
+        long historyId = ReadNumber(value, lengths, ref read);
+        version.Main = ReadNumber(value, lengths >> 3, ref read);
+        version.Sub = (int)ReadNumber(value, lengths >> 6, ref read);
+        version.Version = ReadNumber(value, lengths >> 9, ref read);
+        long age = ReadNumber(value, lengths >> 12, ref read);
+        version.Create = version.Version == 0 ? 0 : version.Main - age;
+        version.Size = (int)ReadNumber(value, lengths >> 15, ref read);
+        version.Address = ReadNumber(value, lengths >> 18, ref read);
+        version.Lease = value.Length > HeaderBytes + read ? BinaryPrimitives.ReadInt64LittleEndian(value[^8..]) : 0;
+        version.Crc = (uint)(header >> 32);
+        version.Generation = generation;
+        return historyId;
+    }
+
+    /// <summary>Returns the key of an older version, which sorts by history ID and then by revision.</summary>
+    public static ReadOnlySpan<byte> HistoryKey(long historyId, Revision revision, Span<byte> buffer)
+    {
+        int length = WriteOrdered(historyId, buffer);
+        length += WriteOrdered(revision.Main, buffer[length..]);
+        return buffer[..(length + WriteOrdered(revision.Sub, buffer[length..]))];
+    }
+
+    /// <summary>Returns the history ID in the key of an older version.</summary>
+    public static long HistoryIdAt(in Page leaf, int slot)
+    {
+        Span<byte> key = stackalloc byte[HistoryKeyBytesMax];
+        leaf.CopyKey(slot, key);
+        return BinaryPrimitives.ReadInt64BigEndian(key[1..]) >>> (64 - (8 * key[0]));
+    }
+
+    private static int LengthOf(long number) => (71 - BitOperations.LeadingZeroCount((ulong)number)) >> 3;
+
+    private static int WriteOrdered(long number, Span<byte> buffer)
+    {
+        int length = LengthOf(number);
+        buffer[0] = (byte)length;
+        BinaryPrimitives.WriteInt64BigEndian(buffer[1..], number << (64 - (8 * length)));
+        return 1 + length;
+    }
+
+    // Reads the eight bytes that end with the number. The header precedes the numbers, so these bytes always exist.
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    private static long ReadNumber(ReadOnlySpan<byte> value, int lengths, ref int read)
+    {
+        read += lengths & 7;
+        return BinaryPrimitives.ReadInt64LittleEndian(value.Slice(read, 8)) >>> 8 >>> (56 - (8 * (lengths & 7)));
+    }
+}

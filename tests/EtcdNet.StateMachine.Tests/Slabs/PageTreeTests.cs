@@ -1,0 +1,141 @@
+using EtcdNet.StateMachine.Slabs;
+using static EtcdNet.StateMachine.Tests.Support.KeyShapes;
+
+namespace EtcdNet.StateMachine.Tests.Slabs;
+
+/// <summary>Compares a tree with a sorted dictionary, and checks when its pages are reused.</summary>
+public sealed class PageTreeTests
+{
+    private readonly PagePool _pool = new();
+    private readonly SortedDictionary<string, string> _model = new(StringComparer.Ordinal);
+    private readonly PageTree _tree;
+    private Epoch _published;
+
+    public PageTreeTests() => (_tree, _published) = (new PageTree(_pool), new Epoch(_pool));
+
+    [Theory]
+    [InlineData(1, "short")]
+    [InlineData(2, "parts")]
+    [InlineData(3, "nested")]
+    [InlineData(4, "limit")]
+    [InlineData(5, "folders")]
+    [InlineData(6, "wide")]
+    [InlineData(7, "long")]
+    [InlineData(8, "mixed")]
+    public void Epochs_with_readers_stay_intact_while_the_tree_grows_and_shrinks(int seed, string shape)
+    {
+        var random = new Random(seed);
+        var held = new List<(Epoch Epoch, Subtree Root, KeyValuePair<string, string>[] Entries)>();
+        for (int i = 0; i < 12_000; i++)
+            Change(Next(random, shape), removes: random.Next(5) == 0);
+        foreach (string key in _model.Keys.OrderBy(_ => seed % 3 == 0 ? 0 : random.Next()).ToArray())
+            Change(key, removes: true);
+        Assert.Equal((Page.Bytes, _pool[_tree.Root.Page].UsedBytes), (_pool.UsedBytes, _pool.ContentBytes));
+
+        void Change(string key, bool removes)
+        {
+            string value = new((char)random.Next(256), random.Next(random.Next(4) == 0 ? 256 : 30));
+            Assert.Equal(_model.GetValueOrDefault(key), _tree.TryGet(Bytes(key), out var old) ? Text(old) : null);
+            if (removes)
+                Assert.Equal(_model.Remove(key), _tree.Remove(Bytes(key)));
+            else
+                Assert.Equal(!_model.ContainsKey(key), _tree.Set(Bytes(key), Bytes(_model[key] = value)));
+            if (random.Next(5) == 0)
+                Publish();
+            if (random.Next(1000) == 0)
+            {
+                Publish().Enter();
+                held.Add((_published, _tree.Root, [.. _model]));
+            }
+            if (held.Count == 4)
+                FinishAnyReader();
+        }
+
+        void FinishAnyReader()
+        {
+            var reader = held[random.Next(held.Count)];
+            Assert.True(reader.Entries.SequenceEqual(Entries(reader.Epoch, reader.Root)));
+            AssertTotals(reader.Epoch, reader.Root);
+            reader.Epoch.Leave();
+            held.Remove(reader);
+        }
+    }
+
+    [Fact]
+    public void A_page_is_poisoned_after_its_last_reader_has_left_and_is_then_rejected()
+    {
+        _tree.Set("a"u8, "1"u8);
+        (Epoch epoch, Subtree root) = (Publish(), _tree.Root);
+        epoch.Enter();
+        _tree.Set("a"u8, "2"u8);
+        Publish();
+        Assert.Equal([new("a", "1")], Entries(epoch, root));
+
+        epoch.Leave();
+        Publish();
+        Assert.False(_pool.Slabs[root.Page].ContainsAnyExcept(SlabAllocator.Poison));
+        Assert.Throws<InvariantException>(() => Entries(epoch, root));
+        _tree.Set("a"u8, "3"u8);
+        Assert.Equal(root.Page, _tree.Root.Page);
+        Assert.Throws<InvariantException>(() => Entries(epoch, root));
+    }
+
+    [Fact]
+    public void A_stalled_reader_retains_only_the_pages_of_its_own_epoch()
+    {
+        long bytes = _pool.Slabs.Bytes;
+        Publish().Enter();
+        for (int i = 0; i < 10_000; i++)
+        {
+            _tree.Set("a"u8, BitConverter.GetBytes(i));
+            Publish();
+        }
+        Assert.Equal(bytes, _pool.Slabs.Bytes);
+    }
+
+    [Theory]
+    [InlineData(1)]
+    [InlineData(99_999)]
+    [InlineData(61_803)]
+    [InlineData(10_001)]
+    public void Pages_are_well_filled_in_any_order_of_insertion_and_removal(long stride)
+    {
+        const int Keys = 100_000;
+        for (long i = 0; i < Keys; i++)
+            _tree.Set(Bytes($"/registry/pods/{i * stride % Keys:d5}"), new byte[20]);
+        Assert.InRange((double)_pool.ContentBytes / _pool.UsedBytes, 2.0 / 3, 1);
+        for (long i = 0; i < Keys; i += 2)
+            _tree.Remove(Bytes($"/registry/pods/{i * stride % Keys:d5}"));
+        Assert.InRange((double)_pool.ContentBytes / _pool.UsedBytes, 0.55, 1);
+    }
+
+    private Epoch Publish()
+    {
+        _pool.EndEpoch(Interlocked.Exchange(ref _published, new Epoch(_pool)));
+        return _published;
+    }
+
+    private static List<KeyValuePair<string, string>> Entries(Epoch epoch, Subtree root)
+    {
+        var entries = new List<KeyValuePair<string, string>>();
+        var cursor = default(TreeCursor);
+        for (cursor.Seek(epoch, root.Page, []); cursor.MoveToEntry(); cursor.Slot++)
+            entries.Add(new(Text(cursor.Leaf.KeyToArray(cursor.Slot)), Text(cursor.Leaf.Value(cursor.Slot))));
+        return entries;
+    }
+
+    private static Subtree AssertTotals(Epoch epoch, Subtree subtree)
+    {
+        Page page = epoch[subtree.Page];
+        var sum = default(Subtree);
+        for (int slot = 0; slot < page.Count; slot++)
+        {
+            if (page.IsLeaf)
+                sum.Count(page.Value(slot), +1);
+            else
+                sum.Add(AssertTotals(epoch, page.Child(slot)));
+        }
+        Assert.Equal((sum.Live, sum.Prunable), (subtree.Live, subtree.Prunable));
+        return sum;
+    }
+}
