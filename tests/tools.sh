@@ -129,20 +129,21 @@ install_npm_client() {
 }
 
 # Builds the server of a released commit into artifacts/releases, unless it is already there. This is the managed build,
-# which takes a fraction of the time of the native one.
+# which takes a fraction of the time of the native one. The name COMMIT-native selects the native one.
 build_release() (
-  target=artifacts/releases/$1
+  target=artifacts/releases/$1 commit=${1%-native} verb=build output=bin/EtcdNet.Host/release
+  [ "$commit" = "$1" ] || verb=publish output=publish/EtcdNet.Host/native
   [ ! -d "$target" ] || exit 0
-  if ! git cat-file -e "$1^{commit}" 2> /dev/null; then
+  if ! git cat-file -e "$commit^{commit}" 2> /dev/null; then
     echo "cannot build the release $1, because the Git history lacks it; in a shallow clone, run: git fetch --unshallow"
     exit 0
   fi
   work=$(mktemp -d)
   trap 'rm -rf "$work"' EXIT
-  git archive "$1" | tar -x -C "$work"
-  StrictBuild=false dotnet build "$work/src/EtcdNet.Host" -c Release -v q > "$work/log" 2>&1 ||
+  git archive "$commit" | tar -x -C "$work"
+  StrictBuild=false dotnet $verb "$work/src/EtcdNet.Host" -c Release -v q > "$work/log" 2>&1 ||
     { cat "$work/log"; echo "cannot build the release $1"; exit 1; }
   rm -rf "$target.partial" && mkdir -p artifacts/releases
-  cp -r "$work/artifacts/bin/EtcdNet.Host/release" "$target.partial"
+  cp -r "$work/artifacts/$output" "$target.partial"
   mv "$target.partial" "$target"
 )

@@ -11,6 +11,8 @@ switch (args is [var word, ..] ? word : "rows")
 {
     case "rows":
         return await RowsComparison.RunAsync(args is [_, .. var rows] ? rows : []);
+    case "regression":
+        return await RegressionCheck.RunAsync(args[1..]);
     case "kubernetes":
         return await KubernetesComparison.RunAsync(args[1..]);
     case "costs":
@@ -61,7 +63,7 @@ switch (args is [var word, ..] ? word : "rows")
         Console.Error.WriteLine(
             $"usage: [{RowsOptions.Usage} | costs [ROW...] | start | scale [KEYS [etcdnet]] | growth [OVERWRITES [KEYS]] | logins [SECONDS [etcd]] | maintenance [KEYS [etcdnet]] | " +
             "distance [MILLISECONDS [LEASES]] | failover | faults [--one-endpoint] [--early-redirect] [ROW...] | " +
-            "flood | usage [KEYS] | rejoin [MEGABYTES] | " +
+            $"{RegressionCheck.Usage} | flood | usage [KEYS] | rejoin [MEGABYTES] | " +
             $"{KubernetesOptions.Usage} | {LargeComparison.Usage} | profile FILE | raft | " +
             $"limits [all|{LimitsComparison.Words} [ROUNDS [etcdnet]]]]");
         return 2;

@@ -23,6 +23,9 @@ internal sealed record Figure(string Name, Func<Measurement, double> Read, bool 
 
     /// <summary>Resident memory.</summary>
     public static Figure Resident { get; } = new("RSS, MiB", static run => run.ResidentMebibytes);
+
+    /// <summary>Resident memory without mapped files.</summary>
+    public static Figure Anonymous { get; } = new("anonymous, MiB", static run => run.PrivateMebibytes);
 }
 
 /// <summary>

@@ -71,7 +71,8 @@ internal sealed class Fleet : IAsyncDisposable
         cpu = CpuSeconds() - cpu;
         return new Measurement(
             requests / played.Seconds, played.Within(0.5), played.Within(0.99), cpu * 1e6 / requests,
-            _members.Sum(static member => ProcessMeter.ResidentMebibytes(member.Id)));
+            _members.Sum(static member => ProcessMeter.ResidentMebibytes(member.Id)),
+            _members.Sum(static member => ProcessMeter.PrivateMebibytes(member.Id)));
     }
 
     /// <summary>

@@ -5,4 +5,5 @@ namespace EtcdNet.Benchmarks.Rows;
 /// run. Both are summed over all members.
 /// </summary>
 internal sealed record Measurement(
-    double RequestsPerSecond, double P50Milliseconds, double P99Milliseconds, double CpuMicroseconds, double ResidentMebibytes);
+    double RequestsPerSecond, double P50Milliseconds, double P99Milliseconds, double CpuMicroseconds,
+    double ResidentMebibytes, double PrivateMebibytes);

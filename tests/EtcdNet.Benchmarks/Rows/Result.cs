@@ -28,7 +28,7 @@ internal sealed record Result(string Row, string Title, string Figure, double Et
     public bool? IsReached => Bound is { } bound ? (MoreIsBetter ? Ratio >= bound : Ratio <= bound) : null;
 
     /// <summary>Whether this is a memory result, which goes in a separate table.</summary>
-    public bool IsMemory => Figure == Rows.Figure.Resident.Name;
+    public bool IsMemory => Figure == Rows.Figure.Resident.Name || Figure == Rows.Figure.Anonymous.Name;
 
     /// <summary>Creates a result from the medians of the rounds.</summary>
     public static Result Of(
@@ -41,7 +41,7 @@ internal sealed record Result(string Row, string Title, string Figure, double Et
             KestrelBound = bound.KestrelRatio,
         };
 
-    private static double Median(IReadOnlyCollection<Measurement> rounds, Figure figure)
+    public static double Median(IReadOnlyCollection<Measurement> rounds, Figure figure)
     {
         double[] sorted = [.. rounds.Select(figure.Read).Order()];
         return (sorted[(sorted.Length - 1) / 2] + sorted[sorted.Length / 2]) / 2;

@@ -22,7 +22,8 @@ internal static class RowsComparison
         (ServerTarget etcd, ServerTarget etcdNet) = (ServerTarget.Baseline, ServerTarget.EtcdNet);
         Report report = Report.Empty(etcd, etcdNet).With(options.Json);
         Console.Error.WriteLine($"{report.Machine}\n{report.Etcd}\n{report.EtcdNet}");
-        Row[][] series = [.. options.Rows.GroupBy(static row => row.Series).Select(static rows => rows.ToArray())];
+        Row[][] series = [.. RowList.Possible(options.Rows.Contains, Console.Error)
+            .GroupBy(static row => row.Series).Select(static rows => rows.ToArray())];
         foreach ((int number, Row[] rows) in series.Index())
         {
             Console.Error.Write($"{number + 1}/{series.Length} {string.Join("; ", rows.Select(static row => row.Title))} ");
@@ -51,10 +52,21 @@ internal static class RowsComparison
     /// </summary>
     private static async Task<Result[][]> MeasureAsync(Row[] rows, ServerTarget etcd, ServerTarget etcdNet, RowsOptions options)
     {
+        List<Measurement>[] runs =
+            await AlternateAsync(rows, [(etcd, null), (etcdNet, "epoll"), (etcdNet, "kestrel")], options);
+        List<Measurement> Rounds(int server, int row) => runs[(server * rows.Length) + row];
+        Bound[] memory = [new(Figure.Resident, MemoryRatioMax), new(Figure.Anonymous, null)];
+        return [.. rows.Select((row, i) => row.Bounds.Concat(memory)
+            .Select(bound => Result.Of(row, bound, Rounds(0, i), Rounds(1, i), Rounds(2, i))).ToArray())];
+    }
+
+    /// <summary>Runs the rows on fresh servers in turn. Returns the rounds by server, and then by row.</summary>
+    public static async Task<List<Measurement>[]> AlternateAsync(
+        Row[] rows, (ServerTarget Target, string? Transport)[] servers, RowsOptions options)
+    {
         var players = new List<Player>();
         try
         {
-            (ServerTarget, string?)[] servers = [(etcd, null), (etcdNet, "epoll"), (etcdNet, "kestrel")];
             foreach ((ServerTarget target, string? transport) in servers)
             {
                 foreach (Row row in rows)
@@ -65,16 +77,13 @@ internal static class RowsComparison
             }
 
             await PlayAsync(players, options.Rounds);
+            return [.. players.Select(static player => player.Rounds)];
         }
         finally
         {
             foreach (Player player in players)
                 await player.Fleet.DisposeAsync();
         }
-
-        List<Measurement> Rounds(int server, int row) => players[(server * rows.Length) + row].Rounds;
-        return [.. rows.Select((row, i) => row.Bounds.Append(new Bound(Figure.Resident, MemoryRatioMax))
-            .Select(bound => Result.Of(row, bound, Rounds(0, i), Rounds(1, i), Rounds(2, i))).ToArray())];
     }
 
     private static async Task PlayAsync(List<Player> players, int rounds)

@@ -2,18 +2,16 @@ using System.Globalization;
 
 namespace EtcdNet.Benchmarks.Rows;
 
-/// <summary>The command-line options of the <c>rows</c> command.</summary>
+/// <summary>The command-line options of the <c>rows</c> and <c>regression</c> commands.</summary>
 internal sealed record RowsOptions(IReadOnlyList<Row> Rows, int Rounds, string? Json, string? Svg, bool IsQuick)
 {
     /// <summary>The usage line.</summary>
     public const string Usage = "rows [ROW...] [--rounds N] [--json FILE] [--svg FILE] [--quick]";
 
-    private const int DefaultRounds = 5;
-
     /// <summary>Parses the arguments. Prints an error and returns null if they are invalid.</summary>
-    public static RowsOptions? Read(string[] args, TextWriter error)
+    public static RowsOptions? Read(string[] args, TextWriter error, string usage = Usage, int defaultRounds = 5)
     {
-        var options = new RowsOptions([], DefaultRounds, null, null, false);
+        var options = new RowsOptions([], defaultRounds, null, null, false);
         var words = new List<string>();
         for (int i = 0; i < args.Length; i++)
         {
@@ -36,14 +34,19 @@ internal sealed record RowsOptions(IReadOnlyList<Row> Rows, int Rounds, string? 
                     words.Add(word);
                     continue;
                 default:
-                    error.WriteLine($"{args[i]} is no row and no option with its value\nusage: {Usage}\nrows, or what several begin with: {string.Join(' ', RowList.All.Select(static row => row.Word))}");
+                    error.WriteLine($"{args[i]} is no row and no option with its value\nusage: {usage}\n"
+                        + "rows, or what several begin with: "
+                        + string.Join(' ', RowList.All.Select(static row => row.Word)));
                     return null;
             }
 
             i++;
         }
 
-        return options with { Rows = RowList.Possible(row => words.Count == 0 || words.Any(word => IsMeant(row, word)), error) };
+        return options with
+        {
+            Rows = [.. RowList.All.Where(row => words.Count == 0 || words.Any(word => IsMeant(row, word)))],
+        };
     }
 
     private static bool IsMeant(Row row, string word) =>
