@@ -70,7 +70,8 @@ internal static class MaintenanceComparison
         await SimulatedDelay.PassAsync(length);
     }
 
-    private static async Task CallAsync(EtcdClient client, string method, IMessage request)
+    /// <summary>Calls a method that can take minutes.</summary>
+    public static async Task CallAsync(EtcdClient client, string method, IMessage request)
     {
         GrpcReply<byte[]> reply = await client.Grpc.CallBytesAsync($"/etcdserverpb.{method}", GrpcFrames.Encode(request), callLimit: _callLimit);
         if (reply.Status != GrpcStatus.OK)

@@ -23,6 +23,8 @@ switch (args is [var word, ..] ? word : "rows")
     case "scale":
         await ScaleComparison.RunAsync(args[1..]);
         return 0;
+    case "capacity":
+        return await CapacityRun.RunAsync(args[1..]);
     case "large":
         return await LargeComparison.RunAsync(args[1..]);
     case "limits":
@@ -63,7 +65,7 @@ switch (args is [var word, ..] ? word : "rows")
         Console.Error.WriteLine(
             $"usage: [{RowsOptions.Usage} | costs [ROW...] | start | scale [KEYS [etcdnet]] | growth [OVERWRITES [KEYS]] | logins [SECONDS [etcd]] | maintenance [KEYS [etcdnet]] | " +
             "distance [MILLISECONDS [LEASES]] | failover | faults [--one-endpoint] [--early-redirect] [ROW...] | " +
-            $"{RegressionCheck.Usage} | flood | usage [KEYS] | rejoin [MEGABYTES] | " +
+            $"{RegressionCheck.Usage} | capacity [MIB] | flood | usage [KEYS] | rejoin [MEGABYTES] | " +
             $"{KubernetesOptions.Usage} | {LargeComparison.Usage} | profile FILE | raft | " +
             $"limits [all|{LimitsComparison.Words} [ROUNDS [etcdnet]]]]");
         return 2;

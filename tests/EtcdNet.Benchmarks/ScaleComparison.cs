@@ -8,8 +8,8 @@ using Google.Protobuf;
 namespace EtcdNet.Benchmarks;
 
 /// <summary>
-/// Measures memory, counts, limited ranges, historical reads, cold reads and restarts with many keys and 256 B values.
-/// Arguments: [keys, 1000000] [etcdnet: skip etcd].
+/// Measures memory, counts, limited ranges, historical reads, cold reads, restarts and GC pauses with many keys and
+/// 256 B values. Arguments: [keys, 1000000] [etcdnet: skip etcd].
 /// </summary>
 internal static class ScaleComparison
 {
@@ -31,22 +31,44 @@ internal static class ScaleComparison
         using var client = new EtcdClient(server.ClientUrl);
         var filler = new Filler(client);
         var watch = Stopwatch.StartNew();
-        await filler.PutAsync(keys, ValueBytes, static i => i);
+        await PausesAsync(server, "filling", filler.PutAsync(keys, ValueBytes, static i => i));
         Row(target, "fill, s", watch.Elapsed.TotalSeconds);
         long old = (await client.StatusAsync()).Answer.Header.Revision;
         await filler.PutAsync(keys / 100, ValueBytes, i => i * 100);
-        Row(target, "RSS after filling, MB", Megabytes(server));
+        Memory(server, "filling");
 
         await RangesAsync(target, client, 0, "");
         await RangesAsync(target, client, old, " at an older revision");
         Row(target, "get of a random key, ms", await MedianAsync(501, () => GetAsync(client, Random.Shared.Next(keys), 0)));
         Row(target, "get of a random key at an older revision, ms", await MedianAsync(501, () => GetAsync(client, Random.Shared.Next(keys), old)));
-        Row(target, "RSS after reads, MB", Megabytes(server));
+        Memory(server, "reads");
 
         Row(target, "restart after SIGTERM to the first answer, s", await RestartAsync(server, client, keys, kill: false));
-        Row(target, "RSS after that restart, MB", Megabytes(server));
+        Memory(server, "that restart");
         await filler.PutAsync(keys / 100, ValueBytes, i => i * 100);
         Row(target, "restart after SIGKILL to the first answer, s", await RestartAsync(server, client, keys, kill: true));
+        Memory(server, "that restart");
+        await PausesAsync(server, "updates and compactions", UpdateAsync(client, filler, keys));
+        Memory(server, "updates");
+    }
+
+    /// <summary>Updates a random tenth of the keys and compacts, three times.</summary>
+    private static async Task UpdateAsync(EtcdClient client, Filler filler, int keys)
+    {
+        for (int round = 0; round < 3; round++)
+        {
+            await filler.PutAsync(keys / 10, ValueBytes, _ => Random.Shared.Next(keys));
+            long revision = (await client.StatusAsync()).Answer.Header.Revision;
+            await MaintenanceComparison.CallAsync(
+                client, "KV/Compact", new CompactionRequest { Revision = revision, Physical = true });
+        }
+    }
+
+    private static async Task PausesAsync(ServerProcess server, string step, Task work)
+    {
+        Task<string> pauses = GcPauseMeter.DescribeAsync(server, work);
+        await work;
+        Console.WriteLine($"{server.Target.Name,-14} longest GC pause during {step}: {await pauses}");
     }
 
     private static async Task RangesAsync(ServerTarget target, EtcdClient client, long revision, string suffix)
@@ -100,7 +122,11 @@ internal static class ScaleComparison
         return took;
     }
 
-    private static double Megabytes(ServerProcess server) => ProcessMeter.ResidentMebibytes(server.Id) * 1.048576;
+    private static void Memory(ServerProcess server, string step)
+    {
+        Row(server.Target, $"RSS after {step}, MB", ProcessMeter.ResidentMebibytes(server.Id) * 1.048576);
+        Row(server.Target, "  of which anonymous, MB", ProcessMeter.PrivateMebibytes(server.Id) * 1.048576);
+    }
 
     private static void Row(ServerTarget target, string what, double figure) =>
         Console.WriteLine($"{target.Name,-14} {what,-48} {figure.ToString(figure < 100 ? "0.00" : "0", CultureInfo.InvariantCulture),10}");

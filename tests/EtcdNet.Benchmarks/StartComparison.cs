@@ -30,6 +30,7 @@ internal static class StartComparison
         Print("from the start to the first put, ms", static start => start.Milliseconds);
         Print("resident at that time, MiB", static start => start.FirstMebibytes);
         Print($"resident after {_idle.TotalSeconds} s of idling, MiB", static start => start.IdleMebibytes);
+        Print("of which anonymous, MiB", static start => start.PrivateMebibytes);
         Print("executable, MB", static start => start.FileMegabytes);
 
         void Print(string title, Func<Start, double> figure)
@@ -48,8 +49,12 @@ internal static class StartComparison
         _ = (await client.PutAsync("greeting", "hello")).Answer;
         (TimeSpan took, double first) = (Stopwatch.GetElapsedTime(started), ProcessMeter.ResidentMebibytes(server.Id));
         await SimulatedDelay.PassAsync(_idle);
-        return new Start(took.TotalMilliseconds, first, ProcessMeter.ResidentMebibytes(server.Id), new FileInfo(target.Binary).Length / 1e6);
+        return new Start(
+            took.TotalMilliseconds, first, ProcessMeter.ResidentMebibytes(server.Id),
+            ProcessMeter.PrivateMebibytes(server.Id), new FileInfo(target.Binary).Length / 1e6);
     }
 
-    private sealed record Start(double Milliseconds, double FirstMebibytes, double IdleMebibytes, double FileMegabytes);
+    private sealed record Start(
+        double Milliseconds, double FirstMebibytes, double IdleMebibytes, double PrivateMebibytes,
+        double FileMegabytes);
 }

@@ -28,6 +28,7 @@ internal static class KubernetesComparison
             options.Compares ? [ServerTarget.Baseline, ServerTarget.EtcdNet] : [ServerTarget.EtcdNet];
         var rows = new List<string>();
         var curves = new List<(string, Latencies)>();
+        int passed = 0;
         foreach (ServerTarget target in targets)
         {
             await using Fleet fleet = await Fleet.StartAsync(target, options.Members, security);
@@ -36,20 +37,23 @@ internal static class KubernetesComparison
             try
             {
                 rows.Add($"| {target.Name} | {await MeasureAsync(fleet, load, options)} |");
+                if (!options.Restarts || await RestartCheck.RunAsync(fleet.Members))
+                    passed++;
             }
-            catch (IOException error)
+            catch (Exception error)
             {
                 Console.WriteLine($"{target.Name} failed: {error.Message}");
                 Console.Error.WriteLine(string.Join('\n', fleet.Members[0].Log.Split('\n').TakeLast(5)));
             }
         }
-        Console.WriteLine("| Server | Updates/s | Cores | Generator's cores | Peak RSS, MB | Write p50 / p99 / max, ms "
+        Console.WriteLine("| Server | Updates/s | Cores | Generator's cores | Peak RSS, MB "
+            + "| Anonymous at the end, MB | Write p50 / p99 / max, ms "
             + "| p99 of events / reads / pages, ms | Device bytes per byte |\n"
-            + "|---|---:|---:|---:|---:|---:|---:|---:|");
+            + "|---|---:|---:|---:|---:|---:|---:|---:|---:|");
         rows.ForEach(Console.WriteLine);
         if (options.Svg is { } file)
             await File.WriteAllTextAsync(file, LatencyChart.Of(options, curves));
-        return rows.Count == targets.Length ? 0 : 1;
+        return passed == targets.Length ? 0 : 1;
     }
 
     private static async Task<string> MeasureAsync(Fleet fleet, Workload load, KubernetesOptions options)
@@ -64,9 +68,14 @@ internal static class KubernetesComparison
         var threads = fleet.Members.Select(static member => ProcessMeter.ThreadSeconds(member.Id)).ToArray();
         (double cpu, TimeSpan own) = (fleet.CpuSeconds(), Environment.CpuUsage.TotalTime);
         clock.Restart();
-        await ReportCourseAsync(OnOwnThread(load.Run), fleet, load.Writes, options.Seconds);
+        Task run = OnOwnThread(load.Run);
+        Task<string>[] pauses =
+            options.SamplesPauses ? [.. fleet.Members.Select(member => GcPauseMeter.DescribeAsync(member, run))] : [];
+        await ReportCourseAsync(run, fleet, load.Writes, options.Seconds);
         double seconds = clock.Elapsed.TotalSeconds;
         (cpu, own) = (fleet.CpuSeconds() - cpu, Environment.CpuUsage.TotalTime - own);
+        foreach (Task<string> pause in pauses)
+            Console.WriteLine($"longest GC pause: {await pause}");
         foreach ((ServerProcess member, var before) in fleet.Members.Zip(threads))
         {
             Console.WriteLine("cores by remaining thread: " + string.Join(", ", ProcessMeter.ThreadSeconds(member.Id)
@@ -79,7 +88,8 @@ internal static class KubernetesComparison
         device = await DeviceBytesAsync(fleet.Members[0].DataDirectory) - device;
         double peak = fleet.Members.Sum(static member => ProcessMeter.PeakMebibytes(member.Id)) * MegabytesPerMebibyte;
         return $"{load.Updates / seconds:N0} of {options.Nodes * 0.105:N0} | {cpu / seconds:0.00} | "
-            + $"{own.TotalSeconds / seconds:0.00} | {peak:N0} | {Quantiles(load.Writes, ..)} | "
+            + $"{own.TotalSeconds / seconds:0.00} | {peak:N0} | {AnonymousMegabytes(fleet):N0} | "
+            + $"{Quantiles(load.Writes, ..)} | "
             + $"{load.Events.Quantile(0.99, ..):N0} / {load.Reads.Quantile(0.99, ..):N0} / "
             + $"{load.Pages.Quantile(0.99, ..):N0} | {device / load.Bytes / options.Members:0.0}";
     }
@@ -96,11 +106,15 @@ internal static class KubernetesComparison
             CommandResult disk = await Command.RunAsync("du", ["-s", "-B1MB", fleet.Members[0].DataDirectory]);
             (double before, device) = (device, await DeviceBytesAsync(fleet.Members[0].DataDirectory));
             Console.WriteLine($"{end,5} s: writes {Quantiles(writes, (end - period)..end)} ms, RSS "
-                + $"{resident * MegabytesPerMebibyte:0} MB, disk of one member {disk.Output.Split('\t')[0]} MB, "
+                + $"{resident * MegabytesPerMebibyte:0} MB (anonymous {AnonymousMegabytes(fleet):0}), "
+                + $"disk of one member {disk.Output.Split('\t')[0]} MB, "
                 + $"device {(device - before) / period / 1e6:0} MB/s");
         }
         await run;
     }
+
+    private static double AnonymousMegabytes(Fleet fleet) =>
+        fleet.Members.Sum(static member => ProcessMeter.PrivateMebibytes(member.Id)) * MegabytesPerMebibyte;
 
     private static string Quantiles(Latencies all, Range range) =>
         $"{all.Quantile(0.5, range):N1} / {all.Quantile(0.99, range):N1} / {all.Quantile(1, range):N0}";

@@ -4,7 +4,8 @@ namespace EtcdNet.Benchmarks.Kubernetes;
 internal sealed record KubernetesOptions(int Nodes)
 {
     public const string Usage =
-        "kubernetes NODES [--members 1|3] [--tls] [--seconds N] [--compact-every SECONDS] [--compare] [--svg FILE]";
+        "kubernetes NODES [--members 1|3] [--tls] [--seconds N] [--compact-every SECONDS] [--compare] [--svg FILE]"
+        + " [--gc-pauses] [--restart]";
 
     public int Members { get; private init; } = 1;
 
@@ -19,6 +20,12 @@ internal sealed record KubernetesOptions(int Nodes)
     /// <summary>Whether etcd, or the build in ETCDNET_BASELINE, runs first.</summary>
     public bool Compares { get; private init; }
 
+    /// <summary>Whether <see cref="GcPauseMeter"/> runs, which adds to the members' CPU time.</summary>
+    public bool SamplesPauses { get; private init; }
+
+    /// <summary>Whether the run ends with the <see cref="RestartCheck"/>.</summary>
+    public bool Restarts { get; private init; }
+
     public string? Svg { get; private init; }
 
     /// <summary>Returns null if the arguments are invalid. The workload needs at least 200 nodes.</summary>
@@ -32,6 +39,8 @@ internal sealed record KubernetesOptions(int Nodes)
         [] => this,
         ["--tls", ..] => (this with { UsesTls = true }).With(args[1..]),
         ["--compare", ..] => (this with { Compares = true }).With(args[1..]),
+        ["--gc-pauses", ..] => (this with { SamplesPauses = true }).With(args[1..]),
+        ["--restart", ..] => (this with { Restarts = true }).With(args[1..]),
         ["--svg", var file, ..] => (this with { Svg = file }).With(args[2..]),
         ["--members", "1" or "3", ..] => (this with { Members = Number(args[1]) }).With(args[2..]),
         ["--seconds", var text, ..] when Number(text) > 0 => (this with { Seconds = Number(text) }).With(args[2..]),
