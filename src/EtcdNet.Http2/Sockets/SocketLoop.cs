@@ -121,18 +121,25 @@ internal sealed class SocketLoop : IDisposable
     {
         lock (_gate)
         {
-            if (!_isClosed)
+            if (_isClosed)
             {
-                queue.Enqueue((work, _time.GetTimestamp()));
-                if (_isAwaited && !_isCalled)
-                {
-                    _isCalled = true;
-                    _epoll.Call();
-                }
+                FailureScope.Queue(Scope, work);
                 return;
             }
+            queue.Enqueue((work, _time.GetTimestamp()));
+            if (!_isAwaited || _isCalled)
+                return;
+            _isCalled = true;
         }
-        FailureScope.Queue(Scope, work);
+        try
+        {
+            // Wake the thread after releasing the lock, which is the first thing that it needs.
+            _epoll.Call();
+        }
+        catch (ObjectDisposedException)
+        {
+            // The loop has stopped in the meantime, and has run the item or moved it to the thread pool.
+        }
     }
 
     /// <summary>Stops the threads. Queued work moves to the thread pool.</summary>
