@@ -51,7 +51,6 @@ internal sealed class SocketLoop : IDisposable
     private readonly LoopQueues _queues;
     private readonly Queue<(IThreadPoolWorkItem Work, long At)> _posted = new();
     private readonly Queue<(IThreadPoolWorkItem Work, long At)> _postedLast = new();
-    private bool _isAllRead; // the last poll returned no events
     private bool _isCalled; // the thread in epoll_wait is being woken
     private bool _hasBacklog; // the last two polls returned full batches
     private int _resultCount;
@@ -81,6 +80,12 @@ internal sealed class SocketLoop : IDisposable
 
     /// <summary>The scope of the embedded member that created the loop, or null.</summary>
     public FailureScope? Scope { get; } = FailureScope.Current;
+
+    /// <summary>
+    /// Whether work from <see cref="PostLast"/> waits until a poll finds no more input. If not, it waits only for the
+    /// sockets that were ready together, which saves a system call but makes smaller batches.
+    /// </summary>
+    public bool PollsBeforeLast { get; init; } = true;
 
     /// <summary>Starts reading a connection.</summary>
     /// <exception cref="Win32Exception">The kernel cannot register the socket.</exception>
@@ -256,7 +261,9 @@ internal sealed class SocketLoop : IDisposable
     {
         bool isLate = _postedLast.TryPeek(out (IThreadPoolWorkItem Work, long At) next)
             && _time.GetElapsedTime(next.At) > (_hasBacklog ? s_lastMaxWhenBehind : s_lastMax);
-        bool isTaken = (!isLate && _posted.TryDequeue(out next)) || ((isLate || _isAllRead || _isAwaited) && _postedLast.TryDequeue(out next));
+        bool isAllRead = _resultCount == (PollsBeforeLast ? 0 : _resultsTaken);
+        bool isTaken = (!isLate && _posted.TryDequeue(out next))
+            || ((isLate || isAllRead || _isAwaited) && _postedLast.TryDequeue(out next));
         work = isTaken ? next.Work : null;
         return isTaken;
     }
@@ -268,7 +275,6 @@ internal sealed class SocketLoop : IDisposable
         Monitor.Exit(_gate);
         int count = _epoll.Wait(isPoll);
         Monitor.Enter(_gate);
-        _isAllRead = count == 0;
         _hasBacklog = count == Epoll.ResultsMax && _resultCount == Epoll.ResultsMax;
         (_isAwaited, _isCalled, _resultsTaken, _resultCount, _resultsAt) =
             (false, false, 0, count, _time.GetTimestamp());

@@ -12,7 +12,7 @@ namespace EtcdNet.Http2.Sockets;
 public sealed class SocketStreams(string name) : IDisposable
 {
     // The threads start with the first connection.
-    private readonly Lazy<SocketLoop> _loop = new(() => new SocketLoop(name));
+    private readonly Lazy<SocketLoop> _loop = new(() => new SocketLoop(name) { PollsBeforeLast = false });
 
     /// <summary>Returns an asynchronous-only stream that owns a connected socket.</summary>
     public Stream Open(Socket socket)
@@ -22,7 +22,7 @@ public sealed class SocketStreams(string name) : IDisposable
         return new LoopStream(connection);
     }
 
-    /// <summary>Runs a short work item after all available input has been read, or after a maximum delay.</summary>
+    /// <summary>Runs a short work item after the ready sockets have been read, or after a maximum delay.</summary>
     public void PostLast(IThreadPoolWorkItem work) => _loop.Value.PostLast(work);
 
     /// <summary>Stops the threads. Call this after the last connection has closed.</summary>

@@ -1,4 +1,7 @@
+using System.Buffers;
 using System.Diagnostics;
+using System.Net;
+using System.Net.Sockets;
 using System.Text;
 using EtcdNet.Http2.Sockets;
 
@@ -48,6 +51,35 @@ public sealed class PostedWorkTests
     public void What_is_posted_for_the_end_waits_for_all_else() =>
         Assert.Equal("abcd!", Order(new SocketLoop("last", time: new WorkClock())));
 
+    [Theory]
+    [InlineData(true, "aab!")]
+    [InlineData(false, "aa!b")]
+    public async Task Work_for_the_end_waits_for_later_input_only_if_the_loop_polls(bool polls, string expected)
+    {
+        using var loop = new SocketLoop("polls", time: new WorkClock()) { PollsBeforeLast = polls };
+        var order = new StringBuilder();
+        using var done = new CountdownEvent(4);
+        await using SocketPair later = Readable(loop, () => Note('b'));
+        await using SocketPair second = Readable(loop, () => Note('a'));
+        await using SocketPair first = Readable(loop, () =>
+        {
+            Note('a');
+            loop.PostLast(new Noted(() => Note('!')));
+            loop.Add((SocketConnection)later.Server);
+        });
+
+        loop.Post(new Noted(() => Array.ForEach([first, second], pair => loop.Add((SocketConnection)pair.Server))));
+
+        Assert.True(done.Wait(s_limit));
+        Assert.Equal(expected, order.ToString());
+
+        void Note(char name)
+        {
+            order.Append(name);
+            done.Signal();
+        }
+    }
+
     [Fact]
     public async Task Work_that_never_runs_out_does_not_keep_what_is_posted_for_the_end()
     {
@@ -78,6 +110,25 @@ public sealed class PostedWorkTests
             Assert.True(next.IsDone.Wait(s_limit));
         }
         gate.Set();
+    }
+
+    /// <summary>Returns a connection that has an unread byte and is not added to its loop yet.</summary>
+    private static SocketPair Readable(SocketLoop loop, Action onRead)
+    {
+        using Socket listener = ListenSocket.Open(new IPEndPoint(IPAddress.Loopback, 0), reusePort: false);
+        listener.Listen();
+        var client = new Socket(SocketType.Stream, ProtocolType.Tcp);
+        client.Connect(listener.LocalEndPoint!);
+        client.Send(new byte[1]);
+        var server = new SocketConnection(listener.Accept(), MemoryPool<byte>.Shared, loop);
+        Assert.True(server.Socket.Poll(s_limit, SelectMode.SelectRead));
+        server.Bypass.Reader = bytes =>
+        {
+            onRead();
+            return bytes.Length;
+        };
+        server.Bypass.Open(0);
+        return new SocketPair(client, server);
     }
 
     private static string Order(SocketLoop loop)
