@@ -26,16 +26,6 @@ public sealed class Mailbox<T>
     private bool _closed;
     private ExceptionDispatchInfo? _failure;
 
-    /// <summary>Whether the queue is currently empty.</summary>
-    internal bool IsEmpty
-    {
-        get
-        {
-            lock (_gate)
-                return _incoming.Count == 0;
-        }
-    }
-
     /// <summary>Adds an item. Returns false without adding it after <see cref="Close"/>.</summary>
     public bool Post(T item, Urgency urgency = Urgency.Now)
     {
@@ -135,8 +125,9 @@ public sealed class Mailbox<T>
     }
 
     /// <summary>
-    /// Runs the consumer's stage once on the calling thread, if the consumer is asleep and due to be woken. If the work
-    /// is not suitable for an inline run, wakes the consumer instead.
+    /// Runs the consumer's stage on the calling thread, if the consumer is asleep and due to be woken. If the work is
+    /// not suitable for an inline run, wakes the consumer instead. Urgent items that arrive during the run get a second
+    /// iteration, but no third, so that the caller returns to its own work.
     /// </summary>
     /// <param name="batch">The consumer's batch list, as in <see cref="TryTakeAll"/>.</param>
     /// <param name="canRunInline">Decides, under the lock, whether the items may be processed inline.</param>
@@ -154,13 +145,7 @@ public sealed class Mailbox<T>
                 _urgency = urgency;
             if (!IsWakeDue)
                 return InlineRunResult.Idle;
-            isMine = _isRunningInline = !_closed && canRunInline(_incoming);
-            if (isMine)
-            {
-                batch.Clear();
-                (batch, _incoming) = (_incoming, batch);
-                _urgency = Urgency.Lazy;
-            }
+            isMine = _isRunningInline = TryTakeInline(ref batch, canRunInline);
         }
         if (!isMine)
         {
@@ -169,7 +154,14 @@ public sealed class Mailbox<T>
         }
         try
         {
-            EndInlineRun(turn(), null);
+            Urgency wakesAt = turn();
+            // A consumer that has woken up in the meantime has work of its own, such as a tick, and goes first.
+            lock (_gate)
+            {
+                isMine = _consumerWaits && wakesAt != Urgency.Lazy && _urgency >= wakesAt
+                    && TryTakeInline(ref batch, canRunInline);
+            }
+            EndInlineRun(isMine ? turn() : wakesAt, null);
             return InlineRunResult.Done;
         }
         catch (Exception error)
@@ -177,6 +169,17 @@ public sealed class Mailbox<T>
             EndInlineRun(Urgency.Lazy, ExceptionDispatchInfo.Capture(error));
             return InlineRunResult.Idle;
         }
+    }
+
+    /// <summary>Takes the queued items if they may be processed inline. Requires the lock.</summary>
+    private bool TryTakeInline(ref List<T> batch, Func<List<T>, bool> canRunInline)
+    {
+        if (_closed || !canRunInline(_incoming))
+            return false;
+        batch.Clear();
+        (batch, _incoming) = (_incoming, batch);
+        _urgency = Urgency.Lazy;
+        return true;
     }
 
     /// <summary>Wakes the consumer if items that were posted without a wake-up require it.</summary>

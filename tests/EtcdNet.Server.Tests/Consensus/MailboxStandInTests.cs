@@ -69,6 +69,25 @@ public sealed class MailboxStandInTests(ITestOutputHelper output)
         Assert.True(SpinWait.SpinUntil(() => consumer.Taken == consumer.Posted, _long));
     }
 
+    [Theory]
+    [InlineData(true, 2)]
+    [InlineData(false, 1)]
+    public void Routine_work_that_arrives_during_an_inline_run_gets_one_more_iteration(bool isRoutine, int expected)
+    {
+        using var consumer = new Consumer();
+        int turns = 0, taken = 0;
+        consumer.RunInline(_ => turns == 0 || isRoutine, () =>
+        {
+            turns++;
+            taken = consumer.Taken;
+            consumer.Box.Post(1);
+            return Urgency.Soon;
+        });
+
+        Assert.Equal(expected, turns);
+        Assert.True(SpinWait.SpinUntil(() => consumer.Taken == taken + 1, _long));
+    }
+
     [Fact]
     public void What_a_stand_in_throws_fails_the_consumer()
     {

@@ -193,7 +193,7 @@ public sealed class RaftLoop
     }
 
     /// <summary>
-    /// Like <see cref="Wake"/>, but runs one iteration inline if the loop is asleep. The WAL writer calls this when it
+    /// Like <see cref="Wake"/>, but runs the loop inline if it is asleep. The WAL writer calls this when it
     /// is idle, which saves two wake-ups. Non-routine work, such as an election, stays on the loop's thread.
     /// </summary>
     internal void WakeOrRunInline() => _inbox.TryRunInline(ref _batch, _isRoutine, _turn, Urgency.Now);

@@ -93,7 +93,8 @@ internal sealed class WalWriter
         if (!_inbox.TryTakeAll(ref _batch))
             return false;
         Work();
-        _output.OnResponded(isIdle: _inbox.IsEmpty);
+        // A new commit index often arrives during the sync. No client waits for it to be written.
+        _output.OnResponded(isIdle: QueuedBytes == 0);
         return true;
     }
 
