@@ -124,6 +124,26 @@ public sealed class TimeoutTests
         });
     }
 
+    [Theory]
+    [InlineData(1, 2)]
+    [InlineData(1, 5)]
+    [InlineData(1, 60)]
+    [InlineData(60, 5)]
+    public void A_watchdog_cancels_at_its_last_deadline(int suspended, int within)
+    {
+        using var watch = new IdleWatchdog(Options(), CancellationToken.None);
+        watch.Expect(TimeSpan.FromSeconds(5));
+        watch.Expect(Timeout.InfiniteTimeSpan);
+        _time.Advance(TimeSpan.FromSeconds(suspended));
+        watch.Expect(TimeSpan.FromSeconds(within));
+
+        _time.Advance(TimeSpan.FromSeconds(within) - TimeSpan.FromMilliseconds(1));
+        Assert.False(watch.Token.IsCancellationRequested);
+        _time.Advance(TimeSpan.FromMilliseconds(1));
+        Assert.True(watch.Token.IsCancellationRequested);
+        Assert.Equal(0, _time.ActiveTimers);
+    }
+
     private PeerTransportOptions Options(int election = 1, int read = 5, int write = 5) => new()
     {
         MemberId = Self,
