@@ -140,8 +140,9 @@ internal sealed class IncomingStream(PeerLink link, StreamKind kind, OutgoingStr
         });
         var decoder = StreamDecoder.For(kind, reader, link.Id, _options.MemberId);
         long counted = 0;
-        while (await decoder.ReadAsync(watch.Token).ConfigureAwait(false) is { } message)
+        while (await reader.HasMoreAsync(watch.Token).ConfigureAwait(false))
         {
+            var message = await decoder.ReadAsync(watch.Token).ConfigureAwait(false);
             link.ReceivedBytes.Inc(reader.Received - counted);
             counted = reader.Received;
             if (LinkHeartbeat.Is(message))

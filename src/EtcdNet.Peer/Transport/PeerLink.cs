@@ -74,7 +74,7 @@ internal sealed class PeerLink
 
     public Counter.Child ReceiveFailures { get; }
 
-    /// <summary>The number of times that the append stream has received data after a wait.</summary>
+    /// <summary>The number of times that the append stream has received data.</summary>
     public long AppendActivity { get; set; }
 
     /// <summary>The version that the peer last reported, or null.</summary>

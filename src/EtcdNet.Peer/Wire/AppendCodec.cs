@@ -62,7 +62,7 @@ internal sealed class AppendDecoder(PeerFrameReader reader, ulong from, ulong to
     private readonly EntryArena _memory = new();
     private EntryId _last;
 
-    protected override async ValueTask<Message> NextAsync(CancellationToken cancellation)
+    public override async ValueTask<Message> ReadAsync(CancellationToken cancellation)
     {
         switch (await Reader.ReadByteAsync(cancellation).ConfigureAwait(false))
         {

@@ -9,7 +9,7 @@ namespace EtcdNet.Peer.Wire;
 /// never with a declared length. One reader at a time.
 /// </summary>
 /// <param name="stream">The source stream.</param>
-/// <param name="waiting">Called with true before waiting for data and with false after, to run a timeout.</param>
+/// <param name="waiting">Called with true before each read of the stream, and with false after it.</param>
 internal sealed class PeerFrameReader(Stream stream, Action<bool>? waiting = null) : IDisposable
 {
     /// <summary>etcd's limit for one message: 512 MiB.</summary>
@@ -28,20 +28,21 @@ internal sealed class PeerFrameReader(Stream stream, Action<bool>? waiting = nul
     public long Received { get; private set; }
 
     /// <summary>Waits for the next byte; false at the end of the stream.</summary>
-    public async ValueTask<bool> HasMoreAsync(CancellationToken cancellation) =>
-        _start < _end || await FillAsync(1, cancellation).ConfigureAwait(false);
+    public ValueTask<bool> HasMoreAsync(CancellationToken cancellation) => HasAsync(1, cancellation);
 
     /// <exception cref="EndOfStreamException">The stream ended.</exception>
     public async ValueTask<byte> ReadByteAsync(CancellationToken cancellation)
     {
-        await NeedAsync(1, cancellation).ConfigureAwait(false);
+        if (!await HasAsync(1, cancellation).ConfigureAwait(false))
+            throw new EndOfStreamException("the stream ended");
         return _buffer[_start++];
     }
 
     /// <exception cref="EndOfStreamException">The stream ended.</exception>
     public async ValueTask<ulong> ReadUInt64Async(CancellationToken cancellation)
     {
-        await NeedAsync(sizeof(ulong), cancellation).ConfigureAwait(false);
+        if (!await HasAsync(sizeof(ulong), cancellation).ConfigureAwait(false))
+            throw new EndOfStreamException("the stream ended");
         var value = BinaryPrimitives.ReadUInt64BigEndian(_buffer.AsSpan(_start));
         _start += sizeof(ulong);
         return value;
@@ -99,18 +100,15 @@ internal sealed class PeerFrameReader(Stream stream, Action<bool>? waiting = nul
         _start += buffered;
         for (var done = buffered; done < block.Length;)
         {
-            var count = await ReadAsync(block[done..], cancellation).ConfigureAwait(false);
+            var count = EndRead(await BeginReadAsync(block[done..], cancellation).ConfigureAwait(false));
             done += count > 0 ? count : throw new EndOfStreamException("the stream ended within a message");
         }
 
         return block.Length;
     }
 
-    private async ValueTask NeedAsync(int count, CancellationToken cancellation)
-    {
-        if (_end - _start < count && !await FillAsync(count, cancellation).ConfigureAwait(false))
-            throw new EndOfStreamException("the stream ended");
-    }
+    private ValueTask<bool> HasAsync(int count, CancellationToken cancellation) =>
+        _end - _start >= count ? new(true) : FillAsync(count, cancellation);
 
     private async ValueTask<bool> FillAsync(int count, CancellationToken cancellation)
     {
@@ -118,7 +116,7 @@ internal sealed class PeerFrameReader(Stream stream, Action<bool>? waiting = nul
         (_start, _end) = (0, _end - _start);
         while (_end < count)
         {
-            var got = await ReadAsync(_buffer.AsMemory(_end), cancellation).ConfigureAwait(false);
+            var got = EndRead(await BeginReadAsync(_buffer.AsMemory(_end), cancellation).ConfigureAwait(false));
             if (got == 0)
                 return false;
             _end += got;
@@ -127,21 +125,16 @@ internal sealed class PeerFrameReader(Stream stream, Action<bool>? waiting = nul
         return true;
     }
 
-    private async ValueTask<int> ReadAsync(Memory<byte> into, CancellationToken cancellation)
+    // A read is split in two, because one async method would allocate for every message that it waits for.
+    private ValueTask<int> BeginReadAsync(Memory<byte> into, CancellationToken cancellation)
     {
-        var read = stream.ReadAsync(into, cancellation);
-        int count;
-        if (read.IsCompleted || waiting is null)
-        {
-            count = await read.ConfigureAwait(false);
-        }
-        else
-        {
-            waiting(true);
-            count = await read.ConfigureAwait(false);
-            waiting(false);
-        }
+        waiting?.Invoke(true);
+        return stream.ReadAsync(into, cancellation);
+    }
 
+    private int EndRead(int count)
+    {
+        waiting?.Invoke(false);
         Received += count;
         return count;
     }

@@ -33,15 +33,10 @@ internal abstract class StreamDecoder(PeerFrameReader reader)
     public static StreamDecoder For(StreamKind kind, PeerFrameReader reader, ulong from, ulong to) =>
         kind == StreamKind.Append ? new AppendDecoder(reader, from, to) : new MessageDecoder(reader);
 
-    /// <summary>
-    /// Returns the next message, which may be a <see cref="LinkHeartbeat"/>, or null at the end of the stream.
-    /// </summary>
+    /// <summary>Returns the next message, which may be a <see cref="LinkHeartbeat"/>.</summary>
     /// <exception cref="InvalidDataException">The stream is malformed.</exception>
-    /// <exception cref="EndOfStreamException">The stream ended within a message.</exception>
-    public async ValueTask<Message?> ReadAsync(CancellationToken cancellation) =>
-        await Reader.HasMoreAsync(cancellation).ConfigureAwait(false) ? await NextAsync(cancellation).ConfigureAwait(false) : null;
-
-    protected abstract ValueTask<Message> NextAsync(CancellationToken cancellation);
+    /// <exception cref="EndOfStreamException">The stream ended.</exception>
+    public abstract ValueTask<Message> ReadAsync(CancellationToken cancellation);
 }
 
 /// <summary>etcd's "message" encoding: length (8 bytes, big-endian), raftpb.Message.</summary>
@@ -60,6 +55,6 @@ internal sealed class MessageEncoder(WireEncoding form) : StreamEncoder
 /// <summary>See <see cref="MessageEncoder"/>.</summary>
 internal sealed class MessageDecoder(PeerFrameReader reader) : StreamDecoder(reader)
 {
-    protected override async ValueTask<Message> NextAsync(CancellationToken cancellation) =>
+    public override async ValueTask<Message> ReadAsync(CancellationToken cancellation) =>
         MessageCodec.Read(await Reader.ReadBlockAsync(cancellation).ConfigureAwait(false));
 }

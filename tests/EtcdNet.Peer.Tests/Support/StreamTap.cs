@@ -68,8 +68,9 @@ internal sealed class StreamTap(Uri url, ulong self, ulong other, ulong cluster,
         var decoder = StreamDecoder.For(kind, reader, other, self);
         try
         {
-            while (await decoder.ReadAsync(_stop.Token) is { } message)
+            while (await reader.HasMoreAsync(_stop.Token))
             {
+                var message = await decoder.ReadAsync(_stop.Token);
                 lock (Messages)
                     into.Add(message);
                 await AnswerAsync(message);

@@ -104,8 +104,8 @@ public sealed class StreamCodecTests
         using var reader = new PeerFrameReader(stream);
         var decoder = StreamDecoder.For(kind, reader, 7, 9);
         var messages = new List<Message>();
-        while (await decoder.ReadAsync(CancellationToken.None) is { } message)
-            messages.Add(message);
+        while (await reader.HasMoreAsync(CancellationToken.None))
+            messages.Add(await decoder.ReadAsync(CancellationToken.None));
         return messages;
     }
 
