@@ -61,7 +61,7 @@ internal sealed class EventBatch : SharedEvents
         return new EventSlice(this, selected, isForOne);
     }
 
-    /// <summary>Counts memory that lives as long as the batch. The caller must hold the batch.</summary>
+    /// <summary>Changes the memory that is released with the batch. The caller must hold the batch.</summary>
     public void Grow(long bytes)
     {
         Interlocked.Add(ref _addedBytes, bytes);

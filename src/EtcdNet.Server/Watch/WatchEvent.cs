@@ -34,13 +34,24 @@ internal sealed class WatchEvent(StoreEvent source, EventBatch? batch = null)
     {
         if (batch is null || Source.Previous is null || Volatile.Read(ref _withPrevious) is not null)
             return true;
-        Event message = NewMessage(history);
+        return TryCache(NewMessage(history));
+    }
+
+    /// <summary>
+    /// Returns whether a live event may take this many bytes with its prev_kv. A small prev_kv at most doubles the
+    /// event's memory, and must not wait during a shortage.
+    /// </summary>
+    public bool HasRoomFor(int size) =>
+        size <= Math.Min(Source.Footprint, WatchMemory.GuaranteedBytes) || batch!.CanGrow(size);
+
+    /// <summary>Like <see cref="TryLoadPrevious"/>, for a live event whose prev_kv was already read.</summary>
+    public bool TryCache(Event message)
+    {
         int size = message.CalculateSize();
-        // A small prev_kv at most doubles the event's memory, and must not wait during a shortage.
-        if (size > Math.Min(Source.Footprint, WatchMemory.GuaranteedBytes) && !batch.CanGrow(size))
+        if (!HasRoomFor(size))
             return false;
         if (Interlocked.CompareExchange(ref _withPrevious, Marshal(message), null) is null)
-            batch.Grow(size);
+            batch!.Grow(size);
         return true;
     }
 

@@ -56,12 +56,48 @@ internal sealed partial class WatchResponseWriter(
     {
         if (_raw is null || slice.Events is not [var one])
             return WriteEventsAsync(watcher, slice.Events, slice.Batch.Revision, cancellation);
-        Count(1);
-        watcher.LastRevision = one.Revision;
-        ReadOnlyMemory<byte> head = HeadOf(watcher.Id, one.Revision, fragment: false);
-        return slice.IsForOne && !watcher.PreviousPair && one.Source.Footprint <= PooledBytesMax
-            ? WriteOnceAsync(head, one.NewMessage(null), cancellation)
-            : _raw.WriteRawAsync(head, one.Encode(PreviousFrom(watcher)), cancellation);
+        return WriteEventAsync(watcher, one.Revision, one.Encode(PreviousFrom(watcher)), cancellation);
+    }
+
+    /// <summary>
+    /// Serializes a small event that only this watcher receives into a pooled array, which must be passed to
+    /// <see cref="WritePooledAsync"/>. Returns false for other slices.
+    /// </summary>
+    public bool TryEncodePooled(HubWatcher watcher, EventSlice slice, out byte[] bytes, out int length)
+    {
+        (bytes, length) = ([], 0);
+        if (_raw is null || !slice.IsForOne || slice.Events is not [{ Source.Footprint: <= PooledBytesMax } one])
+            return false;
+        Event message = one.NewMessage(PreviousFrom(watcher));
+        int size = message.CalculateSize();
+        if (message.PrevKv is not null && (size > PooledBytesMax / 2 || !one.HasRoomFor(size)))
+        {
+            // Avoid a second read of the previous value.
+            one.TryCache(message);
+            return false;
+        }
+        bytes = BoundedArrayPool.Instance.Rent(size + NestedField.PrefixBytesMax);
+        length = WatchEvent.Marshal(message, bytes);
+        return true;
+    }
+
+    /// <summary>Writes the result of <see cref="TryEncodePooled"/>, and returns its array to the pool.</summary>
+    public async ValueTask WritePooledAsync(
+        HubWatcher watcher, EventBatch batch, byte[] bytes, int length, CancellationToken cancellation)
+    {
+        // The batch's size includes only a copy without prev_kv.
+        if (watcher.PreviousPair)
+            batch.Grow(bytes.Length);
+        try
+        {
+            await WriteEventAsync(watcher, batch.Revision, bytes.AsMemory(0, length), cancellation);
+        }
+        finally
+        {
+            if (watcher.PreviousPair)
+                batch.Grow(-bytes.Length);
+            BoundedArrayPool.Instance.Return(bytes);
+        }
     }
 
     /// <summary>Writes events as one response, or in fragments if the watcher requested them.</summary>
@@ -133,18 +169,12 @@ internal sealed partial class WatchResponseWriter(
         }
     }
 
-    /// <summary>Writes an event that only one watcher receives, without caching its bytes.</summary>
-    private async ValueTask WriteOnceAsync(ReadOnlyMemory<byte> head, Event message, CancellationToken cancellation)
+    private ValueTask WriteEventAsync(
+        HubWatcher watcher, long revision, ReadOnlyMemory<byte> encoded, CancellationToken cancellation)
     {
-        byte[] bytes = BoundedArrayPool.Instance.Rent(message.CalculateSize() + NestedField.PrefixBytesMax);
-        try
-        {
-            await _raw!.WriteRawAsync(head, bytes.AsMemory(0, WatchEvent.Marshal(message, bytes)), cancellation);
-        }
-        finally
-        {
-            BoundedArrayPool.Instance.Return(bytes);
-        }
+        Count(1);
+        watcher.LastRevision = revision;
+        return _raw!.WriteRawAsync(HeadOf(watcher.Id, revision, fragment: false), encoded, cancellation);
     }
 
     /// <summary>Serializes the fields that precede the events of a response.</summary>

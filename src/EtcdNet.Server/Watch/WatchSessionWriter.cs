@@ -117,6 +117,8 @@ internal sealed class WatchSessionWriter(WatchHub hub, WatchStream stream, IHead
             var watcher = (HubWatcher)queued.Target;
             if (_gaps?.Contains(watcher.Id) == true)
                 return ValueTask.CompletedTask;
+            if (output.TryEncodePooled(watcher, slice, out byte[] bytes, out int length))
+                return output.WritePooledAsync(watcher, slice.Batch, bytes, length, cancellation);
             if (watcher.PreviousPair && !output.TryLoadPrevious(slice.Events))
                 return WriteUnsharedAsync(watcher, slice, cancellation);
             return output.WriteEventsAsync(watcher, slice, cancellation);

@@ -201,6 +201,28 @@ public sealed class WatchMemoryTests : IDisposable
         Assert.InRange(_world.Budget.Reserved, 0, DataBytes / 6);
     }
 
+    [Theory]
+    [InlineData(525, false)]
+    [InlineData(10_000, false)]
+    [InlineData(50_000, true)]
+    public async Task A_previous_value_for_one_watcher_is_read_once_and_counts_while_it_is_held(int size, bool isCached)
+    {
+        int reads = 0;
+        _world.Store.BeforeReadValue = () => reads++;
+        _world.Store.Put("k", s_large[..size]);
+        WatchCall call = _world.Open();
+        await call.CreateAsync("k", set: static request => request.PrevKv = true);
+        long room = _world.Hub.Memory.RoomToGrow;
+        call.Responses.CloseWindow();
+        _world.Store.Put("k", "new");
+        await Deadline.UntilAsync(() => _world.Hub.Memory.RoomToGrow < room - size, "the previous value to count");
+        call.Responses.OpenWindow();
+
+        Assert.Equal(s_large[..size], Assert.Single(await call.EventsAsync()).PrevKv.Value.ToStringUtf8());
+        await call.NothingMoreAsync();
+        Assert.Equal((1, isCached), (reads, _world.Hub.Memory.RoomToGrow < room));
+    }
+
     [Fact]
     public async Task Nothing_follows_the_history_that_a_cancellation_discards()
     {
