@@ -30,6 +30,10 @@ internal sealed class RpcTable(CallGate gate, MemoryBudget memory)
     /// <summary>The name of EtcdNet's own service.</summary>
     public const string InspectionServiceName = "etcdnetpb.Inspection";
 
+    // Most transactions have one item in each list, but a list would grow to eight slots for its first item.
+    private static readonly MessageParser<TxnRequest> s_txnParser =
+        new(static () => new() { Compare = { Capacity = 1 }, Success = { Capacity = 1 }, Failure = { Capacity = 1 } });
+
     /// <summary>Binds the methods to the services of one member.</summary>
     public IReadOnlyList<GrpcMethod> Build(MemberServices services) =>
     [
@@ -41,7 +45,7 @@ internal sealed class RpcTable(CallGate gate, MemoryBudget memory)
             services.Kv.RangeStreamAsync(request, responses, call)).Finite(),
         Unary("/etcdserverpb.KV/Put", PutRequest.Parser, services.Kv.PutAsync, reader: LargePutParser.TryRead),
         Unary("/etcdserverpb.KV/DeleteRange", DeleteRangeRequest.Parser, services.Kv.DeleteRangeAsync),
-        Unary("/etcdserverpb.KV/Txn", TxnRequest.Parser, services.Kv.TxnAsync, reader: RejectHugeTxn),
+        Unary("/etcdserverpb.KV/Txn", s_txnParser, services.Kv.TxnAsync, reader: RejectHugeTxn),
         Unary("/etcdserverpb.KV/Compact", CompactionRequest.Parser, services.Kv.CompactAsync),
         Duplex("/etcdserverpb.Watch/Watch", WatchRequest.Parser, (IRequestStream<WatchRequest> requests, IResponseStream<WatchResponse> responses, CallContext call) =>
             services.Watch.WatchAsync(requests, responses, call), Resumed),
@@ -175,7 +179,7 @@ internal sealed class RpcTable(CallGate gate, MemoryBudget memory)
         where TRequest : class, IMessage<TRequest>, new()
         where TResponse : class, IMessage<TResponse>, new() =>
         gate.Unary<TRequest, TResponse>(
-            path, parser, traits, (request, _, context) => handler(request, context)!, ReaderOf(reader));
+            path, parser, traits, (request, _, context) => handler(request, context)!, ReaderOf(reader, parser));
 
     private GrpcMethod ServerStreaming<TRequest, TResponse>(
         string path, MessageParser<TRequest> parser,
@@ -211,12 +215,12 @@ internal sealed class RpcTable(CallGate gate, MemoryBudget memory)
     }
 
     /// <summary>Creates a reader that accepts the same messages as etcd and drops unknown fields.</summary>
-    private static GrpcMessageReader<T> ReaderOf<T>(GrpcMessageReader<T>? first = null)
+    private static GrpcMessageReader<T> ReaderOf<T>(GrpcMessageReader<T>? first = null, MessageParser? parser = null)
         where T : class, IMessage<T>, new()
     {
         // Do not parse a message while creating the reader. Native AOT code caches only the first 64 types that reach a
         // call site in the parser, and looks up later types on every call, so unused types must not fill the cache.
-        var reader = new MessageReader(new T().Descriptor, LevelsMax);
+        var reader = new MessageReader(new T().Descriptor, LevelsMax, parser);
         return (in message) => first?.Invoke(message) ?? (T)reader.Read(message);
     }
 }

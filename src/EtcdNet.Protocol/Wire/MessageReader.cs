@@ -14,9 +14,10 @@ namespace EtcdNet.Protocol.Wire;
 /// <param name="levelsMax">
 /// The maximum nesting depth, including the outermost message. Each level uses up to 1 KB of stack.
 /// </param>
-public sealed class MessageReader(MessageDescriptor type, int levelsMax)
+/// <param name="parser">Replaces the type's own parser.</param>
+public sealed class MessageReader(MessageDescriptor type, int levelsMax, MessageParser? parser = null)
 {
-    private readonly MessageParser _parser = type.Parser.WithDiscardUnknownFields(true);
+    private readonly MessageParser _parser = (parser ?? type.Parser).WithDiscardUnknownFields(true);
 
     /// <summary>Parses a message.</summary>
     /// <exception cref="InvalidProtocolBufferException">The message is malformed.</exception>
