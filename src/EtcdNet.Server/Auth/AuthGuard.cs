@@ -223,7 +223,8 @@ public sealed class AuthGuard(AuthStore store, LeaseStore leases, ITokenProvider
                     call.Authenticated(name);
                 return new AuthorizationResult(auth, name is null ? Caller.Anonymous : new Caller(name, auth.Revision));
             }
-            Caller? caller = await tokens.IdentifyAsync(token, auth.Revision, call.Cancellation).ConfigureAwait(false);
+            Caller? caller = tokens.FindKnown(token, auth.Revision)
+                ?? await tokens.IdentifyAsync(token, auth.Revision, call.Cancellation).ConfigureAwait(false);
             if (!ReferenceEquals(store.View, auth))
                 continue;
             Caller verified = caller ?? throw EtcdError.InvalidAuthToken.ToException();

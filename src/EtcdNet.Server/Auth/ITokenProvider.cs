@@ -20,4 +20,10 @@ public interface ITokenProvider
 
     /// <summary>Returns the user that a token identifies, or null if the token is invalid or expired.</summary>
     ValueTask<Caller?> IdentifyAsync(string token, ulong revision, CancellationToken cancellation);
+
+    /// <summary>
+    /// Returns the caller that <see cref="IdentifyAsync"/> would return without waiting, or null if that method must
+    /// decide. It saves a call the cost of its cancellation token.
+    /// </summary>
+    Caller? FindKnown(string token, ulong revision) => null;
 }

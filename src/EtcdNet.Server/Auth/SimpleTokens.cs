@@ -61,16 +61,20 @@ public sealed class SimpleTokens(
     /// <inheritdoc/>
     public async ValueTask<Caller?> IdentifyAsync(string token, ulong revision, CancellationToken cancellation)
     {
-        if (Find(token) is { } known)
-            return new Caller(known.User, revision);
+        if (FindKnown(token, revision) is { } known)
+            return known;
         // Another member may have responded to the login before this member applied its entry.
         if (IndexOf(token) is not { } index)
             return null;
         // The entry may have been applied since the first lookup, so look again even without waiting.
         if (index >= appliedIndex())
             await reads.WaitAsync(cancellation).ConfigureAwait(false);
-        return Find(token) is { } late ? new Caller(late.User, revision) : null;
+        return FindKnown(token, revision);
     }
+
+    /// <inheritdoc/>
+    public Caller? FindKnown(string token, ulong revision) =>
+        Find(token) is { } known ? new Caller(known.User, revision) : null;
 
     /// <inheritdoc/>
     public void OnAuthenticated(ulong index, string user, string token)
