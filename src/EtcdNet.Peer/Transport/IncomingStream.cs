@@ -27,6 +27,8 @@ internal sealed class IncomingStream(PeerLink link, StreamKind kind, OutgoingStr
         Failed,
     }
 
+    // Work that the receiver has posted. Without PostLast, it runs when the messages of one read are delivered.
+    private IThreadPoolWorkItem? _posted;
     private TaskCompletionSource _nudge = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     /// <summary>Skips the current retry delay, because the peer is known to be up.</summary>
@@ -81,6 +83,7 @@ internal sealed class IncomingStream(PeerLink link, StreamKind kind, OutgoingStr
             }
             finally
             {
+                RunPosted();
                 // Writes into a black hole succeed until the socket's buffer is full, so the peer would look connected.
                 if (watch.Token.IsCancellationRequested && !cancellation.IsCancellationRequested)
                     reverse.Reset("the peer is silent");
@@ -134,11 +137,13 @@ internal sealed class IncomingStream(PeerLink link, StreamKind kind, OutgoingStr
         watch.Expect(Timeout.InfiniteTimeSpan);
         using var reader = new PeerFrameReader(body, waits =>
         {
+            RunPosted();
             watch.Expect(waits ? _options.ReadTimeout : Timeout.InfiniteTimeSpan);
             if (!waits && kind == StreamKind.Append)
                 link.AppendActivity++;
         });
         var decoder = StreamDecoder.For(kind, reader, link.Id, _options.MemberId);
+        Action<IThreadPoolWorkItem> post = _options.PostLast ?? Post;
         long counted = 0;
         while (await reader.HasMoreAsync(watch.Token).ConfigureAwait(false))
         {
@@ -149,10 +154,19 @@ internal sealed class IncomingStream(PeerLink link, StreamKind kind, OutgoingStr
                 continue;
             if (message.Type == Raft.MessageType.App)
                 _options.Observer?.AppendReceived(link.Id);
-            if (link.Receiver.Receive(link.Id, message, _options.PostLast) is var verdict and not (ReceiveResult.Taken or ReceiveResult.Stopped))
+            var verdict = link.Receiver.Receive(link.Id, message, post);
+            if (verdict is not (ReceiveResult.Taken or ReceiveResult.Stopped))
                 link.Note(log => log.Warning("rejected a message of type {MessageType} from the peer: {Verdict}", message.Type, verdict));
         }
     }
+
+    private void Post(IThreadPoolWorkItem work)
+    {
+        RunPosted();
+        _posted = work;
+    }
+
+    private void RunPosted() => Interlocked.Exchange(ref _posted, null)?.Execute();
 
     private void Failed(Uri url, long began, Exception error, Attempt attempt)
     {

@@ -1,6 +1,7 @@
 using EtcdNet.Peer.Tests.Support;
 using EtcdNet.Peer.Transport;
 using EtcdNet.Raft;
+using EtcdNet.Server.Consensus.Peers;
 
 namespace EtcdNet.Peer.Tests.Transport;
 
@@ -40,6 +41,31 @@ public sealed class PeerLoopTests
             line.Contains("round_trip_time_seconds_count", StringComparison.Ordinal) && line[^1] is >= '2' and <= '9';
     }
 
+    [Theory]
+    [InlineData("")]
+    [InlineData("0100")] // an incomplete message
+    [InlineData("03")] // an invalid message, which ends the stream
+    public async Task Posted_work_runs_after_the_messages_of_one_read_whatever_follows_them(string rest)
+    {
+        const string Append = "01" + "0000000000000000" + "0000000000000004";
+        var receiver = new PostingReceiver();
+        await using var peer = await TestPeer.StartAsync(1, receiver: receiver, configure: static options => new()
+        {
+            MemberId = options.MemberId,
+            ClusterId = options.ClusterId,
+            AdvertisedUrls = options.AdvertisedUrls,
+            ReadTimeout = TimeSpan.FromHours(1),
+        });
+        using var fake = new FakeMember();
+        peer.Knows((FakeMember.Id, fake.Url));
+        using var stream = await fake.AcceptStreamAsync("msgapp");
+
+        byte[] bytes = Convert.FromHexString(Append + Append + Append + rest);
+        await stream.WriteAsync([.. "100\r\n"u8, .. bytes]);
+
+        Assert.Equal(3, await receiver.Ran.Task.WaitAsync(Wait.Limit));
+    }
+
     private static Task<TestPeer> StartAsync() => TestPeer.StartAsync(1, static options => new PeerTransportOptions
     {
         MemberId = options.MemberId,
@@ -49,4 +75,19 @@ public sealed class PeerLoopTests
         ProbeInterval = TimeSpan.FromMilliseconds(10),
         DialRetryMax = TimeSpan.FromMilliseconds(50),
     });
+
+    /// <summary>Posts work for the first message. The work reports how many messages have arrived.</summary>
+    private sealed class PostingReceiver : RecordingReceiver, IThreadPoolWorkItem
+    {
+        public TaskCompletionSource<int> Ran { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+        public override ReceiveResult Receive(ulong peer, Message message, Action<IThreadPoolWorkItem>? post = null)
+        {
+            if (Messages.IsEmpty)
+                post!(this);
+            return base.Receive(peer, message, post);
+        }
+
+        public void Execute() => Ran.SetResult(Messages.Count);
+    }
 }
