@@ -59,7 +59,7 @@ internal sealed class MemberComponents : IDisposable
             storage, options, core, () => Quota!.UsedFraction(0), () => CheckGrowth(0), checkpointed, log);
         Headers = new HeaderSource(core.State);
         var alarm = new NoSpaceAlarm(storage.MemberId, machine.Alarms, core.Proposer, log, stopping);
-        WalRetention = new WalRetentionGuard(storage.Log, core.Writer, storage.Space.FindLowWalSpace, time, log);
+        WalRetention = new WalRetentionGuard(storage.Log, core.Writer, storage.Space, time, log);
         // Queue the removal of WAL segments that were retained before the restart but that no checkpoint needs.
         // Segments stay if a component that this constructor creates, such as a log archive, places a hold on them.
         core.Writer.ReleaseBefore(storage.Checkpointer.LowestNeededIndex);

@@ -172,7 +172,7 @@ public sealed partial class SimDisk
 
         public string Path => path;
 
-        public bool OverwritesInPlace => true;
+        public bool OverwritesInPlace => !disk.CopiesOnWrite;
 
         public long Length
         {

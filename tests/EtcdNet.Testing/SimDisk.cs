@@ -70,6 +70,9 @@ public sealed partial class SimDisk : IDisk
     /// <summary>The value that <see cref="FreeFiles"/> returns.</summary>
     public long FilesLeft { get; set; } = long.MaxValue;
 
+    /// <summary>Makes <see cref="IDiskFile.OverwritesInPlace"/> false, as on Btrfs, ZFS and Windows.</summary>
+    public bool CopiesOnWrite { get; set; }
+
     /// <summary>Makes <see cref="IDiskFile.DropCache"/> do nothing, to simulate a bug.</summary>
     public bool KeepsCache { get; set; }
 

@@ -255,6 +255,9 @@ public sealed record MemberOptions
     /// <summary>The size of a WAL segment in bytes.</summary>
     public int LogSegmentBytes { get; init; } = WalOptions.SegmentBytesDefault;
 
+    /// <summary>Whether released WAL segments may be reused.</summary>
+    public bool RecyclesLog { get; init; } = true;
+
     /// <summary>The WAL growth in bytes that triggers a checkpoint.</summary>
     public long CheckpointAfterBytes { get; init; } = 64L << 20;
 

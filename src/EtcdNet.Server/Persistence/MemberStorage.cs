@@ -119,7 +119,7 @@ internal sealed class MemberStorage : IStateStore, IDisposable
             // A member that drops its peers cannot fetch their state later, so its store must be intact.
             Faster = options.ForceNewCluster ? options.Store.WithFullVerification() : options.Store,
             Progress = options.Progress,
-            Wal = new WalOptions { SegmentBytes = options.LogSegmentBytes, UnsafeNoSync = options.UnsafeNoSync, Observer = walObserver },
+            Wal = StorageSizing.WalOptionsOf(options) with { Observer = walObserver },
         };
         MemberFiles store = MemberFiles.Open(disk, options.DataDirectory, storeOptions);
         try

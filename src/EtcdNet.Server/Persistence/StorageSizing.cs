@@ -6,6 +6,7 @@ using EtcdNet.Storage;
 using EtcdNet.Storage.Disk;
 using EtcdNet.Storage.Etcd;
 using EtcdNet.Storage.Faster;
+using EtcdNet.Storage.WriteAhead;
 using Serilog;
 
 namespace EtcdNet.Server.Persistence;
@@ -31,6 +32,18 @@ internal static class StorageSizing
     // With pages below 4 MiB, 1 MiB values would leave half of each page empty. Collection would count that space as
     // dead and keep trying to reclaim it.
     private const int PageBitsMin = 22;
+
+    // After a crash, builds up to b3b63013 allocate as much memory as the last segment has stale bytes. A rollback must
+    // have room for that beside a full store, so segments are recycled only if the heap is this many times larger.
+    private const int HeapSegmentsMin = 16;
+
+    /// <summary>Returns the settings of a running member's WAL.</summary>
+    public static WalOptions WalOptionsOf(MemberOptions options) => new()
+    {
+        SegmentBytes = options.LogSegmentBytes,
+        UnsafeNoSync = options.UnsafeNoSync,
+        Recycles = options.RecyclesLog && options.HeapLimit() / HeapSegmentsMin >= options.LogSegmentBytes,
+    };
 
     /// <summary>Returns the options adjusted to the current volume sizes.</summary>
     /// <exception cref="DataDirectoryException">There is too little free space for a new member.</exception>

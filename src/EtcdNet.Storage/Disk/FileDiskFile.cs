@@ -57,6 +57,8 @@ internal abstract class FileDiskFile(FileDisk disk, string path, SafeFileHandle 
 
     public abstract bool TryPunchHole(long offset, long length);
 
+    public virtual bool TryZero(long offset, long length) => false;
+
     public void Allocate(long length)
     {
         if (!TryAllocate(length))

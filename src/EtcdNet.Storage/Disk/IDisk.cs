@@ -145,6 +145,12 @@ public interface IDiskFile : IDisposable
     /// </summary>
     bool TryPunchHole(long offset, long length);
 
+    /// <summary>
+    /// Makes a range read as zeros without writing it, and keeps its space reserved. After a result of false, the
+    /// caller must write the zeros. The change is durable after <see cref="Sync"/>.
+    /// </summary>
+    bool TryZero(long offset, long length) => false;
+
     /// <summary>Truncates or extends the file.</summary>
     void SetLength(long length);
 }

@@ -56,11 +56,16 @@ internal sealed class LinuxDiskFile(FileDisk disk, string path, SafeFileHandle h
         };
     }
 
-    public override bool TryPunchHole(long offset, long length)
+    public override bool TryPunchHole(long offset, long length) =>
+        TryClear(Native.AllocatePunchHoleKeepSize, offset, length);
+
+    public override bool TryZero(long offset, long length) => TryClear(Native.AllocateZeroKeepSize, offset, length);
+
+    private bool TryClear(int mode, long offset, long length)
     {
         using FileDisk.Change change = Disk.BeginChange();
-        int error = Allocate(Native.AllocatePunchHoleKeepSize, offset, length);
-        // Any error other than EIO leaves the file unchanged.
+        int error = Allocate(mode, offset, length);
+        // Any error other than EIO leaves the file usable.
         return error == Native.ErrorInputOutput
             ? throw Disk.Fail("fallocate", Path, Marshal.GetPInvokeErrorMessage(error))
             : error == 0;

@@ -24,6 +24,7 @@ internal static partial class Native
     private const int MemoryNotNeeded = 4;
     internal const int AllocateReserve = 0;
     internal const int AllocatePunchHoleKeepSize = 2 | 1;
+    internal const int AllocateZeroKeepSize = 16 | 1;
     internal const long FileSystemExt4 = 0xEF53;
     internal const long FileSystemXfs = 0x58465342;
     internal const int ErrorNoEntry = 2;

@@ -77,11 +77,13 @@ public sealed partial class Wal
         int metadataEnd = WalSegmentHeader.Bytes + WalFrame.SizeOf(WalRecord.MetadataBytes);
         int end = metadataEnd + WalFrame.SizeOf(WalRecord.HardStateBytes);
         byte[] opening = new byte[end];
-        (IDiskFile file, string temporary) = maker.Take(bytesMin);
+        (IDiskFile file, string temporary) = maker.Take(bytesMin, out uint seed, out bool isRecycled);
         long bytes = file.Length;
         var header = new WalSegmentHeader(
-            sequence, firstIndex, WalSegment.NewSeed(), (uint)end, (uint)(previous?.End ?? 0), previous?.LastCrc ?? 0,
-            (uint)bytes);
+            sequence, firstIndex, seed, (uint)end, (uint)(previous?.End ?? 0), previous?.LastCrc ?? 0, (uint)bytes)
+        {
+            IsRecycled = isRecycled,
+        };
         header.Write(opening);
         Span<byte> frame = opening.AsSpan(WalSegmentHeader.Bytes, WalFrame.SizeOf(WalRecord.MetadataBytes));
         WalRecord.Write(frame[WalFrame.HeaderBytes..], metadata);
@@ -90,10 +92,11 @@ public sealed partial class Wal
         WalRecord.Write(frame[WalFrame.HeaderBytes..], hardState);
         crc = WalFrame.Finish(frame, WalRecord.HardStateBytes, WalRecordType.HardState, 0, crc, header.Seed);
 
-        file.Write(0, opening);
-        file.Sync();
+        var segment = new WalSegment(file, header, bytes, 0, crc) { StaleEnd = isRecycled ? bytes : 0 };
+        segment.Write(opening);
+        segment.Sync(mayZeroAhead: false);
         disk.Rename(temporary, Path.Combine(directory, header.FileName));
         disk.SyncDirectory(directory);
-        return (new WalSegment(file, header, bytes, end, crc), header.FileName);
+        return (segment, header.FileName);
     }
 }

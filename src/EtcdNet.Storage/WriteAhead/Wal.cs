@@ -34,7 +34,6 @@ public sealed partial class Wal : IDisposable
     private readonly WalOptions _options;
     private readonly WalMetadata _metadata;
     private readonly WalSegmentPreallocator _maker;
-    private readonly WalSegmentRemover _remover;
     private readonly WalSyncedMark _mark;
     private readonly WalIndex _index;
     private WalSegment _segment;
@@ -56,7 +55,6 @@ public sealed partial class Wal : IDisposable
         _segmentName = segments[^1].Name;
         Holds = new WalHolds(segments, index);
         Reader = new WalEntryReader(disk, directory, index);
-        _remover = new WalSegmentRemover(disk, directory, options);
     }
 
     /// <summary>The member and cluster that own the WAL.</summary>
@@ -78,7 +76,10 @@ public sealed partial class Wal : IDisposable
     public long WrittenBytes => Volatile.Read(ref _writtenBytes);
 
     /// <summary>Whether released segments are still being deleted. Thread-safe.</summary>
-    public bool IsReleasing => _remover.IsBusy;
+    public bool IsReleasing => _maker.Recycler.IsBusy;
+
+    /// <summary>The number of released segments that are kept for reuse. Thread-safe.</summary>
+    public int SpareCount => _maker.Recycler.SpareCount;
 
     /// <summary>The current number of segment files.</summary>
     public int SegmentCount => Holds.SegmentCount;
@@ -144,12 +145,15 @@ public sealed partial class Wal : IDisposable
         ThrowIfBroken();
         List<WalSegmentFile> released = Holds.TakeReleasable(index);
         foreach (WalSegmentFile segment in released)
-            _remover.Remove(segment.Name);
+            _maker.Recycler.Remove(segment.Name);
         return released.Count;
     }
 
-    /// <summary>Removes released files without pauses, because the disk is low on space. Thread-safe.</summary>
-    public void HurryRelease() => _remover.Hurry();
+    /// <summary>Deletes spares and released files without pauses, because space is low. Thread-safe.</summary>
+    public void HurryRelease() => _maker.Recycler.Hurry();
+
+    /// <summary>Deletes the spares unless the volume has plenty of space. Thread-safe.</summary>
+    public void TrimSpares() => _maker.Recycler.TrimSpares();
 
     /// <summary>
     /// Closes the WAL cleanly. Writes any pending hard state and a close frame, which lets recovery distinguish
@@ -165,7 +169,6 @@ public sealed partial class Wal : IDisposable
         finally
         {
             _maker.Dispose();
-            _remover.Dispose();
             _mark.Dispose();
             _segment.Dispose();
         }
@@ -179,7 +182,7 @@ public sealed partial class Wal : IDisposable
             EncodeHardState();
             ReserveInBuffer(0);
             Finish(0, WalRecordType.Close);
-            WriteAndSync();
+            WriteLast();
             if (!_options.UnsafeNoSync)
                 _mark.Sync();
         }
@@ -248,6 +251,14 @@ public sealed partial class Wal : IDisposable
         _index.Publish();
         if (_segment.End > _segment.Capacity / 2)
             _maker.Prepare();
+    }
+
+    // Writes a seal or close frame, and leaves only zeros after it, as in a segment that was not recycled.
+    private void WriteLast()
+    {
+        WriteBuffered();
+        _segment.EraseStale();
+        WriteAndSync();
     }
 
     private void WriteAndSync()
@@ -331,7 +342,7 @@ public sealed partial class Wal : IDisposable
             _disk, _directory, _maker, bytesMin, _metadata, _hardState, old.Header.Sequence + 1, _lastIndex + 1, old);
         BinaryPrimitives.WriteUInt64LittleEndian(ReserveInBuffer(sizeof(ulong)), next.Header.Sequence);
         Finish(sizeof(ulong), WalRecordType.Seal);
-        WriteAndSync();
+        WriteLast();
         old.Dispose();
         (_segment, _segmentName) = (next, name);
         Holds.AddSegment(new WalSegmentFile(next.Header.Sequence, next.Header.FirstIndex, name, next.Capacity));

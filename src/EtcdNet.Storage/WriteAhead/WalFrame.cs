@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using System.Runtime.CompilerServices;
 using EtcdNet.StateMachine;
 
 namespace EtcdNet.Storage.WriteAhead;
@@ -61,8 +62,7 @@ internal static class WalFrame
         if (header.Length < HeaderBytes)
             return false;
         int length = BinaryPrimitives.ReadInt32LittleEndian(header);
-        int type = BinaryPrimitives.ReadInt32LittleEndian(header[4..]);
-        if (length < 0 || length > room - HeaderBytes || type < (int)WalRecordType.Metadata || type > (int)WalRecordType.Close)
+        if (length < 0 || length > room - HeaderBytes || !HasKnownType(header))
             return false;
         frameBytes = SizeOf(length);
         return frameBytes <= room;
@@ -81,6 +81,10 @@ internal static class WalFrame
 
     internal static WalRecordType Type(ReadOnlySpan<byte> frame) => (WalRecordType)BinaryPrimitives.ReadInt32LittleEndian(frame[4..]);
 
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    internal static bool HasKnownType(ReadOnlySpan<byte> frame) =>
+        (uint)(Type(frame) - WalRecordType.Metadata) <= WalRecordType.Close - WalRecordType.Metadata;
+
     internal static uint SyncedBefore(ReadOnlySpan<byte> frame) => BinaryPrimitives.ReadUInt32LittleEndian(frame[8..]);
 
     internal static uint PreviousCrc(ReadOnlySpan<byte> frame) => BinaryPrimitives.ReadUInt32LittleEndian(frame[12..]);
@@ -90,6 +94,6 @@ internal static class WalFrame
     internal static ReadOnlySpan<byte> Payload(ReadOnlySpan<byte> frame) =>
         frame.Slice(HeaderBytes, BinaryPrimitives.ReadInt32LittleEndian(frame));
 
-    private static uint Checksum(ReadOnlySpan<byte> frame, uint seed) =>
+    internal static uint Checksum(ReadOnlySpan<byte> frame, uint seed) =>
         ~Crc32C.Update(Crc32C.Update(~seed, frame[..CrcOffset]), frame[HeaderBytes..]);
 }

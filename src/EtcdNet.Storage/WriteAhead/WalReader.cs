@@ -17,6 +17,7 @@ internal sealed class WalReader(IDisk disk, string directory, ulong fromIndex)
     private ulong _start;
     private ulong _last;
     private long _tornBytes;
+    private long _staleEnd;
     private long _appliedBytes;
     private (WalSegmentHeader Header, long Capacity, long End, uint LastCrc) _tail;
     private WalSyncedPlace? _synced;
@@ -85,8 +86,8 @@ internal sealed class WalReader(IDisk disk, string directory, ulong fromIndex)
     }
 
     /// <summary>
-    /// Opens the last segment for appending after its last valid frame. Zeroes torn data, rewrites frames that may
-    /// exist only in the page cache, and syncs the file, because these frames now count as durable.
+    /// Opens the last segment for appending after its last valid frame. Zeroes torn and stale data, rewrites frames
+    /// that may exist only in the page cache, and syncs the file, because these frames now count as durable.
     /// </summary>
     internal WalSegment OpenForAppend()
     {
@@ -99,8 +100,13 @@ internal sealed class WalReader(IDisk disk, string directory, ulong fromIndex)
             file.Write(_unsyncedTail.Start, _unsyncedTail.Bytes);
         if (_tornBytes > 0)
             file.Write(_tail.End, new byte[_tornBytes]);
+        var segment = new WalSegment(file, _tail.Header, _tail.Capacity, _tail.End, _tail.LastCrc)
+        {
+            StaleEnd = _staleEnd,
+        };
+        segment.EraseStale();
         file.Sync();
-        return new WalSegment(file, _tail.Header, _tail.Capacity, _tail.End, _tail.LastCrc);
+        return segment;
     }
 
     private WalContents Result()
@@ -186,7 +192,7 @@ internal sealed class WalReader(IDisk disk, string directory, ulong fromIndex)
         if (next is { } follower)
             CheckSealedEnd(name, offset, crc, follower);
         else
-            ValidateTail(window, header, name, offset, lastType);
+            ValidateTail(file, window, header, name, offset, lastType);
         _tail = (header, capacity, offset, crc);
     }
 
@@ -196,7 +202,9 @@ internal sealed class WalReader(IDisk disk, string directory, ulong fromIndex)
             throw Damaged(name, offset, $"no valid record, although the next segment says that this one ends at {next.PreviousEnd}");
     }
 
-    private void ValidateTail(WalSegmentWindow window, in WalSegmentHeader header, string name, long offset, WalRecordType lastType)
+    private void ValidateTail(
+        IDiskFile file, WalSegmentWindow window, in WalSegmentHeader header, string name, long offset,
+        WalRecordType lastType)
     {
         if (lastType == WalRecordType.Seal)
             throw Damaged(name, offset, $"segment {header.Sequence + 1:x16}, which follows it, is missing");
@@ -204,7 +212,16 @@ internal sealed class WalReader(IDisk disk, string directory, ulong fromIndex)
             throw Damaged(name, offset, "no valid record in the part that is synced before the file gets its name");
         if (_synced is { } place)
             CompareWithMark(place, header, name, offset);
-        long syncedBefore = window.FindSyncedAfter(offset, header.Seed, out long garbageEnd);
+        long limit = file.Length;
+        if (header.IsRecycled)
+        {
+            // The writer zeroes the rest of the last block. Beyond it, only valid frames can be told from stale bytes.
+            _staleEnd = window.FindGarbageEnd(offset, limit);
+            long framesEnd = new WalFrameSearch(file, header.Seed).FindLastEnd(offset, _staleEnd);
+            limit = Math.Max(framesEnd, WalSegment.EndOfBlock(offset));
+        }
+
+        long syncedBefore = window.FindSyncedAfter(offset, header.Seed, out long garbageEnd, limit);
         if (syncedBefore > offset)
             throw Damaged(name, offset, $"no valid record, although a later one says that everything before {syncedBefore} was on the disk");
         _tornBytes = Math.Max(0, garbageEnd - offset);

@@ -51,15 +51,20 @@ internal sealed class WalSegment : IDisposable
     /// <summary>The CRC of the last encoded frame, which may still be buffered.</summary>
     internal uint LastCrc { get; set; }
 
+    /// <summary>Where the bytes from the file's previous use end, or 0 if there are none.</summary>
+    internal long StaleEnd { get; set; }
+
     internal void Write(ReadOnlySpan<byte> frames)
     {
+        if (StaleEnd > 0 && End + frames.Length >= _zeroedEnd)
+            ZeroLastPage(End + frames.Length);
         _file.Write(End, frames);
         End += frames.Length;
     }
 
-    internal void Sync()
+    internal void Sync(bool mayZeroAhead = true)
     {
-        if (_zeroesAhead && End > _zeroedEnd && End - SyncedEnd <= SmallBatchBytes)
+        if (_zeroesAhead && mayZeroAhead && End > _zeroedEnd && End - SyncedEnd <= SmallBatchBytes)
             ZeroAhead();
         _file.Sync();
         SyncedEnd = End;
@@ -67,19 +72,52 @@ internal sealed class WalSegment : IDisposable
 
     public void Dispose() => _file.Dispose();
 
-    internal static uint NewSeed() => (uint)Random.Shared.NextInt64(1L << 32);
+    /// <summary>Returns the end of the block that contains an offset.</summary>
+    internal static long EndOfBlock(long offset) => (offset + BlockBytes) & -BlockBytes;
+
+    /// <summary>
+    /// Erases the stale bytes after the log, which may hold deleted values. This is durable after the next sync.
+    /// </summary>
+    internal void EraseStale()
+    {
+        long from = Math.Max(End, _zeroedEnd);
+        // The file system is never asked to change a page that holds frames.
+        long aligned = Math.Min(StaleEnd, EndOfPage(from));
+        WriteZeros(from, aligned);
+        if (StaleEnd - aligned <= ZeroedBytes || !_file.TryZero(aligned, StaleEnd - aligned))
+            WriteZeros(aligned, StaleEnd);
+        StaleEnd = 0;
+    }
+
+    private static long EndOfPage(long offset) => (offset + Environment.SystemPageSize) & -Environment.SystemPageSize;
+
+    /// <summary>
+    /// Zeroes the page of a recycled file in which a write will end. The kernel would otherwise read that page from the
+    /// disk first. The zeros also show recovery that no write was interrupted. They share the frames' device write.
+    /// </summary>
+    private void ZeroLastPage(long end)
+    {
+        _zeroedEnd = Math.Min(Capacity, EndOfPage(end));
+        WriteZeros(Math.Max(End, end & -Environment.SystemPageSize), _zeroedEnd);
+    }
 
     /// <summary>
     /// Writes zeros to the next preallocated blocks. The first write to such a block updates file system metadata,
-    /// which the sync has to wait for. Zeroing lets one sync pay that cost for many blocks.
+    /// which the sync has to wait for. Zeroing lets one sync pay that cost for many blocks. A recycled file never
+    /// gets here, because <c>ZeroLastPage</c> stays ahead of the log.
     /// </summary>
     private void ZeroAhead()
     {
         long from = (End + BlockBytes - 1) & -BlockBytes;
         _zeroedEnd = Math.Min(Capacity, (from + ZeroedBytes) & -s_zeros.Length);
-        while (from < _zeroedEnd)
+        WriteZeros(from, _zeroedEnd);
+    }
+
+    private void WriteZeros(long from, long to)
+    {
+        while (from < to)
         {
-            int count = (int)Math.Min(_zeroedEnd - from, s_zeros.Length - (from % s_zeros.Length));
+            int count = (int)Math.Min(to - from, s_zeros.Length - (from % s_zeros.Length));
             _file.Write(from, s_zeros.AsSpan(0, count));
             from += count;
         }

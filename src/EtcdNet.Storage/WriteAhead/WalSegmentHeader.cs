@@ -27,6 +27,12 @@ internal readonly record struct WalSegmentHeader(
     private const uint Version = 1;
     private const int CrcOffset = Bytes - sizeof(uint);
 
+    /// <summary>
+    /// Whether stale bytes may follow the log. It is only a hint: older releases ignore it, and discard those bytes as
+    /// a torn write.
+    /// </summary>
+    internal bool IsRecycled { get; init; }
+
     internal string FileName => string.Create(CultureInfo.InvariantCulture, $"{Sequence:x16}-{FirstIndex:x16}{Suffix}");
 
     internal static bool TryParseName(string name, out ulong sequence, out ulong firstIndex)
@@ -49,6 +55,7 @@ internal readonly record struct WalSegmentHeader(
         BinaryPrimitives.WriteUInt32LittleEndian(target[40..], PreviousEnd);
         BinaryPrimitives.WriteUInt32LittleEndian(target[44..], PreviousCrc);
         BinaryPrimitives.WriteUInt32LittleEndian(target[48..], FileBytes);
+        target[52] = IsRecycled ? (byte)1 : (byte)0;
         BinaryPrimitives.WriteUInt32LittleEndian(target[CrcOffset..], Crc32C.Compute(target[..CrcOffset]));
     }
 
@@ -69,7 +76,10 @@ internal readonly record struct WalSegmentHeader(
             BinaryPrimitives.ReadUInt64LittleEndian(source[16..]), BinaryPrimitives.ReadUInt64LittleEndian(source[24..]),
             BinaryPrimitives.ReadUInt32LittleEndian(source[32..]), BinaryPrimitives.ReadUInt32LittleEndian(source[36..]),
             BinaryPrimitives.ReadUInt32LittleEndian(source[40..]), BinaryPrimitives.ReadUInt32LittleEndian(source[44..]),
-            BinaryPrimitives.ReadUInt32LittleEndian(source[48..]));
+            BinaryPrimitives.ReadUInt32LittleEndian(source[48..]))
+        {
+            IsRecycled = source[52] != 0,
+        };
         return null;
     }
 }

@@ -19,13 +19,16 @@ internal sealed class WalSegmentPreallocator(IDisk disk, string directory, WalOp
     private Task<(IDiskFile File, string Path)?>? _next;
     private int _made;
 
+    /// <summary>Receives the released segments, and supplies spares instead of new files.</summary>
+    internal WalSegmentRecycler Recycler { get; } = new(disk, directory, options);
+
     /// <summary>
-    /// Starts preallocating the next file, unless that has already begun or the disk lacks space. A later call tries
-    /// again.
+    /// Starts preallocating the next file, unless that has already begun, there is a spare or the disk lacks space. A
+    /// later call tries again.
     /// </summary>
     internal void Prepare()
     {
-        bool isMissing = _next is null or { IsCompletedSuccessfully: true, Result: null };
+        bool isMissing = _next is null or { IsCompletedSuccessfully: true, Result: null } && Recycler.SpareCount == 0;
         if (options.PrepareAhead && isMissing && HasRoomFor(options.SegmentBytes) && disk.FreeFiles(directory) > 1)
             _next = Task.Factory.StartNew(() => TryMake(options.SegmentBytes), CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
     }
@@ -35,9 +38,12 @@ internal sealed class WalSegmentPreallocator(IDisk disk, string directory, WalOp
     /// configured size, but may be smaller on a nearly full disk.
     /// </summary>
     /// <param name="bytesMin">The minimum size, which may exceed the configured size.</param>
+    /// <param name="seed">The checksum seed to use in the file.</param>
+    /// <param name="isRecycled">Whether the file holds stale bytes instead of zeros.</param>
     /// <exception cref="DiskFailedException">The disk is full.</exception>
-    internal (IDiskFile File, string Path) Take(int bytesMin)
+    internal (IDiskFile File, string Path) Take(int bytesMin, out uint seed, out bool isRecycled)
     {
+        (seed, isRecycled) = (options.NewSeed(), false);
         (IDiskFile File, string Path)? next = _next?.GetAwaiter().GetResult();
         _next = null;
         if (next is { } ready)
@@ -45,6 +51,13 @@ internal sealed class WalSegmentPreallocator(IDisk disk, string directory, WalOp
             if (ready.File.Length >= bytesMin || ready.File.TryAllocate(bytesMin))
                 return ready;
             Remove(ready);
+        }
+
+        // Someone may have deleted the spare, because it looks like a leftover.
+        if (bytesMin <= options.SegmentBytes && Recycler.TakeSpare() is { } spare && disk.FileExists(spare.Path))
+        {
+            (seed, isRecycled) = (spare.Seed, true);
+            return (disk.Open(spare.Path, DiskOpenMode.ReadWrite), spare.Path);
         }
 
         int usual = Math.Max(options.SegmentBytes, bytesMin);
@@ -63,6 +76,7 @@ internal sealed class WalSegmentPreallocator(IDisk disk, string directory, WalOp
 
     public void Dispose()
     {
+        Recycler.Dispose();
         if (_next is null)
             return;
         try

@@ -33,11 +33,12 @@ internal sealed class WalSegmentWindow : IDisposable
     /// <summary>
     /// Scans the data after an invalid frame for evidence that the frame had been synced. Each frame records how far
     /// the segment was synced when it was written. Returns the highest such offset in a later valid frame, or 0 if none
-    /// lies past <paramref name="offset"/>. Also reports where the nonzero data ends.
+    /// lies past <paramref name="offset"/>. Also reports where the nonzero data ends. Data from
+    /// <paramref name="limit"/> on is ignored.
     /// </summary>
-    internal long FindSyncedAfter(long offset, uint seed, out long garbageEnd)
+    internal long FindSyncedAfter(long offset, uint seed, out long garbageEnd, long limit = long.MaxValue)
     {
-        garbageEnd = FindGarbageEnd(offset);
+        garbageEnd = FindGarbageEnd(offset, Math.Min(limit, _capacity));
         PartChecksums checksums = ChecksumsOf(offset, garbageEnd);
         long synced = 0;
         for (long at = offset + PartChecksums.Step; at < garbageEnd; at += PartChecksums.Step)
@@ -54,10 +55,11 @@ internal sealed class WalSegmentWindow : IDisposable
         return synced;
     }
 
-    private long FindGarbageEnd(long offset)
+    /// <summary>Returns where the nonzero data in a range ends.</summary>
+    internal long FindGarbageEnd(long offset, long limit)
     {
         long end = offset;
-        for (ReadOnlySpan<byte> bytes = LoadSome(offset, _capacity); !bytes.IsEmpty; bytes = LoadSome(offset, _capacity))
+        for (ReadOnlySpan<byte> bytes = LoadSome(offset, limit); !bytes.IsEmpty; bytes = LoadSome(offset, limit))
         {
             int last = bytes.LastIndexOfAnyExcept((byte)0);
             if (last >= 0)

@@ -38,6 +38,12 @@ public sealed record WalOptions
     /// </summary>
     public bool UnsafeNoSync { get; init; }
 
+    /// <summary>Whether released segments are reused on file systems that overwrite in place.</summary>
+    public bool Recycles { get; init; } = true;
+
+    /// <summary>Returns a checksum seed for a segment. Tests replace it.</summary>
+    internal Func<uint> NewSeed { get; init; } = static () => (uint)Random.Shared.NextInt64(1L << 32);
+
     /// <summary>An optional observer of writes and syncs.</summary>
     public IWalObserver? Observer { get; init; }
 }

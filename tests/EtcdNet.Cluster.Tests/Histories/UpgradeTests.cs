@@ -43,6 +43,22 @@ public sealed class UpgradeTests
     public Task A_rolling_upgrade_from_release_0_1_0_and_back_loses_nothing() =>
         UpgradeAndRollBackAsync("ad6bb318", hasHistoryId: false);
 
+    [Fact]
+    public Task The_previous_release_opens_a_recycled_WAL() => RollBackRecycledAsync("b3b63013");
+
+    [Fact]
+    [Trait("tier", "release")]
+    public Task Release_0_1_0_opens_a_recycled_WAL() => RollBackRecycledAsync("ad6bb318");
+
+    /// <summary>Whether the last segment is less than half full, and has stale bytes in its second half.</summary>
+    private static bool HasStaleBytes(ClusterMember member)
+    {
+        string last = Directory.GetFiles(member.WalDisk!.DataDirectory, "*.log", SearchOption.AllDirectories).Max()!;
+        ReadOnlySpan<byte> bytes = File.ReadAllBytes(last);
+        int half = bytes.Length / 2;
+        return bytes[..half].IndexOf(new byte[512]) >= 0 && bytes[half..].ContainsAnyExcept((byte)0);
+    }
+
     private static ByteString Bytes(string text) => ByteString.CopyFromUtf8(text);
 
     private static Task GrantLeaseAsync(ProcessCluster cluster) => Deadline.UntilAsync(
@@ -54,6 +70,35 @@ public sealed class UpgradeTests
         },
         ProcessCluster.Limit,
         "a lease");
+
+    /// <summary>Uses one member, so that no peer can replace lost entries, and ext4 with small segments.</summary>
+    private async Task RollBackRecycledAsync(string commit)
+    {
+        ServerTarget released = ServerTarget.ReleasedAt(commit), current = ServerTarget.EtcdNet;
+        await using ProcessCluster cluster = await ProcessCluster.StartAsync(
+            new() { Size = 1, Target = current, Disks = ClusterDisks.DataAndWal, HeapMebibytes = 128 });
+        ClusterMember member = cluster.Members[0];
+        await GrantLeaseAsync(cluster);
+        var filler = new PutRequest { Key = Bytes("filler"), Value = Bytes(new string('x', 500_000)) };
+        foreach ((ServerTarget next, bool isKilled) in new[] { (current, true), (released, false), (released, true) })
+        {
+            for (int i = 0; i < 200 && !HasStaleBytes(member); i++)
+                await member.CallAsync<PutResponse>("KV/Put", filler);
+            Assert.True(HasStaleBytes(member));
+            await WriteAsync(member);
+            await (isKilled ? member.Server.KillAsync() : member.Server.TerminateAsync());
+            member.Target = next;
+            await member.StartAsync();
+            await VerifyAsync(cluster, member);
+            Assert.Equal(next == released && isKilled, member.Server.Log.Contains("of an incomplete write"));
+            Assert.False(HasStaleBytes(member));
+
+            await WriteAsync(member);
+            member.Target = current;
+            await member.StartAsync();
+            await VerifyAsync(cluster, member);
+        }
+    }
 
     private async Task UpgradeAndRollBackAsync(string commit, bool hasHistoryId)
     {

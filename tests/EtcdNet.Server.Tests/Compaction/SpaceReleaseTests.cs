@@ -19,6 +19,36 @@ public sealed class SpaceReleaseTests
     private static readonly MemberOptions s_options = MemberYard.Options with { CheckpointAfterBytes = 1L << 40, CollectDeadBytesMin = 1 << 20 };
 
     [Fact]
+    public async Task Spare_segments_are_given_up_before_writes_are_refused()
+    {
+        var disk = new SimDisk();
+        await using RunningMember member = RunningMember.Open(
+            MemberYard.Options, disk, static error => Assert.Fail(error.ToString()), TimeProvider.System, Logger.None);
+        await member.StartAsync(CancellationToken.None).WaitAsync(s_limit);
+        var put = new PutRequest { Key = ByteString.CopyFromUtf8("a"), Value = ByteString.CopyFrom(new byte[50_000]) };
+        bool HasSpare() => disk.Files().Any(static path => path.EndsWith(".log.tmp", StringComparison.Ordinal));
+        for (int i = 0; i < 2000 && !HasSpare(); i++)
+            await member.Services.Kv.PutAsync(put, new CallContext());
+        Assert.True(HasSpare());
+
+        long reserve = StorageSizing.Reserves(MemberYard.Options)[0].Bytes;
+        disk.FreeIn = _ => HasSpare() ? reserve * 5 / 4 : reserve * 2;
+        await Deadline.UntilAsync(() => !HasSpare(), "the spare to be deleted");
+        await member.Services.Kv.PutAsync(put, new CallContext());
+        Assert.Empty((await member.Services.Maintenance.AlarmAsync(new AlarmRequest(), new CallContext())).Alarms);
+    }
+
+    [Theory]
+    [InlineData(1024, 64, true)]
+    [InlineData(768, 64, false)]
+    [InlineData(96, 4, true)]
+    public void Segments_are_recycled_only_if_a_rollback_has_enough_memory(long heap, int segment, bool expected)
+    {
+        MemberOptions options = s_options with { HeapLimit = () => heap << 20, LogSegmentBytes = segment << 20 };
+        Assert.Equal(expected, StorageSizing.WalOptionsOf(options).Recycles);
+    }
+
+    [Fact]
     public async Task A_disk_that_fills_up_gets_it_back_before_writes_are_refused()
     {
         var disk = new SimDisk();

@@ -1,6 +1,7 @@
 using System.Buffers.Binary;
 using EtcdNet.StateMachine;
 using EtcdNet.Storage;
+using EtcdNet.Storage.WriteAhead;
 using EtcdNet.Testing;
 
 namespace EtcdNet.Server.Tests.Damage;
@@ -82,8 +83,11 @@ internal static class Blow
         return !before.AsSpan().SequenceEqual(after);
     }
 
-    /// <summary>Returns the length of a file without its trailing zeros.</summary>
-    public static int UsedBytes(ReadOnlySpan<byte> bytes) => bytes.LastIndexOfAnyExcept((byte)0) + 1;
+    /// <summary>Returns the length of a file without its trailing zeros, or a segment's stale bytes.</summary>
+    public static int UsedBytes(byte[] bytes) =>
+        WalSegmentHeader.TryRead(bytes, out WalSegmentHeader header) is null && header.IsRecycled
+            ? new LogEnd(bytes).Edges.LastOrDefault()
+            : bytes.AsSpan().LastIndexOfAnyExcept((byte)0) + 1;
 
     private static void ChangeBytes(byte[] bytes, BlowKind kind, Random random)
     {

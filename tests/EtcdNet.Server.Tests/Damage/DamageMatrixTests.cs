@@ -34,13 +34,15 @@ public sealed partial class DamageMatrixTests(ITestOutputHelper output)
         Shortened,
     }
 
-    [Fact]
-    public async Task Every_damage_is_repaired_or_refused()
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Every_damage_is_repaired_or_refused(bool isRecycled)
     {
         int cases = TestSeed.Setting("ETCDNET_DAMAGE_CASES", 1400);
         output.WriteLine($"seed {_seed}, {cases} starts");
         var random = new Random(_seed);
-        LeftBehind[] all = await MemberYard.LiveAsync(_seed);
+        LeftBehind[] all = await MemberYard.LiveAsync(_seed, isRecycled);
         foreach (LeftBehind left in all)
         {
             (string Path, BlowKind Kind)[] cells = [.. left.Disk.Files().SelectMany(path => Blow.Kinds.Select(kind => (path, kind)))];
@@ -53,14 +55,14 @@ public sealed partial class DamageMatrixTests(ITestOutputHelper output)
 
         foreach (SimDisk repaired in _repaired)
             await MemberYard.LiveOnAsync(repaired);
-        Report("damage-matrix.txt");
+        Report(isRecycled ? "damage-matrix-recycled.txt" : "damage-matrix.txt");
     }
 
     // How many segments a member leaves depends on the timing of its checkpoints, so the matrix rarely gets here.
     [Fact]
     public async Task The_loss_of_the_only_segment_is_refused_by_name()
     {
-        foreach (LeftBehind left in await MemberYard.LiveAsync(_seed))
+        foreach (LeftBehind left in await MemberYard.LiveAsync(_seed, isRecycled: true))
         {
             string last = MemberYard.Segments(left.Disk)[^1];
             foreach (string[] lost in (string[][])[[last], [last, MemberYard.Mark]])
@@ -76,11 +78,13 @@ public sealed partial class DamageMatrixTests(ITestOutputHelper output)
         Assert.Contains(_refusals, static text => text.Contains("although segment", StringComparison.Ordinal));
     }
 
-    [Fact]
-    public async Task Every_cut_of_the_log_is_repaired_or_refused()
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Every_cut_of_the_log_is_repaired_or_refused(bool isRecycled)
     {
         output.WriteLine($"seed {_seed}");
-        foreach (LeftBehind left in await MemberYard.LiveAsync(_seed))
+        foreach (LeftBehind left in await MemberYard.LiveAsync(_seed, isRecycled))
         {
             string last = MemberYard.Segments(left.Disk)[^1];
             byte[] whole = left.Disk.Bytes(last);
@@ -118,7 +122,7 @@ public sealed partial class DamageMatrixTests(ITestOutputHelper output)
             }
         }
 
-        Report("damage-cuts.txt");
+        Report(isRecycled ? "damage-cuts-recycled.txt" : "damage-cuts.txt");
     }
 
     private void Start(LeftBehind left, (string Path, BlowKind Kind)[] blows, Random random)

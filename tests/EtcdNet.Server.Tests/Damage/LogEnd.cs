@@ -10,7 +10,7 @@ internal sealed class LogEnd
     public LogEnd(byte[] file)
     {
         int at = WalSegmentHeader.Bytes;
-        while (WalFrame.TryReadSize(file.AsSpan(at, WalFrame.HeaderBytes), file.Length - at, out int size))
+        while (WalFrame.TryReadSize(file.AsSpan(at), file.Length - at, out int size))
         {
             ReadOnlySpan<byte> frame = file.AsSpan(at, size);
             ulong entry = WalFrame.Type(frame) == WalRecordType.Entry ? WalRecord.ReadEntryIndex(WalFrame.Payload(frame)) : 0;

@@ -4,6 +4,7 @@ using EtcdNet.Server.Options;
 using EtcdNet.Storage;
 using EtcdNet.Storage.Disk;
 using EtcdNet.Storage.Faster;
+using EtcdNet.Storage.WriteAhead;
 using EtcdNet.Testing;
 using Google.Protobuf;
 using Serilog.Core;
@@ -54,16 +55,20 @@ internal static class MemberYard
     private static readonly TimeSpan s_limit = TimeSpan.FromSeconds(60);
 
     /// <summary>Runs one member and returns its files for each of the three ways of stopping.</summary>
-    public static async Task<LeftBehind[]> LiveAsync(int seed)
+    public static async Task<LeftBehind[]> LiveAsync(int seed, bool isRecycled)
     {
         var random = new Random(seed);
         var disk = new SimDisk();
         var older = new List<SimDisk> { BeingMade() };
-        RunningMember member = RunningMember.Open(Options, disk, static _ => { }, TimeProvider.System, Logger.None);
+        MemberOptions options = Options with { RecyclesLog = isRecycled };
+        RunningMember member = RunningMember.Open(options, disk, static _ => { }, TimeProvider.System, Logger.None);
         await member.StartAsync(CancellationToken.None).WaitAsync(s_limit);
         await FillAsync(member, disk, older, random);
         // Write small entries after the last checkpoint, one per batch, so that tests can cut the WAL's tail.
         await BeginNewSegmentAsync(member, disk, random);
+        for (int i = 0; i < 50 && IsRecycled(disk) != isRecycled; i++)
+            await BeginNewSegmentAsync(member, disk, random);
+        Assert.Equal(isRecycled, IsRecycled(disk));
         for (int i = 0; i < 30; i++)
         {
             if (i % 10 == 5)
@@ -88,6 +93,9 @@ internal static class MemberYard
 
     internal static IReadOnlyList<string> StoreFiles(SimDisk disk) => [.. disk.Files().Where(static path =>
         path.Contains("/store/", StringComparison.Ordinal) && !path.Contains("/summary.", StringComparison.Ordinal))];
+
+    private static bool IsRecycled(SimDisk disk) =>
+        WalSegmentHeader.TryRead(disk.Bytes(Segments(disk)[^1]), out var header) is null && header.IsRecycled;
 
     // Returns the disk of a first startup that only got as far as locking the directory.
     private static SimDisk BeingMade()

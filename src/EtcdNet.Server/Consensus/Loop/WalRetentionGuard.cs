@@ -15,7 +15,7 @@ internal sealed class WalRetentionGuard : IDisposable
 
     private readonly Wal _wal;
     private readonly WalWriter _writer;
-    private readonly Func<DiskShortage?> _findLowSpace;
+    private readonly DiskSpaceGuard _space;
     private readonly ILogger _log;
     private readonly ITimer _timer;
     private readonly Lock _gate = new();
@@ -24,13 +24,12 @@ internal sealed class WalRetentionGuard : IDisposable
 
     /// <param name="wal">The WAL whose holds are limited.</param>
     /// <param name="writer">Removes the segments.</param>
-    /// <param name="findLowSpace">Describes the WAL's volume if it is low on space, and returns null otherwise.</param>
+    /// <param name="space">Reports the free space.</param>
     /// <param name="time">The clock.</param>
     /// <param name="log">The process log.</param>
-    public WalRetentionGuard(
-        Wal wal, WalWriter writer, Func<DiskShortage?> findLowSpace, TimeProvider time, ILogger log)
+    public WalRetentionGuard(Wal wal, WalWriter writer, DiskSpaceGuard space, TimeProvider time, ILogger log)
     {
-        (_wal, _writer, _findLowSpace) = (wal, writer, findLowSpace);
+        (_wal, _writer, _space) = (wal, writer, space);
         _log = log.ForContext<WalRetentionGuard>();
         _timer = time.CreateTimer(_ => ReclaimPeriodically(), null, Interval, Interval);
     }
@@ -42,15 +41,16 @@ internal sealed class WalRetentionGuard : IDisposable
     public long DroppedHolds => Interlocked.Read(ref _droppedHolds);
 
     /// <summary>
-    /// If the volume is low on space, removes WAL segments that are kept only for a <c>WalHold</c>, dropping holds if
-    /// necessary.
+    /// If the volume is low on space, removes the spare WAL segments, and then those that are kept only for a
+    /// <c>WalHold</c>, dropping holds if necessary.
     /// </summary>
     /// <returns>
     /// True while retained segments are being removed for that reason. A shortage is then no cause for NOSPACE yet.
     /// </returns>
     public bool Reclaim()
     {
-        if (RetainedBytes == 0 && !_isReclaiming)
+        // A busy member nearly always has spares, so they are checked against cached figures first.
+        if (RetainedBytes == 0 && !_isReclaiming && (_wal.SpareCount == 0 || _space.HasEnoughFreeSpace))
             return false;
         lock (_gate)
         {
@@ -58,9 +58,10 @@ internal sealed class WalRetentionGuard : IDisposable
             if (_isReclaiming && _writer.IsReleasing)
                 return true;
             _isReclaiming = false;
-            if (RetainedBytes == 0 || _findLowSpace() is not { } shortage)
+            bool hasSpares = _wal.SpareCount > 0;
+            if ((RetainedBytes == 0 && !hasSpares) || _space.FindLowWalSpace() is not { } shortage)
                 return false;
-            while (_wal.Holds.ReleasableBytes == 0 && _wal.Holds.DropOldest() is { } hold)
+            while (!hasSpares && _wal.Holds.ReleasableBytes == 0 && _wal.Holds.DropOldest() is { } hold)
             {
                 Interlocked.Increment(ref _droppedHolds);
                 _log.Warning(
@@ -83,6 +84,7 @@ internal sealed class WalRetentionGuard : IDisposable
         {
             if (!Reclaim() && RetainedBytes > 0 && _wal.Holds.ReleasableBytes > 0)
                 _writer.ReleaseUnheld();
+            _wal.TrimSpares();
         }
         catch (IOException error)
         {
