@@ -155,8 +155,11 @@ internal sealed class IncomingStream(PeerLink link, StreamKind kind, OutgoingStr
             if (message.Type == Raft.MessageType.App)
                 _options.Observer?.AppendReceived(link.Id);
             var verdict = link.Receiver.Receive(link.Id, message, post);
-            if (verdict is not (ReceiveResult.Taken or ReceiveResult.Stopped))
-                link.Note(log => log.Warning("rejected a message of type {MessageType} from the peer: {Verdict}", message.Type, verdict));
+            if (verdict is ReceiveResult.Taken or ReceiveResult.Stopped)
+                continue;
+            RunPosted();
+            link.Note(log => log.Warning(
+                "rejected a message of type {MessageType} from the peer: {Verdict}", message.Type, verdict));
         }
     }
 

@@ -58,13 +58,10 @@ internal class StageRouter(MemberCore core, ICoreOwner owner) : IRaftLoopOutput,
     }
 
     /// <inheritdoc/>
-    public void OnResponded(bool isIdle)
-    {
-        if (isIdle)
-            core.Loop.WakeOrRunInline();
-        else
-            core.Loop.Wake();
-    }
+    public void OnResponded() => core.Loop.WakeOrRunInline();
+
+    /// <inheritdoc/>
+    public bool AwaitsWal => core.Writer.Requested != core.Writer.Completed;
 
     /// <inheritdoc/>
     public virtual void Install(IReceivedState state) => core.Applier.Install(state);

@@ -87,7 +87,7 @@ internal sealed partial class WatchResponseWriter(
     {
         // The batch's size includes only a copy without prev_kv.
         if (watcher.PreviousPair)
-            batch.Grow(bytes.Length);
+            batch.Grow(length);
         try
         {
             await WriteEventAsync(watcher, batch.Revision, bytes.AsMemory(0, length), cancellation);
@@ -95,7 +95,7 @@ internal sealed partial class WatchResponseWriter(
         finally
         {
             if (watcher.PreviousPair)
-                batch.Grow(-bytes.Length);
+                batch.Grow(-length);
             BoundedArrayPool.Instance.Return(bytes);
         }
     }

@@ -59,7 +59,9 @@ internal sealed class LinuxDiskFile(FileDisk disk, string path, SafeFileHandle h
     public override bool TryPunchHole(long offset, long length) =>
         TryClear(Native.AllocatePunchHoleKeepSize, offset, length);
 
-    public override bool TryZero(long offset, long length) => TryClear(Native.AllocateZeroKeepSize, offset, length);
+    // XFS frees the blocks before it reserves new ones, which can fail on a full volume.
+    public override bool TryZero(long offset, long length) =>
+        Native.FileSystemOf(Handle) == Native.FileSystemExt4 && TryClear(Native.AllocateZeroKeepSize, offset, length);
 
     private bool TryClear(int mode, long offset, long length)
     {

@@ -87,7 +87,8 @@ public sealed class LostStoreTests
     }
 
     private static IEnumerable<string> WalFiles(ClusterMember member) =>
-        Directory.EnumerateFiles(Path.Combine(member.Server.DataDirectory, "member", "wal")).Select(static path => Path.GetFileName(path));
+        Directory.EnumerateFiles(Path.Combine(member.Server.DataDirectory, "member", "wal"), "*.log")
+            .Select(static path => Path.GetFileName(path));
 
     /// <summary>Corrupts the store files by overwriting a few bytes in every MiB.</summary>
     private static void Damage(ClusterMember member)

@@ -5,6 +5,9 @@ namespace EtcdNet.Server.Consensus.Loop;
 /// <summary>Receives the output of the <see cref="RaftLoop"/>, on the thread that is running the loop.</summary>
 internal interface IRaftLoopOutput
 {
+    /// <summary>Whether a requested WAL write is unfinished. A new commit index alone does not count.</summary>
+    bool AwaitsWal { get; }
+
     /// <summary>Queues a WAL write.</summary>
     void Append(Message work);
 

@@ -10,8 +10,7 @@ internal interface IWalWriterOutput
     void Respond(Message response);
 
     /// <summary>Reports that all responses of a batch are delivered, so that they can share one wake-up.</summary>
-    /// <param name="isIdle">Whether the writer has no more entries to write.</param>
-    void OnResponded(bool isIdle);
+    void OnResponded();
 
     /// <summary>Queues the installation of a snapshot that the WAL now refers to.</summary>
     void Install(IReceivedState state);

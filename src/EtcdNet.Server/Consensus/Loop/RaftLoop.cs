@@ -27,6 +27,7 @@ public sealed class RaftLoop
     private readonly Mailbox<RaftInput> _inbox = new();
     private readonly IRaftLoopOutput _output;
     private readonly Func<List<RaftInput>, bool> _isRoutine;
+    private readonly Func<List<RaftInput>, bool> _suitsWalWriter;
     private readonly Func<Urgency> _turn;
     private readonly ProposalQueue _proposals;
     private readonly EntryLimits _limits;
@@ -56,6 +57,7 @@ public sealed class RaftLoop
         _lastTick = time.GetTimestamp();
         Predicate<RaftInput> isRoutine = IsRoutine;
         _isRoutine = waiting => waiting.TrueForAll(isRoutine);
+        _suitsWalWriter = waiting => !output.AwaitsWal && _isRoutine(waiting);
         _turn = () =>
         {
             Work(ticked: false);
@@ -193,10 +195,10 @@ public sealed class RaftLoop
     }
 
     /// <summary>
-    /// Like <see cref="Wake"/>, but runs the loop inline if it is asleep. The WAL writer calls this when it
-    /// is idle, which saves two wake-ups. Non-routine work, such as an election, stays on the loop's thread.
+    /// Like <see cref="Wake"/>, but runs the loop inline if it is asleep and the calling WAL writer has nothing to
+    /// write, which saves two wake-ups. Non-routine work, such as an election, stays on the loop's thread.
     /// </summary>
-    internal void WakeOrRunInline() => _inbox.TryRunInline(ref _batch, _isRoutine, _turn, Urgency.Now);
+    internal void WakeOrRunInline() => _inbox.TryRunInline(ref _batch, _suitsWalWriter, _turn, Urgency.Now);
 
     /// <summary>Makes <see cref="Run"/> return after it has processed the queue.</summary>
     public void Stop() => _inbox.Close();

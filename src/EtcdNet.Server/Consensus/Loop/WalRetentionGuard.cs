@@ -40,6 +40,9 @@ internal sealed class WalRetentionGuard : IDisposable
     /// <summary>The number of holds that were dropped for lack of disk space.</summary>
     public long DroppedHolds => Interlocked.Read(ref _droppedHolds);
 
+    // Includes the segments that are being checked for reuse or deleted.
+    private bool HasSpares => _wal.SpareCount > 0 || _wal.IsReleasing;
+
     /// <summary>
     /// If the volume is low on space, removes the spare WAL segments, and then those that are kept only for a
     /// <c>WalHold</c>, dropping holds if necessary.
@@ -50,7 +53,7 @@ internal sealed class WalRetentionGuard : IDisposable
     public bool Reclaim()
     {
         // A busy member nearly always has spares, so they are checked against cached figures first.
-        if (RetainedBytes == 0 && !_isReclaiming && (_wal.SpareCount == 0 || _space.HasEnoughFreeSpace))
+        if (RetainedBytes == 0 && !_isReclaiming && (!HasSpares || _space.HasEnoughFreeSpace))
             return false;
         lock (_gate)
         {
@@ -58,7 +61,7 @@ internal sealed class WalRetentionGuard : IDisposable
             if (_isReclaiming && _writer.IsReleasing)
                 return true;
             _isReclaiming = false;
-            bool hasSpares = _wal.SpareCount > 0;
+            bool hasSpares = HasSpares;
             if ((RetainedBytes == 0 && !hasSpares) || _space.FindLowWalSpace() is not { } shortage)
                 return false;
             while (!hasSpares && _wal.Holds.ReleasableBytes == 0 && _wal.Holds.DropOldest() is { } hold)

@@ -93,8 +93,7 @@ internal sealed class WalWriter
         if (!_inbox.TryTakeAll(ref _batch))
             return false;
         Work();
-        // A new commit index often arrives during the sync. No client waits for it to be written.
-        _output.OnResponded(isIdle: QueuedBytes == 0);
+        _output.OnResponded();
         return true;
     }
 
