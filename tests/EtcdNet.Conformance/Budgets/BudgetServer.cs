@@ -19,6 +19,7 @@ public sealed class BudgetServer : IAsyncLifetime
     private const int ValueBytes = 256;
     private const string AllocatedName = "\netcdnet_gc_allocated_bytes_total ";
     private static readonly ByteString _key = ByteString.CopyFromUtf8("budget");
+    private static readonly ByteString _object = ByteString.CopyFrom(new byte[525]);
     private static readonly PutRequest _put = new() { Key = _key, Value = ByteString.CopyFrom(new byte[ValueBytes]) };
     private static readonly RangeRequest _range = new() { Key = _key };
     private static readonly TxnRequest _txn = new()
@@ -57,6 +58,24 @@ public sealed class BudgetServer : IAsyncLifetime
     /// <summary>Sends requests sequentially from one client.</summary>
     public Task SendAsync(string method, int requests) =>
         new UnaryLoad(Server.ClientUrl, $"/etcdserverpb.KV/{method}", connections: 1, streams: 1).RunAsync(requests, _ => method switch { "Put" => _put, "Txn" => _txn, _ => _range });
+
+    /// <summary>Sends updates like those of Kubernetes, and waits for their events with prev_kv.</summary>
+    public async Task UpdateAsync(int requests)
+    {
+        var key = ByteString.CopyFromUtf8("/registry/leases/default/00000000-object");
+        var update = new TxnRequest
+        {
+            Compare = { new Compare { Key = key, Result = Compare.Types.CompareResult.Greater, Version = -1 } },
+            Success = { new RequestOp { RequestPut = new() { Key = key, Value = _object } } },
+            Failure = { new RequestOp { RequestRange = new() { Key = key } } },
+        };
+        await using DuplexLoad watch =
+            await DuplexLoad.OpenAsync(Server.ClientUrl, WatchAnswers.Path, 1, 1, WatchAnswers.Read);
+        await watch.AskAsync(1, _ => new WatchRequest { CreateRequest = new() { Key = key, PrevKv = true } }, 1);
+        await new UnaryLoad(Server.ClientUrl, "/etcdserverpb.KV/Txn", connections: 1, streams: 1)
+            .RunAsync(requests, _ => update);
+        await watch.UntilEventsAsync(requests);
+    }
 
     /// <summary>Returns the bytes that the server has allocated on the managed heap since startup.</summary>
     public async Task<double> AllocatedAsync()

@@ -34,16 +34,21 @@ public sealed class RequestBudgetTests(BudgetServer server, ITestOutputHelper ou
     [Theory]
     [InlineData("Put", 5400)]
     [InlineData("Txn", 6400)]
+    [InlineData("Update", 8500)]
     [InlineData("Range", 1800)]
     public async Task A_request_allocates_no_more_than_its_budget(string method, double budget)
     {
         double first = await server.AllocatedAsync();
         double before = await server.AllocatedAsync();
-        await server.SendAsync(method, RequestsThatAllocate);
+        await (method == "Update"
+            ? server.UpdateAsync(RequestsThatAllocate)
+            : server.SendAsync(method, RequestsThatAllocate));
         double after = await server.AllocatedAsync();
 
         // Subtract the allocations of the metrics request itself.
-        Assert.InRange((after - before - (before - first)) / RequestsThatAllocate, 1, budget);
+        double bytes = (after - before - (before - first)) / RequestsThatAllocate;
+        output.WriteLine($"{bytes:0} bytes");
+        Assert.InRange(bytes, 1, budget);
     }
 
     // A Put costs four wakeups, and a fifth about half of the time for the Raft loop. One more exceeds the total.
