@@ -76,7 +76,7 @@ internal sealed class PagePool
         return ~slot;
     }
 
-    /// <summary>Gives up a block that the writer's trees no longer refer to.</summary>
+    /// <summary>Releases a block that the writer's trees no longer refer to.</summary>
     public void Retire(int block)
     {
         if (block < 0)

@@ -36,6 +36,8 @@ internal static class ProfileRun
             await row.Prepare(fleet);
             await row.RunAsync(fleet, 0, row.Requests);
             await fleet.StopAsync();
+            if (!File.Exists(counted.At(row.Word)))
+                throw new InvalidOperationException("the server wrote no profile; unset ETCDNET_BINARY");
         }
 
         using var program = new ProgramMetadata(Assemblies(references));
