@@ -38,6 +38,8 @@ internal sealed class LoopOfThree : IRaftLoopOutput
 
     public RaftLoop Loop { get; }
 
+    public bool AwaitsWal => false;
+
     /// <summary>The messages sent to the peers.</summary>
     public List<Message> Sent { get; } = [];
 

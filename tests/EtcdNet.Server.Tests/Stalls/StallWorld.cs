@@ -142,6 +142,8 @@ internal sealed class StallWorld
 
         public RaftLoop Loop { get; }
 
+        public bool AwaitsWal => _requested != _completed;
+
         public MemberProgress Progress { get; }
 
         public LeaderHandover Handover { get; }
