@@ -24,6 +24,10 @@ internal sealed class Housekeeping : IHousekeeping
     // The units of work (keys visited and records released) that the compactor does between two checks of the clock.
     private const int RecordsPerStep = 100;
 
+    // A short gap in the writes, such as a slow sync, must not end the pauses between slices. Maintenance would then
+    // take the processor from the threads that deliver the next writes.
+    private const int PausesAfterWrite = 20;
+
     private const double NearQuotaFraction = 0.75;
 
     // The compactor's budget counts keys visited and records released, so compacting one write costs two units. Near a
@@ -49,6 +53,7 @@ internal sealed class Housekeeping : IHousekeeping
     private long _writesAtSlice;
     private readonly MaintenanceThrottle _pace = new();
     private ulong _appliedAtSlice;
+    private int _pausesLeft;
     private bool _isShrinking;
 
     /// <param name="storage">The storage to maintain.</param>
@@ -174,7 +179,8 @@ internal sealed class Housekeeping : IHousekeeping
         ulong applied = _storage.Machine.ConsistentIndex;
         // Pause between slices only under write load. Do not pause if maintenance is behind, or if disk space is low,
         // because writes would soon have to wait for space instead.
-        _pace.End(yields: applied != _appliedAtSlice && _collector.HasEnoughFreeSpace && !IsBehind);
+        _pausesLeft = applied != _appliedAtSlice ? PausesAfterWrite : Math.Max(0, _pausesLeft - 1);
+        _pace.End(yields: _pausesLeft > 0 && _collector.HasEnoughFreeSpace && !IsBehind);
         _appliedAtSlice = applied;
         return true;
     }
