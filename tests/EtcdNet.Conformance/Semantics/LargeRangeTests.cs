@@ -1,4 +1,3 @@
-using System.Globalization;
 using EtcdNet.Protocol;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.Mvccpb;
@@ -21,9 +20,9 @@ public sealed class LargeRangeTests(LargeRangeTests.Fixture fixture, ITestOutput
     {
         const int AtATime = 4;
         await CheckAsync(_all); // Warm up, so that the cost of the first call is not counted.
-        long before = PeakBytes();
+        var peak = new PeakMemory(fixture.Server);
         await Task.WhenAll(Enumerable.Range(0, AtATime).Select(_ => CheckAsync(_all)));
-        long grown = PeakBytes() - before;
+        long grown = peak.Growth();
         output.WriteLine($"{AtATime} ranges of {Keys * (ValueBytes + 40) >> 20} MiB each: {grown >> 20} MiB");
         if (fixture.Server.Target.IsEtcdNet)
             Assert.InRange(grown, 0, 64 << 20);
@@ -80,12 +79,6 @@ public sealed class LargeRangeTests(LargeRangeTests.Fixture fixture, ITestOutput
             KeyValue pair = answer.Kvs[i];
             Assert.True(pair.Key == Key(i) && pair.Value.Length == ValueBytes && pair.Value[0] == (byte)i, $"pair {i} is {pair}");
         }
-    }
-
-    private long PeakBytes()
-    {
-        string line = File.ReadLines($"/proc/{fixture.Server.Id}/status").First(static line => line.StartsWith("VmHWM:", StringComparison.Ordinal));
-        return long.Parse(line.Split((char[]?)null, StringSplitOptions.RemoveEmptyEntries)[1], CultureInfo.InvariantCulture) << 10;
     }
 
     private static ByteString Key(int number) => Text($"key{number:d6}");

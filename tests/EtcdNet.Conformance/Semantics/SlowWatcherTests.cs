@@ -1,4 +1,3 @@
-using System.Globalization;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.Mvccpb;
 using EtcdNet.Testing.Clients;
@@ -26,7 +25,7 @@ public sealed class SlowWatcherTests(ITestOutputHelper output)
         using var client = new EtcdClient(server.ClientUrl);
         // Warm up, so that the one-time memory cost of the load is not counted.
         await PutAsync(client, "before", Puts / 4);
-        long before = PeakBytes(server);
+        var peak = new PeakMemory(server);
         var streams = new List<GrpcStream<WatchRequest, WatchResponse>>();
         for (int i = 0; i < Watchers; i++)
         {
@@ -36,7 +35,7 @@ public sealed class SlowWatcherTests(ITestOutputHelper output)
         }
 
         await PutAsync(client, "slow", Puts);
-        long grown = PeakBytes(server) - before;
+        long grown = peak.Growth();
         output.WriteLine($"{Watchers} watchers missed {(long)Puts * ValueBytes >> 20} MiB: {grown >> 20} MiB");
         if (server.Target.IsEtcdNet)
             Assert.InRange(grown, 0, 64 << 20);
@@ -72,11 +71,5 @@ public sealed class SlowWatcherTests(ITestOutputHelper output)
             foreach (Event one in (await stream.NextAsync(_limit)).Events)
                 Assert.Equal(++version, one.Kv.Version);
         }
-    }
-
-    private static long PeakBytes(ServerProcess server)
-    {
-        string line = File.ReadLines($"/proc/{server.Id}/status").First(static line => line.StartsWith("VmHWM:", StringComparison.Ordinal));
-        return long.Parse(line.Split((char[]?)null, StringSplitOptions.RemoveEmptyEntries)[1], CultureInfo.InvariantCulture) << 10;
     }
 }
