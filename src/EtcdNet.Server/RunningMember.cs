@@ -100,6 +100,9 @@ public sealed class RunningMember : IAsyncDisposable, ICoreOwner
     /// <summary>The members after the committed part of the recovered log. They are never updated.</summary>
     public StateMachine.Cluster.MembershipStore StoredMembers => _storage.StoredMembers;
 
+    /// <summary>The applied members, or <see cref="StoredMembers"/> while the recovered log is replayed.</summary>
+    public StateMachine.Cluster.MembershipStore LatestMembers => _storage.LatestMembers;
+
     /// <summary>The history that this member belongs to.</summary>
     public MemberHistory History => _storage.History;
 

@@ -58,7 +58,8 @@ internal sealed class JoinedMember : IAsyncDisposable
     // The log of a recovered copy names the original's members, which no empty member may learn of.
     private IEnumerable<Member> Members => _movesTo is { } urls
         ? [_member.StoredMembers.Members[0] with { PeerUrls = urls }]
-        : _member.Machine.Members.Members;
+        : JoinRules.MembersToPublish(
+            _member.History.Record.MemberId, _member.LatestMembers.Members, _member.LatestMembers.Removed);
 
     /// <summary>Handles a join card on the peer port.</summary>
     public Task HandleAsync(HttpContext context) => _session.Channel.HandleAsync(

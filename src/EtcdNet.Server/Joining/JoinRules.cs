@@ -37,6 +37,15 @@ public sealed class JoinRules
             return [.. own.ListedUrls.Union(_known).Except(own.PeerUrls)];
     }
 
+    /// <summary>Returns the members that a running member lists on its card and announces itself to.</summary>
+    /// <remarks>
+    /// A new member replays the log from before its own addition. In a recovered copy, those entries name the members
+    /// of the original, which an empty member would take for a second cluster until it is restarted.
+    /// </remarks>
+    public static IReadOnlyList<Member> MembersToPublish(
+        ulong self, IReadOnlyList<Member> applied, IReadOnlyList<ulong> removed) =>
+        applied.Any(one => one.Id == self) || removed.Contains(self) ? applied : [];
+
     /// <summary>Remembers the cluster of a card. Its members must respond before any bootstrap.</summary>
     public void Notice(JoinCard card)
     {
@@ -72,7 +81,9 @@ public sealed class JoinRules
         }
         return Array.TrueForAll(leaders, leader => ShareHistory(leader, leaders[0]))
             ? new JoinStep.Ask(responses.First(response => ReferenceEquals(response.Card, leaders[0])).Url)
-            : Misconfigured($"{Names(leaders)} lead separate clusters; stop the one that you do not want");
+            : Misconfigured($"{string.Join(", ", leaders.Select(static one => $"{one.Name} at {one.PeerUrls[0]}"))} "
+                + "lead separate clusters; stop the one that you do not want, or, if --etcdnet-join does not list it, "
+                + "restart this member");
     }
 
     /// <summary>Returns why the initial members cannot bootstrap with this plan, or null if they can.</summary>

@@ -32,6 +32,7 @@ internal sealed class MemberStorage : IStateStore, IDisposable
     private readonly MemberOptions _options;
     private readonly FileDisk? _disk;
     private readonly List<SwappableBackend.Retired> _retired = [];
+    private readonly ulong _storedIndex;
     private int _pins;
 
     // The free space to keep while receiving a snapshot, for the next WAL segments and the snapshot's checkpoint.
@@ -50,9 +51,9 @@ internal sealed class MemberStorage : IStateStore, IDisposable
         ulong committed = CommittedIndex(store, machine, Configuration);
         if (options.Progress is { } progress)
             WalReplayProgress.Begin(progress, store.Contents.Entries, committed, () => machine.AppliedIndex);
-        ulong last = Math.Min(committed, entries.LastIndex);
-        StoredMembers = machine.Members.After(last <= machine.ConsistentIndex ? [] : entries
-            .Entries(machine.ConsistentIndex + 1, last + 1, ulong.MaxValue)
+        _storedIndex = Math.Min(committed, entries.LastIndex);
+        StoredMembers = machine.Members.After(_storedIndex <= machine.ConsistentIndex ? [] : entries
+            .Entries(machine.ConsistentIndex + 1, _storedIndex + 1, ulong.MaxValue)
             .Where(static entry => entry.Type != EntryType.Normal).Select(ConfChangeSplitter.Of));
         store.ForgetContents();
     }
@@ -99,6 +100,10 @@ internal sealed class MemberStorage : IStateStore, IDisposable
 
     /// <summary>The members after the committed part of the recovered log.</summary>
     public StateMachine.Cluster.MembershipStore StoredMembers { get; }
+
+    /// <summary>The applied members, or <see cref="StoredMembers"/> while the recovered log is replayed.</summary>
+    public StateMachine.Cluster.MembershipStore LatestMembers =>
+        Machine.AppliedIndex < _storedIndex ? StoredMembers : Machine.Members;
 
     /// <summary>The Raft configuration at the recovered applied index.</summary>
     public ConfState Configuration { get; }

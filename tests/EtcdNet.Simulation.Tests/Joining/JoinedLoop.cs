@@ -17,6 +17,9 @@ internal sealed class JoinedLoop(Process process, RaftMember member)
     private bool _isBusy;
     private bool _isConfirmed;
 
+    private IReadOnlyList<Member> Members =>
+        JoinRules.MembersToPublish(member.Id, member.Data.Members, member.Data.Removed);
+
     /// <summary>Completes when the member has lost its membership, with the card on which that was decided.</summary>
     public async Task<JoinCard> WatchAsync()
     {
@@ -68,7 +71,7 @@ internal sealed class JoinedLoop(Process process, RaftMember member)
 
     private void Announce()
     {
-        ILookup<bool, string> urls = member.Data.Members.ToLookup(member.IsActive, static one => one.PeerUrls[0]);
+        ILookup<bool, string> urls = Members.ToLookup(member.IsActive, static one => one.PeerUrls[0]);
         IEnumerable<string> connected = process.List.Contains(process.Pod.Url) ? urls[true] : [];
         foreach (string url in process.List.Except(connected).Union(urls[false]).Except([process.Pod.Url]))
         {
@@ -138,6 +141,8 @@ internal sealed class JoinedLoop(Process process, RaftMember member)
     {
         JoinCard card = process.NewCard();
         (card.Member, card.IsLeader) = (member.Card, member.IsLeader);
+        if (Members.Count == 0)
+            card.Member.Members.Clear();
         card.RemovedMembers.Add(member.Data.Removed);
         return card;
     }
