@@ -1,3 +1,4 @@
+using System.Text.Json.Nodes;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Testing.Clusters;
 using EtcdNet.Testing.Load;
@@ -42,6 +43,7 @@ internal sealed class ComparedCluster(ProcessCluster cluster, ClusterMember lead
     /// <summary>Starts the clients, and waits until all of them work and watch.</summary>
     public async Task StartAsync(Route route, bool hasKubernetes)
     {
+        await WaitForClusterVersionAsync();
         string[] all = [.. cluster.Members.OrderBy(member => member != Faulty).Select(static m => m.Server.Endpoint)];
         var access = new ClientAccess(
             route == Route.All ? all : [route == Route.One ? all[0] : await StartBalancerAsync(all)],
@@ -105,6 +107,21 @@ internal sealed class ComparedCluster(ProcessCluster cluster, ClusterMember lead
     {
         IEnumerable<string>[] failures = await Task.WhenAll(_clients.Select(action));
         return [.. _clients.SelectMany((client, i) => failures[i].Select(call => $"{client.Name} {call}"))];
+    }
+
+    // The leader raises the version up to four seconds after all members run. If Patroni starts before that, it chooses
+    // /v3alpha, which neither server has.
+    private async Task WaitForClusterVersionAsync()
+    {
+        using var http = new HttpClient();
+        foreach (ClusterMember member in cluster.Members.Where(static member => member.IsRunning))
+        {
+            var url = new Uri(member.Server.ClientUrl, "/version");
+            await Deadline.UntilAsync(
+                async () => JsonNode.Parse(await http.GetStringAsync(url))!["etcdcluster"]!.GetValue<string>()
+                    is not ("not_decided" or "3.0.0"),
+                ProcessCluster.Limit, $"the cluster version of {member}");
+        }
     }
 
     private async Task<string> StartBalancerAsync(string[] endpoints)
