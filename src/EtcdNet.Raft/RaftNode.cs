@@ -252,6 +252,13 @@ public sealed partial class RaftNode
                 LogVote("rejected", message);
                 Send(new Message { Type = MessageType.PreVoteResp, To = message.From, From = _id, Term = _term, Reject = true });
                 break;
+            case MessageType.Vote
+                when _role == RaftRole.Candidate && !_tracker.Configuration.Voters.Contains(message.From):
+                // The sender may be a voter whose addition we have not applied. It gets none of our vote requests, so
+                // without PreVote, our term could stay ahead of its term indefinitely.
+                LogVote("rejected", message);
+                Send(new() { Type = MessageType.VoteResp, To = message.From, From = _id, Term = _term, Reject = true });
+                break;
             case MessageType.StorageAppendResp:
                 // Ignore the confirmation of entries written in an earlier term, because they may have been overwritten
                 // since. A snapshot is committed state, so its confirmation stays valid.

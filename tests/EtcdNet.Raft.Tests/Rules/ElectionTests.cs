@@ -32,6 +32,22 @@ public sealed class ElectionTests
     }
 
     [Fact]
+    public void A_candidate_tells_its_term_to_a_stale_candidate_that_gets_none_of_its_requests()
+    {
+        var member = new Cluster(3)[1];
+        member.Raft.Campaign();
+        member.Raft.Campaign();
+        member.Work();
+
+        member.Raft.Step(Vote(2, 1, new EntryId(1, 9)));
+        Assert.Empty(member.Work());
+        member.Raft.Step(Vote(4, 1, new EntryId(1, 9)));
+        Message response = Assert.Single(member.Work());
+        Assert.Equal(
+            (MessageType.VoteResp, 4ul, 2ul, true), (response.Type, response.To, response.Term, response.Reject));
+    }
+
+    [Fact]
     public void A_voter_grants_one_vote_a_term_and_repeats_it()
     {
         var member = new Cluster(3)[1];
