@@ -21,6 +21,7 @@ namespace EtcdNet.Hosting.Rpc;
 internal sealed class CallGate(ServerMetrics metrics, RunningMember member, TimeProvider time)
 {
     private const string UnknownVersion = "unknown";
+    private static readonly TimeSpan s_reopenDelay = TimeSpan.FromMilliseconds(100);
     private static readonly UTF8Encoding s_utf8 = new(encoderShouldEmitUTF8Identifier: false, throwOnInvalidBytes: true);
     private static readonly EtcdError s_overBudget = new(GrpcStatus.Unavailable, MemoryBudgetException.Text);
 
@@ -91,12 +92,15 @@ internal sealed class CallGate(ServerMetrics metrics, RunningMember member, Time
     public async ValueTask<CallContext> EnterStreamAsync(GrpcCall call, RpcTraits traits)
     {
         bool isGoClient = Count(call, isStream: true);
-        ServingState state = State;
         bool isResumed = isGoClient && (traits & RpcTraits.Resumed) != 0;
         // A client with no other member needs the late responses, and a new stream may need a login, which is a write.
         bool isRedirected = isGoClient && RedirectsEarly && (traits & (RpcTraits.Reopened | RpcTraits.Resumed)) != 0;
         var context = new GrpcCallContext(call, CertificatesAreUsers)
         { Traits = traits, IsReopened = isResumed, Progress = isRedirected ? member.Progress : null };
+        // The Go client's KeepAliveOnce opens a new stream without a backoff after CallContext.NoLeaderError.
+        if (isRedirected && !isResumed && context.RequireLeader && (State & ServingState.Leaderless) != 0)
+            await Task.Delay(s_reopenDelay, time, call.Cancellation).ConfigureAwait(false);
+        ServingState state = State;
         if (Rejection(state, traits) is { } error)
             throw error.ToException();
         if ((traits & RpcTraits.Local) == 0)

@@ -187,15 +187,19 @@ public sealed class ServingTableTests
     }
 
     [Theory]
-    [InlineData(true)]
-    [InlineData(false)]
-    public async Task A_stall_ends_a_keep_alive_stream_only_with_early_redirection(bool isEarly)
+    [InlineData(true, ServingState.None, 0)]
+    [InlineData(true, ServingState.Leaderless, 1)]
+    [InlineData(false, ServingState.None, 0)]
+    [InlineData(false, ServingState.Leaderless, 0)]
+    public async Task Only_early_redirection_moves_a_keep_alive_stream_and_delays_it_without_a_leader(
+        bool isEarly, ServingState state, int delays)
     {
         using var directory = new TempDirectory();
         await using RunningMember member = Open(directory);
-        member.Serving.SimulatedState = ServingState.None;
+        member.Serving.SimulatedState = state;
         var metrics = new ServerMetrics(new Prometheus.CollectorRegistry().Factory());
-        var gate = new CallGate(metrics, member, TimeProvider.System)
+        var clock = new InstantDelays();
+        var gate = new CallGate(metrics, member, clock)
         {
             RequestTimeout = TimeSpan.FromSeconds(7), RedirectsEarly = isEarly,
         };
@@ -206,9 +210,11 @@ public sealed class ServingTableTests
         await using GrpcHost host = HostOf([method], static _ => Task.CompletedTask);
         await host.StartAsync();
         using var channel = GrpcChannel.ForAddress($"http://{host.BoundEndPoints[0]}");
+        Metadata headers = new() { { "client-api-version", "3.5" }, { "hasleader", "true" } };
 
-        await CallAsync(channel, method, [], new() { { "client-api-version", "3.5" } }, expected: "ends");
+        await CallAsync(channel, method, [], headers, expected: "ends");
 
+        Assert.Equal(delays, clock.Timers);
         Assert.Equal(isEarly ? member.Progress.Impaired : CancellationToken.None, redirected);
     }
 
@@ -290,7 +296,14 @@ public sealed class ServingTableTests
     /// <summary>A clock whose timers fire after a millisecond.</summary>
     private sealed class InstantDelays : TimeProvider
     {
-        public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period) =>
-            base.CreateTimer(callback, state, TimeSpan.FromMilliseconds(1), period);
+        private int _timers;
+
+        public int Timers => Volatile.Read(ref _timers);
+
+        public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period)
+        {
+            Interlocked.Increment(ref _timers);
+            return base.CreateTimer(callback, state, TimeSpan.FromMilliseconds(1), period);
+        }
     }
 }
