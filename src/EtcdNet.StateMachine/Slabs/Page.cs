@@ -44,7 +44,11 @@ internal readonly ref struct Page(PagePool pool, Span<byte> bytes)
     /// <summary>The size of the content, without the gaps that removed entries have left.</summary>
     public int UsedBytes => Fields.UsedBytes;
 
-    public ReadOnlySpan<byte> Prefix => _bytes.Slice(HeaderBytes, Fields.PrefixLength);
+    public ReadOnlySpan<byte> Prefix
+    {
+        [MethodImpl(MethodImplOptions.AggressiveInlining)]
+        get => _bytes.Slice(HeaderBytes, Fields.PrefixLength);
+    }
 
     private ref Header Fields => ref MemoryMarshal.AsRef<Header>(_bytes);
 
@@ -92,9 +96,11 @@ internal readonly ref struct Page(PagePool pool, Span<byte> bytes)
     public void SetChild(int slot, in Subtree child) => MemoryMarshal.Write(Value(slot), in child);
 
     /// <summary>Returns the part of a key after <see cref="Prefix"/>.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public ReadOnlySpan<byte> Suffix(int slot) => SuffixAt((ushort)Slots[slot]);
 
     /// <summary>Returns the number of an entry's long key, or <see cref="ShortKey"/>.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public int LongKeyNumber(int slot)
     {
         int at = (ushort)Slots[slot];
@@ -199,6 +205,7 @@ internal readonly ref struct Page(PagePool pool, Span<byte> bytes)
     private static int HeadOf(ReadOnlySpan<byte> suffix) =>
         suffix.Length > 1 ? (suffix[0] << 8) | suffix[1] : suffix.IsEmpty ? 0 : suffix[0] << 8;
 
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private Span<byte> AfterValue(int at) => _bytes[(at + LengthsBytes + _bytes[at])..];
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]

@@ -20,8 +20,14 @@ internal sealed partial class PageTree
     private readonly EntryList _pending;
     private readonly EntryList _moving;
 
+    /// <summary>
+    /// Whether an entry that cannot be appended to a nearly full last leaf starts a new one. This moves no entries, and
+    /// leaves the pages fuller than usual, so the next insertion into each of them causes a rewrite.
+    /// </summary>
+    public bool PacksAppends { get; set; }
+
     // Works upward from the leaf of a writable path, which is underfull or has no room for the pending entry.
-    private void Rebalance()
+    private void Rebalance(bool appendsLeaf)
     {
         int level = _leafLevel, inserted = 0;
         _leafLevel = -1;
@@ -32,7 +38,10 @@ internal sealed partial class PageTree
             else
                 level--;
             Page parent = _pool[_pages[level]];
-            RewriteChildren(level, inserted);
+            if (appendsLeaf && _pool[_pages[level + 1]].IsLeaf)
+                AppendLeaf(level);
+            else
+                RewriteChildren(level, inserted);
             for (inserted = 0; inserted < _pending.Count; inserted++, _slots[level]++)
             {
                 if (!TryInsert(parent, _slots[level], _pending, inserted))
@@ -57,6 +66,21 @@ internal sealed partial class PageTree
         root.Initialize(isLeaf: false, []);
         Invariant.Check(root.TryInsert(0, [], Page.ShortKey, BytesOf(in _root)));
         _root.Page = _pages[0];
+    }
+
+    // Writes the pending entry to a new leaf, which becomes the pending entry after the path's leaf.
+    private void AppendLeaf(int level)
+    {
+        Page parent = _pool[_pages[level]], full = _pool[_pages[level + 1]];
+        // The totals on the path already include the entry.
+        Subtree totals = parent.Child(_slots[level]);
+        totals.Count(_pending.Value(0), -1);
+        parent.SetChild(_slots[level]++, totals);
+        _moving.Clear();
+        _moving.Add(full, full.Count - 1, full.Count);
+        _moving.Add([], _pending.Key(0), _pending.LongKeyNumber(0), _pending.Value(0));
+        _pending.Clear();
+        AddSeparator(1, isLeaf: true, WritePage(1, 2, isLeaf: true, totals.LastChange));
     }
 
     // Rewrites the path's child of an inner page together with the remaining pending entries. The old children are

@@ -13,6 +13,7 @@ internal sealed partial class PageTree
     private readonly int[] _pages = new int[TreeCursor.LevelsMax];
     private readonly int[] _slots = new int[TreeCursor.LevelsMax];
     private int _leafLevel = -1;
+    private bool _isLastLeaf;
     private byte[] _evacuateFrom = [];
 
     /// <summary>Creates an empty tree.</summary>
@@ -57,7 +58,8 @@ internal sealed partial class PageTree
         if (!leaf.TryInsert(slot, key, longKey, value))
         {
             _pending.Add([], key, longKey, value);
-            Rebalance();
+            Rebalance(appendsLeaf: PacksAppends && _isLastLeaf && slot == leaf.Count
+                && leaf.UsedBytes > NeighborBytesMax);
         }
         return !found;
     }
@@ -72,7 +74,7 @@ internal sealed partial class PageTree
         Page leaf = ModifyPath(change);
         RemoveWithKey(leaf, _slots[_leafLevel]);
         if (IsUnderfull(_leafLevel))
-            Rebalance();
+            Rebalance(appendsLeaf: false);
         return true;
     }
 
@@ -114,13 +116,15 @@ internal sealed partial class PageTree
             if (_slots[_leafLevel] < page.Count && page.HasKey(_slots[_leafLevel], key))
                 return true;
             int slot = _slots[_leafLevel] = page.LowerBound(key, out found);
-            if (found || (slot > 0 && slot < page.Count))
+            if (found || (slot > 0 && (slot < page.Count || _isLastLeaf)))
                 return found;
         }
         int level = 0;
+        _isLastLeaf = true;
         for (_pages[0] = _root.Page; !(page = _pool[_pages[level]]).IsLeaf; level++)
         {
             _slots[level] = page.ChildOf(key);
+            _isLastLeaf &= _slots[level] == page.Count - 1;
             _pages[level + 1] = page.Child(_slots[level]).Page;
         }
         _slots[_leafLevel = level] = page.LowerBound(key, out found);

@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
 
 namespace EtcdNet.StateMachine.Slabs;
@@ -20,6 +21,7 @@ internal struct Subtree
     public int Prunable;
 
     /// <summary>Adds (+1) or subtracts (−1) the value of a leaf's entry.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public void Count(ReadOnlySpan<byte> value, int sign)
     {
         int flags = value.IsEmpty ? 0 : value[0];

@@ -109,6 +109,48 @@ public sealed class PageTreeTests
         Assert.InRange((double)_pool.ContentBytes / _pool.UsedBytes, 0.55, 1);
     }
 
+    [Theory]
+    [InlineData(1, 8)]
+    [InlineData(2, 100)]
+    [InlineData(3, Page.KeyBytesMax + 10)]
+    public void Packed_appends_keep_the_entries_and_totals_of_every_epoch(int seed, int keyLength)
+    {
+        var random = new Random(seed);
+        var held = new List<(Epoch Epoch, Subtree Root, KeyValuePair<string, string>[] Entries)>();
+        _tree.PacksAppends = true;
+        for (int i = 1; i <= 30_000; i++)
+        {
+            int number = random.Next(10) switch { 0 => random.Next(i), 1 or 2 => i - 1, _ => i };
+            string key = $"{number}".PadLeft(keyLength, '0'), value = new((char)random.Next(4), random.Next(120));
+            if (random.Next(8) == 0)
+                Assert.Equal(_model.Remove(key), _tree.Remove(Bytes(key)));
+            else
+                Assert.Equal(!_model.ContainsKey(key), _tree.Set(Bytes(key), Bytes(_model[key] = value)));
+            if (i % 5 == 0)
+                Publish();
+            if (i % 6000 != 0)
+                continue;
+            _published.Enter();
+            held.Add((_published, _tree.Root, [.. _model]));
+        }
+        Assert.All(held, reader => Assert.True(reader.Entries.SequenceEqual(Entries(reader.Epoch, reader.Root))));
+        Assert.All(held, reader => AssertTotals(reader.Epoch, reader.Root));
+        Assert.All(_model.Keys.OrderBy(_ => random.Next()), key => Assert.True(_tree.Remove(Bytes(key))));
+        Assert.Equal(Page.Bytes, _pool.UsedBytes);
+    }
+
+    [Fact]
+    public void Packed_appends_fill_their_leaves_until_each_gets_an_insertion()
+    {
+        _tree.PacksAppends = true;
+        for (int i = 0; i < 100_000; i++)
+            _tree.Set([(byte)(i >> 16), (byte)(i >> 8), (byte)i], new byte[40]);
+        Assert.InRange((double)_pool.ContentBytes / _pool.UsedBytes, 0.95, 1);
+        for (int i = 0; i < 100_000; i += 80)
+            _tree.Set([(byte)(i >> 16), (byte)(i >> 8), (byte)i, 1], new byte[40]);
+        Assert.InRange((double)_pool.ContentBytes / _pool.UsedBytes, 2.0 / 3, 1);
+    }
+
     private Epoch Publish()
     {
         _pool.EndEpoch(Interlocked.Exchange(ref _published, new Epoch(_pool)));

@@ -33,6 +33,8 @@ internal sealed partial class KeyIndex
             (KeyCount, _nextHistoryId) = IndexImage.ReadCounters(image);
         _keys = image is null ? new PageTree(_pool) : TreeImage.Read(image, _pool);
         _history = image is null ? new PageTree(_pool) : TreeImage.Read(image, _pool);
+        // History IDs only increase, so a key's first older version is always appended.
+        _history.PacksAppends = true;
     }
 
     /// <summary>Reads the published state. Thread-safe.</summary>

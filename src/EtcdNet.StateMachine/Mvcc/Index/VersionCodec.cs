@@ -26,18 +26,15 @@ internal static class VersionCodec
     {
         Invariant.Check(version.IsInRange);
         long age = version.IsTombstone ? 0 : version.Main - version.Create;
-        ReadOnlySpan<long> numbers =
-            [historyId, version.Main, version.Sub, version.Version, age, version.Size, version.Address];
         int header = (version.IsTombstone ? 0 : Subtree.LiveFlag) | (historyId == 0 ? 0 : Subtree.PrunableFlag);
         int at = HeaderBytes;
-        for (int i = 0; i < numbers.Length; i++)
-        {
-            int length = LengthOf(numbers[i]);
-            Invariant.Check(length < sizeof(long));
-            BinaryPrimitives.WriteInt64LittleEndian(buffer[at..], numbers[i]);
-            header |= length << (8 + (3 * i));
-            at += length;
-        }
+        header |= WriteNumber(historyId, buffer, ref at) << 8;
+        header |= WriteNumber(version.Main, buffer, ref at) << 11;
+        header |= WriteNumber(version.Sub, buffer, ref at) << 14;
+        header |= WriteNumber(version.Version, buffer, ref at) << 17;
+        header |= WriteNumber(age, buffer, ref at) << 20;
+        header |= WriteNumber(version.Size, buffer, ref at) << 23;
+        header |= WriteNumber(version.Address, buffer, ref at) << 26;
         BinaryPrimitives.WriteInt32LittleEndian(buffer, header);
         BinaryPrimitives.WriteUInt32LittleEndian(buffer[4..], version.Crc);
         BinaryPrimitives.WriteInt64LittleEndian(buffer[at..], version.Lease);
@@ -87,6 +84,17 @@ internal static class VersionCodec
         buffer[0] = (byte)length;
         BinaryPrimitives.WriteInt64BigEndian(buffer[1..], number << (64 - (8 * length)));
         return 1 + length;
+    }
+
+    // Returns the length of the number.
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    private static int WriteNumber(long number, Span<byte> buffer, ref int at)
+    {
+        int length = LengthOf(number);
+        Invariant.Check(length < sizeof(long));
+        BinaryPrimitives.WriteInt64LittleEndian(buffer.Slice(at, sizeof(long)), number);
+        at += length;
+        return length;
     }
 
     // Reads the eight bytes that end with the number. The header precedes the numbers, so these bytes always exist.
