@@ -1,5 +1,5 @@
 using System.Buffers.Binary;
-using System.Runtime.CompilerServices;
+using System.Runtime.InteropServices;
 using EtcdNet.StateMachine;
 
 namespace EtcdNet.Storage.WriteAhead;
@@ -81,8 +81,17 @@ internal static class WalFrame
 
     internal static WalRecordType Type(ReadOnlySpan<byte> frame) => (WalRecordType)BinaryPrimitives.ReadInt32LittleEndian(frame[4..]);
 
-    [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    internal static bool HasKnownType(ReadOnlySpan<byte> frame) =>
+    /// <summary>Skips the aligned offsets whose type field is unknown. It may stop early, but never late.</summary>
+    internal static int NextCandidate(ReadOnlySpan<byte> bytes, int from)
+    {
+        if (!BitConverter.IsLittleEndian)
+            return from;
+        int word = MemoryMarshal.Cast<byte, uint>(bytes[from..])
+            .IndexOfAnyInRange((uint)WalRecordType.Metadata, (uint)WalRecordType.Close);
+        return word < 0 ? bytes.Length : from + ((word * sizeof(uint)) & ~7);
+    }
+
+    private static bool HasKnownType(ReadOnlySpan<byte> frame) =>
         (uint)(Type(frame) - WalRecordType.Metadata) <= WalRecordType.Close - WalRecordType.Metadata;
 
     internal static uint SyncedBefore(ReadOnlySpan<byte> frame) => BinaryPrimitives.ReadUInt32LittleEndian(frame[8..]);

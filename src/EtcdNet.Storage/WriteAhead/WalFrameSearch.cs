@@ -34,12 +34,12 @@ internal sealed class WalFrameSearch(IDiskFile file, uint seed)
         for (long start = from; start < to; start += ChunkBytes)
         {
             ReadOnlySpan<byte> bytes = _scanned.AsSpan(0, file.Read(start, _scanned));
-            for (int i = 0; i + WalFrame.HeaderBytes < bytes.Length; i += PartChecksums.Step)
+            for (int i = 0; i + WalFrame.HeaderBytes < bytes.Length;
+                 i = WalFrame.NextCandidate(bytes, i + PartChecksums.Step))
             {
                 ReadOnlySpan<byte> frame = bytes[i..];
                 long at = start + i;
-                // The first test rejects almost every offset.
-                if (!WalFrame.HasKnownType(frame) || !WalFrame.TryReadSize(frame, _length - at, out int size)
+                if (!WalFrame.TryReadSize(frame, _length - at, out int size)
                     || WalFrame.SyncedBefore(frame) < WalSegmentHeader.Bytes || WalFrame.SyncedBefore(frame) > at)
                     continue;
                 if ((budget -= Math.Min(size, 2 * ChunkBytes)) < 0)
