@@ -35,13 +35,14 @@ public sealed partial class GrpcCall : IServiceProvidersFeature, IServiceProvide
     private volatile bool _hasLeft;
 
     internal GrpcCall(
-        HostState host, GrpcMethod method, HttpContext http, GrpcConnection? connection, TimeSpan? timeout)
+        HostState host, GrpcMethod method, HttpContext http, IHeaderDictionary headers, GrpcConnection? connection,
+        TimeSpan? timeout)
     {
         (_host, Method, _http, Connection, _timeout) = (host, method, http, connection, timeout);
-        _headers = http.Request.Headers;
+        _headers = headers;
         // Fetch the feature now: any thread may ask for its token later, and HttpContext's feature cache is not
         // thread-safe.
-        _lifetime = http.Features.GetRequiredFeature<IHttpRequestLifetimeFeature>();
+        _lifetime = (IHttpRequestLifetimeFeature)http.Features[typeof(IHttpRequestLifetimeFeature)]!;
         _queues = host.Options.Transport.CurrentQueues;
         if (IsStream)
             Ended();

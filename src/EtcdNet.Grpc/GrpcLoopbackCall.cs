@@ -6,6 +6,7 @@ using EtcdNet.Memory;
 using Google.Protobuf;
 using Grpc.Core;
 using Microsoft.AspNetCore.Http;
+using Microsoft.AspNetCore.Http.Features;
 
 namespace EtcdNet.Grpc;
 
@@ -38,7 +39,7 @@ public sealed class GrpcLoopbackCall : IAsyncDisposable
             Write(request);
             CompleteRequests();
         }
-        End = RunAsync(calls, http, method.Path, connection);
+        End = RunAsync(calls, http, connection);
     }
 
     /// <summary>The status; completes when the call has ended. Never faults.</summary>
@@ -124,9 +125,10 @@ public sealed class GrpcLoopbackCall : IAsyncDisposable
     private void Write(IMessage request) => MessagePrefix.WriteWith(_requests.Writer, request);
 
     private async Task<(GrpcStatusCode Code, string Message)> RunAsync(
-        Calls calls, HttpContext http, string path, ConnectionState? connection)
+        Calls calls, HttpContext http, ConnectionState? connection)
     {
-        await calls.RunAsync(http, path, connection).ConfigureAwait(false);
+        await calls.RunAsync(http, http.Features.GetRequiredFeature<IHttpRequestFeature>(), connection)
+            .ConfigureAwait(false);
         _responses.Writer.Complete();
         _requests.Reader.Complete();
         return StatusFields.Read(http.Response.Headers);

@@ -8,25 +8,25 @@ namespace EtcdNet.Grpc.Hosting;
 /// <summary>Dispatches network and in-process calls to the endpoints of Grpc.AspNetCore.</summary>
 internal sealed class Calls(HostState host, MethodTable methods)
 {
-    /// <summary>Runs a call to completion. The path is the one that the client sent. The task never faults.</summary>
-    public Task RunAsync(HttpContext http, string path, GrpcConnection? connection)
+    /// <summary>Runs a call to completion. The task never faults.</summary>
+    public Task RunAsync(HttpContext http, IHttpRequestFeature request, GrpcConnection? connection)
     {
-        if (Refusal(http, out TimeSpan? timeout) is { } refusal)
+        if (Refusal(http, request, out TimeSpan? timeout) is { } refusal)
             return Refuse(http, refusal);
-        if (!methods.TryFind(path, out GrpcMethod? method, out RequestDelegate? endpoint))
-            return Refuse(http, methods.UnimplementedStatus(path));
+        if (!methods.TryFind(request.RawTarget, out GrpcMethod? method, out RequestDelegate? endpoint))
+            return Refuse(http, methods.UnimplementedStatus(request.RawTarget));
         // During shutdown, reject only long-lived calls. Unary calls that the client sent before it saw the GOAWAY are
         // served, because clients do not retry a write or a login that was rejected.
         if (method.IsLongLived && host.IsStopping)
             return Refuse(http, new Status(StatusCode.Unavailable, host.Options.ShutdownMessage));
-        var call = new GrpcCall(host, method, http, connection, timeout);
+        var call = new GrpcCall(host, method, http, request.Headers, connection, timeout);
         host.Observer?.CallStarted(call);
         return RunAsync(call, endpoint, http);
     }
 
     private static async Task RunAsync(GrpcCall call, RequestDelegate endpoint, HttpContext http)
     {
-        http.Features.Set<IServiceProvidersFeature>(call);
+        http.Features[typeof(IServiceProvidersFeature)] = call;
         try
         {
             if (!call.TryAdmit())
@@ -55,18 +55,18 @@ internal sealed class Calls(HostState host, MethodTable methods)
     /// <summary>
     /// Returns the status for a request that grpc-go rejects but Grpc.AspNetCore would accept, or null.
     /// </summary>
-    private static Status? Refusal(HttpContext http, out TimeSpan? timeout)
+    private static Status? Refusal(HttpContext http, IHttpRequestFeature request, out TimeSpan? timeout)
     {
         timeout = null;
-        IHeaderDictionary headers = http.Request.Headers;
-        if (!HttpMethods.IsPost(http.Request.Method))
+        IHeaderDictionary headers = request.Headers;
+        if (!HttpMethods.IsPost(request.Method))
         {
             http.Response.StatusCode = StatusCodes.Status405MethodNotAllowed;
-            string method = ClientText.Shorten(http.Request.Method);
+            string method = ClientText.Shorten(request.Method);
             return new Status(
                 StatusCode.Internal, $"Received a HEADERS frame with :method \"{method}\" which should be POST");
         }
-        if (headers.GrpcTimeout.Count > 0 && TakeTimeout(http, out timeout) is { } refusal)
+        if (headers.GrpcTimeout.Count > 0 && TakeTimeout(http, headers, out timeout) is { } refusal)
             return refusal;
         StringValues encoding = headers.GrpcEncoding;
         return encoding.Count > 0 ? RefuseEncoding(http, encoding.ToString()) : null;
@@ -77,9 +77,9 @@ internal sealed class Calls(HostState host, MethodTable methods)
     /// handler still uses buffers that may then belong to another call. <see cref="GrpcCall"/> instead cancels the
     /// handler first and then ends the call.
     /// </summary>
-    private static Status? TakeTimeout(HttpContext http, out TimeSpan? timeout)
+    private static Status? TakeTimeout(HttpContext http, IHeaderDictionary headers, out TimeSpan? timeout)
     {
-        string text = http.Request.Headers.GrpcTimeout.ToString();
+        string text = headers.GrpcTimeout.ToString();
         timeout = null;
         if (!GrpcTimeout.TryParse(text, out TimeSpan given))
         {
@@ -89,7 +89,7 @@ internal sealed class Calls(HostState host, MethodTable methods)
         if (given == TimeSpan.Zero)
             return new Status(StatusCode.DeadlineExceeded, GrpcErrorMessages.DeadlineExceeded);
         timeout = given;
-        http.Request.Headers.Remove("grpc-timeout");
+        headers.Remove("grpc-timeout");
         return null;
     }
 

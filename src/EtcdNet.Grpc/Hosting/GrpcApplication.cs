@@ -78,7 +78,8 @@ internal sealed class GrpcApplication(
     private Task RouteAsync(Request context)
     {
         (HttpContext http, ConnectionState? connection) = (context.Http, context.Connection);
-        IHttpRequestFeature request = http.Features.GetRequiredFeature<IHttpRequestFeature>();
+        // In the native build, the indexer is much cheaper than the generic virtual method Get.
+        var request = (IHttpRequestFeature)http.Features[typeof(IHttpRequestFeature)]!;
         if (connection is { UserAgent: null })
             connection.SetUserAgent(ClientText.Shorten(request.Headers.UserAgent.ToString()));
         bool isHttp2 = HttpProtocol.IsHttp2(request.Protocol);
@@ -98,7 +99,7 @@ internal sealed class GrpcApplication(
         {
             string contentType = request.Headers.ContentType.ToString();
             if (IsGrpc(contentType))
-                return calls.RunAsync(http, request.RawTarget, connection);
+                return calls.RunAsync(http, request, connection);
             if (connection is { IsCleartext: true } or { ServesHttp: false })
             {
                 RejectContentType(http.Response, contentType);

@@ -8,7 +8,7 @@ public sealed class FrequentField
     /// <summary>The maximum length of a name or value. HPACK encodes lengths up to this in one byte.</summary>
     private const int LengthMax = 126;
 
-    /// <param name="name">A lowercase name of at most 126 characters.</param>
+    /// <param name="name">A name of at most 126 characters. The application's own spelling matches fastest.</param>
     /// <param name="value">A value of at most 126 characters.</param>
     public FrequentField(string name, string value)
     {
@@ -18,7 +18,7 @@ public sealed class FrequentField
         (Name, Value) = (name, value);
         Literal =
         [
-            (byte)name.Length, .. Encoding.Latin1.GetBytes(name),
+            (byte)name.Length, .. Encoding.Latin1.GetBytes(name.ToLowerInvariant()),
             (byte)value.Length, .. Encoding.Latin1.GetBytes(value),
         ];
     }

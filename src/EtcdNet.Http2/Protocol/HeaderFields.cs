@@ -24,7 +24,7 @@ internal sealed class HeaderFields : IHeaderDictionary
 
     private List<KeyValuePair<string, string>>? _deferred;
     private KeyValuePair<string, StringValues>[] _fields = []; // most responses have none
-    private ulong _lengths; // one bit per name length, to rule out absent names quickly
+    private ulong _nameBits; // rules out absent names quickly
 
     public int Count { get; private set; }
 
@@ -115,7 +115,7 @@ internal sealed class HeaderFields : IHeaderDictionary
     {
         BeginChange();
         Array.Clear(_fields, 0, Count);
-        (Count, _lengths) = (0, 0);
+        (Count, _nameBits) = (0, 0);
     }
 
     /// <summary>Removes all fields and the read-only flag, for reuse by the next request.</summary>
@@ -123,7 +123,7 @@ internal sealed class HeaderFields : IHeaderDictionary
     {
         IsReadOnly = false;
         _deferred = null;
-        if (_lengths != 0)
+        if (_nameBits != 0)
             Clear();
     }
 
@@ -144,14 +144,17 @@ internal sealed class HeaderFields : IHeaderDictionary
 
     IEnumerator IEnumerable.GetEnumerator() => GetEnumerator();
 
+    // The length alone would not tell content-type from grpc-timeout. Field names are ASCII, so the mask ignores case.
+    private static ulong BitOf(string name) => 1UL << (name.Length == 0 ? 0 : name.Length + (name[^1] & 0x1f));
+
     private int Find(string name)
     {
-        if ((_lengths & (1UL << name.Length)) == 0)
+        if ((_nameBits & BitOf(name)) == 0)
             return -1;
         for (int at = 0; at < Count; at++)
         {
             string key = _fields[at].Key;
-            if (key.Length == name.Length && (key == name || key.Equals(name, StringComparison.OrdinalIgnoreCase)))
+            if (key.Length == name.Length && key.Equals(name, StringComparison.OrdinalIgnoreCase))
                 return at;
         }
         return -1;
@@ -178,7 +181,7 @@ internal sealed class HeaderFields : IHeaderDictionary
     {
         if (Count == _fields.Length)
             Array.Resize(ref _fields, Math.Max(8, Count * 2));
-        _lengths |= 1UL << name.Length;
+        _nameBits |= BitOf(name);
         _fields[Count++] = new(name, value);
     }
 

@@ -21,7 +21,7 @@ internal abstract class StreamFeatures(Http2Stream stream, Http2Connection conne
         get
         {
             int at = Find(key);
-            return at >= 0 ? _added[at].Feature : OfStream(key) ?? connection.Features[key];
+            return at >= 0 ? _added[at].Feature : DefaultOf(key);
         }
         set
         {
@@ -53,7 +53,7 @@ internal abstract class StreamFeatures(Http2Stream stream, Http2Connection conne
     /// <summary>Removes the features that the application added.</summary>
     public void Reset()
     {
-        Array.Clear(_added, 0, _addedCount);
+        _added.AsSpan(0, _addedCount).Clear();
         _addedCount = 0;
         Revision++;
     }
@@ -77,7 +77,7 @@ internal abstract class StreamFeatures(Http2Stream stream, Http2Connection conne
         _added[at] = (key, value);
     }
 
-    private object? OfStream(Type key)
+    private object? DefaultOf(Type key)
     {
         if (key == typeof(IHttpRequestFeature) || key == typeof(IRequestBodyPipeFeature) || key == typeof(IHttpRequestBodyDetectionFeature))
             return stream.Request;
@@ -85,6 +85,9 @@ internal abstract class StreamFeatures(Http2Stream stream, Http2Connection conne
             return stream.Response;
         if (key == typeof(IHttpRequestLifetimeFeature) || key == typeof(IHttpResetFeature))
             return stream;
-        return key == typeof(IHttpConnectionFeature) ? connection.Ends : null;
+        // Every gRPC call asks for this feature, which a connection never has.
+        if (key == typeof(IHttpActivityFeature))
+            return null;
+        return key == typeof(IHttpConnectionFeature) ? connection.Ends : connection.Features[key];
     }
 }

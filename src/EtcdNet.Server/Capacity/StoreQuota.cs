@@ -24,7 +24,7 @@ internal sealed class StoreQuota(StateMachine.StateMachine machine, long configu
     /// <summary>The used fraction of the quota after a write of this size, or 0 for an unlimited quota.</summary>
     public double UsedFraction(long cost)
     {
-        long used = machine.Backend.SizeInUseInBytes - (machine.Store.Footprint.Revisions * AlignmentBytes);
+        long used = machine.Backend.SizeInUseInBytes - (machine.Store.RecordCount * AlignmentBytes);
         return Bytes < 0 ? 0 : (double)(used + cost) / Bytes;
     }
 

@@ -39,7 +39,7 @@ internal sealed class ConsensusState(ulong memberId, ulong clusterId) : IConsens
 
     public bool IsLeader => Leader == memberId;
 
-    public bool IsLearner => _configuration.Learners.Contains(memberId);
+    public bool IsLearner => _configuration.Learners is { Count: > 0 } learners && learners.Contains(memberId);
 
     /// <summary>Whether this member has been a voter since it was opened.</summary>
     public bool WasVoter { get; private set; }

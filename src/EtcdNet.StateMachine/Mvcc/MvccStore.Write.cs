@@ -41,7 +41,7 @@ public sealed partial class MvccStore
     internal bool IsPruning { get; set; }
 
     /// <summary>The number of records that are live as of the last finished compaction.</summary>
-    internal long RecordCount { get; set; }
+    public long RecordCount { get; internal set; }
 
     /// <summary>The sum of the live records' checksums.</summary>
     internal ulong RecordCrcSum { get; set; }

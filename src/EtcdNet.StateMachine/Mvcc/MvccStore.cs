@@ -56,9 +56,16 @@ public sealed partial class MvccStore : IHistory
     /// <summary>
     /// The counts that determine the store's memory use. Thread-safe, but the counts are not read atomically.
     /// </summary>
-    public StoreFootprint Footprint => new(
-        Index.KeyCount, LiveKeys, RecordCount, Leases.Totals.Leases, Index.UsedBytes + Leases.Totals.KeyBytes,
-        Math.Max(Index.CopyBytes + Leases.Totals.CopyBytes, Leases.Totals.ListBytes));
+    public StoreFootprint Footprint
+    {
+        get
+        {
+            (int leases, long keyBytes, long copyBytes, long listBytes) = Leases.Totals;
+            return new StoreFootprint(
+                Index.KeyCount, LiveKeys, RecordCount, leases, Index.UsedBytes + keyBytes,
+                Math.Max(Index.CopyBytes + copyBytes, listBytes));
+        }
+    }
 
     /// <summary>The number of puts since startup.</summary>
     public long PutTotal { get; internal set; }

@@ -7,6 +7,7 @@ using EtcdNet.Http2.Sockets;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Hosting.Server;
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Net.Http.Headers;
 
 namespace EtcdNet.Grpc.Transport.Epoll;
 
@@ -48,8 +49,8 @@ internal sealed class EpollTransport() : GrpcTransport("epoll")
                 Draining = _draining.Token,
                 Closing = host.Closing,
                 OnError = host.RequestFailed,
-                FrequentHeader = new FrequentField("content-type", GrpcHost.ContentType),
-                FrequentTrailer = new FrequentField("grpc-status", "0"),
+                FrequentHeader = new FrequentField(HeaderNames.ContentType, GrpcHost.ContentType),
+                FrequentTrailer = new FrequentField(HeaderNames.GrpcStatus, "0"),
                 // The payload of the ping that grpc-go sends after nearly every response to size its flow-control
                 // windows.
                 BandwidthProbe = new byte[] { 2, 4, 16, 16, 9, 14, 7, 7 },

@@ -39,7 +39,7 @@ internal sealed class ProposalBatch(RaftLoop loop, PendingProposals pending) : I
             _bytes += proposal.Data.Length;
             // Connections may use different schedulers (the post callbacks). Schedule the batch once on each, so that
             // slow work on one scheduler does not delay the proposals from another.
-            isFirst = !_asked.Contains(post);
+            isFirst = _asked.Count == 0 || !(ReferenceEquals(_asked[^1], post) || _asked.Contains(post));
             if (isFirst)
                 _asked.Add(post);
             isFull = _waiting.Count == CountMax || _bytes >= BytesMax;
