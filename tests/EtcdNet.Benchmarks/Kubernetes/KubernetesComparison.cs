@@ -97,6 +97,7 @@ internal static class KubernetesComparison
     private static async Task ReportCourseAsync(Task run, Fleet fleet, Latencies writes, int seconds)
     {
         double device = await DeviceBytesAsync(fleet.Members[0].DataDirectory);
+        double steal = StealSeconds();
         int period = seconds > 300 ? 60 : 10;
         using var timer = new PeriodicTimer(TimeSpan.FromSeconds(period));
         for (int end = period; end <= seconds && !run.IsFaulted; end += period)
@@ -105,10 +106,12 @@ internal static class KubernetesComparison
             double resident = fleet.Members.Sum(static member => ProcessMeter.ResidentMebibytes(member.Id));
             CommandResult disk = await Command.RunAsync("du", ["-s", "-B1MB", fleet.Members[0].DataDirectory]);
             (double before, device) = (device, await DeviceBytesAsync(fleet.Members[0].DataDirectory));
+            (double stealBefore, steal) = (steal, StealSeconds());
             Console.WriteLine($"{end,5} s: writes {Quantiles(writes, (end - period)..end)} ms, RSS "
                 + $"{resident * MegabytesPerMebibyte:0} MB (anonymous {AnonymousMegabytes(fleet):0}), "
                 + $"disk of one member {disk.Output.Split('\t')[0]} MB, "
-                + $"device {(device - before) / period / 1e6:0} MB/s");
+                + $"device {(device - before) / period / 1e6:0} MB/s, "
+                + $"steal {(steal - stealBefore) / period:0.00} cores");
         }
         await run;
     }
@@ -128,6 +131,13 @@ internal static class KubernetesComparison
             return double.NaN;
         string[] fields = (await File.ReadAllTextAsync(file)).Split(' ', StringSplitOptions.RemoveEmptyEntries);
         return 512.0 * long.Parse(fields[6], CultureInfo.InvariantCulture);
+    }
+
+    // The time for which the processors of a virtual machine have waited for its host. The field's unit is 10 ms.
+    private static double StealSeconds()
+    {
+        string[] fields = File.ReadLines("/proc/stat").First().Split(' ', StringSplitOptions.RemoveEmptyEntries);
+        return long.Parse(fields[8], CultureInfo.InvariantCulture) / 100.0;
     }
 
     private static Task OnOwnThread(Action work) =>
