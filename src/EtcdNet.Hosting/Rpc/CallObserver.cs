@@ -105,7 +105,7 @@ internal sealed class CallObserver : IGrpcObserver
             ConnectedClient.Of(call.Connection)?.Count(1);
             return;
         }
-        _slow.Note(call, code, message, elapsed);
+        bool isSampled = _slow.Note(call, code, message, elapsed);
         if (call.Method.Kind != MethodType.Unary)
             return;
         if (series.IsInspection)
@@ -114,7 +114,8 @@ internal sealed class CallObserver : IGrpcObserver
             return;
         }
         _clients.CountTimed(call.Connection, elapsed);
-        if (_slow.IsSlow(call, elapsed))
+        // During a backlog every call is slow, and formatting all of them would prolong it.
+        if (isSampled)
             _clients.AddSlow(call.Method.Path, call.Peer, (call.State as GrpcCallContext)?.Request, code, elapsed);
     }
 

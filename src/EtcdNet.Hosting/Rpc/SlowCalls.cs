@@ -29,18 +29,20 @@ internal sealed class SlowCalls(TimeSpan read, TimeSpan unary, Counter slowReads
     private readonly LogSampler _reads = new(TimeProvider.System), _others = new(TimeProvider.System);
 
     /// <summary>Logs a completed call if it was slow. A fast call costs only a few comparisons.</summary>
-    public void Note(GrpcCall call, GrpcStatusCode code, string message, TimeSpan took)
+    /// <returns>Whether the call was slow and sampled. At debug level, every slow call is sampled.</returns>
+    public bool Note(GrpcCall call, GrpcStatusCode code, string message, TimeSpan took)
     {
         bool every = _log.IsEnabled(LogEventLevel.Debug);
         if ((took < read && took < unary && !every) || call.Method.Kind != MethodType.Unary)
-            return;
+            return false;
         var context = call.State as GrpcCallContext;
         string? readKind = took >= read ? ReadKind(context?.Request) : null;
         if (readKind is not null)
             slowReads.Inc();
+        bool isSlow = IsSlow(call, took);
         // Reads are sampled apart, because the one that caused a stall would otherwise be lost among the writes.
-        if (!every && IsSlow(call, took) && !(readKind is null ? _others : _reads).ShouldLog())
-            return;
+        if (!every && isSlow && !(readKind is null ? _others : _reads).ShouldLog())
+            return false;
         if (took >= read && context?.Request is { } request)
         {
             if (readKind is not null)
@@ -49,10 +51,11 @@ internal sealed class SlowCalls(TimeSpan read, TimeSpan unary, Counter slowReads
         }
         if (took >= unary || every)
             NoteAny(call, took, context);
+        return isSlow;
     }
 
     /// <summary>Whether a unary call has reached a threshold that applies to its type of request.</summary>
-    public bool IsSlow(GrpcCall call, TimeSpan took) =>
+    private bool IsSlow(GrpcCall call, TimeSpan took) =>
         took >= unary || (took >= read && call.State is GrpcCallContext
         {
             Request: RangeRequest or PutRequest or DeleteRangeRequest or TxnRequest,

@@ -61,6 +61,25 @@ public sealed class ConnectedClientsTests
             left.SlowRequests, static slow => slow.Method.Contains("Inspection", StringComparison.Ordinal));
     }
 
+    [Fact]
+    public async Task A_burst_of_slow_requests_is_listed_with_the_same_sample_as_in_the_log()
+    {
+        await using var server = await ServerProcess.StartAsync(
+            ServerTarget.EtcdNet, null, "--warning-unary-request-duration=1us", "--bcrypt-cost=4");
+        using var client = new GrpcTestClient(server.ClientUrl);
+        string token = await EnableAuthAsync(client);
+        var results = await Task.WhenAll(Enumerable.Range(1000, 1000).Select(number => client.CallRawAsync<PutResponse>(
+            "/etcdserverpb.KV/Put", GrpcFrames.Encode(new PutRequest { Key = ByteString.CopyFromUtf8($"k{number}") }),
+            Headers(token, "writer"))));
+        Assert.All(results, static result => Assert.NotNull(result.Answer));
+
+        ClientsResponse seen = await UntilAsync(client, token, static response => response.SlowRequests.Count == 100);
+        string[] keys = [.. seen.SlowRequests.Where(static slow => slow.Method == "/etcdserverpb.KV/Put")
+            .Select(static slow => slow.Request.Split('"')[1])];
+        Assert.NotEmpty(keys);
+        await Deadline.UntilAsync(() => Task.FromResult(keys.All(server.Log.Contains)), TimeSpan.FromSeconds(30));
+    }
+
     private static Dictionary<string, string> Headers(string token, string userAgent) =>
         new() { ["token"] = token, ["user-agent"] = userAgent };
 
