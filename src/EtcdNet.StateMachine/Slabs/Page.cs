@@ -15,6 +15,7 @@ namespace EtcdNet.StateMachine.Slabs;
 internal readonly ref struct Page(PagePool pool, Span<byte> bytes)
 {
     public const int Bytes = 4096;
+    public const int HeaderBytes = 16;
 
     /// <summary>
     /// The longest key that is stored in a page. A longer one is a separate array in the pool, which takes less memory
@@ -28,7 +29,6 @@ internal readonly ref struct Page(PagePool pool, Span<byte> bytes)
     /// <summary>The size of an entry and its slot, apart from the suffix and the value.</summary>
     public const int EntryOverheadBytes = sizeof(uint) + LengthsBytes;
 
-    private const int HeaderBytes = 16;
     private const int LengthsBytes = 2;
     private const byte LongKeyMark = 255;
 

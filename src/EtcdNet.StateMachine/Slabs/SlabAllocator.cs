@@ -9,7 +9,7 @@ namespace EtcdNet.StateMachine.Slabs;
 /// </summary>
 internal sealed class SlabAllocator
 {
-    /// <summary>The content of a freed page. It reads as a page of a future epoch, which readers reject.</summary>
+    /// <summary>Marks a freed page. Its header then names a future epoch, which readers reject.</summary>
     public const byte Poison = 0x7F;
 
     private const int SlabBits = 6;
@@ -20,6 +20,10 @@ internal sealed class SlabAllocator
 
     // The free pages to keep in addition to an eighth of the used ones, so that a steady load allocates no slabs.
     private const int SparePages = 512;
+
+    // Overwriting whole pages takes 2% of a put's CPU time. Tests do it to also find spans that outlive their epoch.
+    private readonly int _poisonedBytes =
+        AppContext.TryGetSwitch("EtcdNet.PoisonWholePages", out bool isOn) && isOn ? Page.Bytes : Page.HeaderBytes;
 
     private volatile byte[][] _slabs = [new byte[FirstSlabPages * Page.Bytes]];
     private ulong[] _freeMasks = [(1UL << FirstSlabPages) - 1];
@@ -55,7 +59,7 @@ internal sealed class SlabAllocator
     {
         (int slab, ulong bit) = (page >> SlabBits, 1UL << (page & (SlabPages - 1)));
         Invariant.Check((_freeMasks[slab] & bit) == 0);
-        this[page].Fill(Poison);
+        this[page][.._poisonedBytes].Fill(Poison);
         _freeMasks[slab] |= bit;
         _fullSlabs = Math.Min(_fullSlabs, slab);
         _usedPages--;

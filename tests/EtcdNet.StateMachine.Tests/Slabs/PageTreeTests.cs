@@ -81,6 +81,16 @@ public sealed class PageTreeTests
     }
 
     [Fact]
+    public void A_poisoned_header_suffices_to_reject_a_page()
+    {
+        _tree.Set("a"u8, "1"u8);
+        (Epoch epoch, Subtree root) = (Publish(), _tree.Root);
+        _pool.Slabs[root.Page][..Page.HeaderBytes].Fill(SlabAllocator.Poison);
+        Assert.Throws<InvariantException>(() => Entries(epoch, root));
+        Assert.Throws<ArgumentOutOfRangeException>(() => _pool[root.Page].Value(0).Length);
+    }
+
+    [Fact]
     public void A_stalled_reader_retains_only_the_pages_of_its_own_epoch()
     {
         long bytes = _pool.Slabs.Bytes;
