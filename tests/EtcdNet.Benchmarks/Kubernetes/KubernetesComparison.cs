@@ -71,7 +71,7 @@ internal static class KubernetesComparison
         Task run = OnOwnThread(load.Run);
         Task<string>[] pauses =
             options.SamplesPauses ? [.. fleet.Members.Select(member => GcPauseMeter.DescribeAsync(member, run))] : [];
-        await ReportCourseAsync(run, fleet, load.Writes, options.Seconds);
+        await ReportCourseAsync(run, fleet, load, options.Seconds);
         double seconds = clock.Elapsed.TotalSeconds;
         (cpu, own) = (fleet.CpuSeconds() - cpu, Environment.CpuUsage.TotalTime - own);
         foreach (Task<string> pause in pauses)
@@ -94,20 +94,24 @@ internal static class KubernetesComparison
             + $"{load.Pages.Quantile(0.99, ..):N0} | {device / load.Bytes / options.Members:0.0}";
     }
 
-    private static async Task ReportCourseAsync(Task run, Fleet fleet, Latencies writes, int seconds)
+    // The latencies of a period omit the writes that are still waiting, so only its rate shows a long backlog.
+    private static async Task ReportCourseAsync(Task run, Fleet fleet, Workload load, int seconds)
     {
         double device = await DeviceBytesAsync(fleet.Members[0].DataDirectory);
         double steal = StealSeconds();
+        long updates = 0;
         int period = seconds > 300 ? 60 : 10;
         using var timer = new PeriodicTimer(TimeSpan.FromSeconds(period));
         for (int end = period; end <= seconds && !run.IsFaulted; end += period)
         {
             await timer.WaitForNextTickAsync();
+            (long updatesBefore, updates) = (updates, load.Updates);
             double resident = fleet.Members.Sum(static member => ProcessMeter.ResidentMebibytes(member.Id));
             CommandResult disk = await Command.RunAsync("du", ["-s", "-B1MB", fleet.Members[0].DataDirectory]);
             (double before, device) = (device, await DeviceBytesAsync(fleet.Members[0].DataDirectory));
             (double stealBefore, steal) = (steal, StealSeconds());
-            Console.WriteLine($"{end,5} s: writes {Quantiles(writes, (end - period)..end)} ms, RSS "
+            Console.WriteLine($"{end,5} s: {(updates - updatesBefore) / period:N0} updates/s, "
+                + $"writes {Quantiles(load.Writes, (end - period)..end)} ms, RSS "
                 + $"{resident * MegabytesPerMebibyte:0} MB (anonymous {AnonymousMegabytes(fleet):0}), "
                 + $"disk of one member {disk.Output.Split('\t')[0]} MB, "
                 + $"device {(device - before) / period / 1e6:0} MB/s, "
