@@ -68,10 +68,13 @@ internal static class RegressionCheck
             first.Runs.Add(runs[0]);
             second.Runs.Add(runs[1]);
             verdict = judged.Max(figure => RatioOf(figure).Verdict);
+            // A row can take an hour, and an interrupted run would otherwise leave no figures.
+            Console.Error.WriteLine($"{row.Word}, pair {now.Runs.Count}: " + string.Join("; ", judged.Select(figure =>
+                $"{figure.Name} {Format(Result.Median(old.Runs[^1], figure))} → "
+                + Format(Result.Median(now.Runs[^1], figure)))));
         }
         while (verdict == Verdict.Inconclusive && now.Runs.Count < PairedRatio.PairsMax);
 
-        Console.Error.WriteLine();
         foreach (Figure figure in judged.Append(Figure.Anonymous))
         {
             PairedRatio ratio = RatioOf(figure);
