@@ -1,3 +1,5 @@
+using System.Runtime.CompilerServices;
+
 namespace EtcdNet.StateMachine.Slabs;
 
 /// <summary>Holds copies of entries, in key order, while they move between pages.</summary>
@@ -13,13 +15,16 @@ internal sealed class EntryList(PagePool pool)
 
     public int LongKeyNumber(int index) => _entries[index].LongKeyNumber;
 
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public ReadOnlySpan<byte> Value(int index) => _bytes.AsSpan(_entries[index].Start, _entries[index].ValueLength);
 
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public ReadOnlySpan<byte> Key(int index) => LongKeyNumber(index) == Page.ShortKey
         ? _bytes.AsSpan((_entries[index].Start + _entries[index].ValueLength).._entries[index + 1].Start)
         : pool.LongKey(LongKeyNumber(index));
 
     /// <summary>Appends an entry whose key is given in two parts.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public void Add(ReadOnlySpan<byte> prefix, ReadOnlySpan<byte> suffix, int longKeyNumber, ReadOnlySpan<byte> value)
     {
         if (Count + 1 == _entries.Length)
@@ -42,8 +47,9 @@ internal sealed class EntryList(PagePool pool)
     /// <summary>Appends the entries in the slots [from, to) of a page.</summary>
     public void Add(Page page, int from, int to)
     {
+        ReadOnlySpan<byte> prefix = page.Prefix;
         for (int slot = from; slot < to; slot++)
-            Add(page.Prefix, page.Suffix(slot), page.LongKeyNumber(slot), page.Value(slot));
+            Add(prefix, page.Suffix(slot), page.LongKeyNumber(slot), page.Value(slot));
     }
 
     /// <summary>Returns the prefix of a page with the entries [from, to).</summary>

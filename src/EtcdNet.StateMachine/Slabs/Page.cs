@@ -76,6 +76,28 @@ internal readonly ref struct Page(PagePool pool, Span<byte> bytes)
         pool.ContentBytes += UsedBytes;
     }
 
+    /// <summary>Initializes a new page with the entries [from, to) of a list, which must fit.</summary>
+    public void Initialize(bool isLeaf, EntryList entries, int from, int to)
+    {
+        Initialize(isLeaf, entries.PrefixOf(from, to));
+        ref Header fields = ref Fields;
+        fields.Count = (ushort)(to - from);
+        Span<uint> slots = Slots;
+        int at = Bytes;
+        for (int i = from; i < to; i++)
+        {
+            ReadOnlySpan<byte> suffix = entries.Key(i)[fields.PrefixLength..], value = entries.Value(i);
+            int longKeyNumber = entries.LongKeyNumber(i);
+            at -= EntryBytes(suffix, longKeyNumber, value);
+            slots[i - from] = WriteEntry(at, suffix, longKeyNumber, value);
+        }
+        int size = Bytes - at + (slots.Length * sizeof(uint));
+        fields.EntriesStart = (ushort)at;
+        fields.UsedBytes += (ushort)size;
+        pool.ContentBytes += size;
+        Invariant.Check(fields.UsedBytes <= Bytes);
+    }
+
     /// <summary>Initializes a new page as a copy.</summary>
     public void CopyFrom(ReadOnlySpan<byte> original)
     {
@@ -165,24 +187,18 @@ internal readonly ref struct Page(PagePool pool, Span<byte> bytes)
             return false;
         ref Header fields = ref Fields;
         ReadOnlySpan<byte> suffix = key[fields.PrefixLength..];
-        int size = LengthsBytes + value.Length + (longKeyNumber == ShortKey ? suffix.Length : sizeof(int));
+        int size = EntryBytes(suffix, longKeyNumber, value);
         int at = fields.EntriesStart - size;
         if (at < EmptyBytes(fields.PrefixLength) + ((fields.Count + 1) * sizeof(uint)))
             return false;
-        _bytes[at] = checked((byte)value.Length);
-        _bytes[at + 1] = longKeyNumber == ShortKey ? checked((byte)suffix.Length) : LongKeyMark;
-        value.CopyTo(_bytes[(at + LengthsBytes)..]);
-        if (longKeyNumber == ShortKey)
-            suffix.CopyTo(AfterValue(at));
-        else
-            MemoryMarshal.Write(AfterValue(at), in longKeyNumber);
+        uint written = WriteEntry(at, suffix, longKeyNumber, value);
         fields.EntriesStart = (ushort)at;
         fields.UsedBytes += (ushort)(size + sizeof(uint));
         pool.ContentBytes += size + sizeof(uint);
         fields.Count++;
         Span<uint> slots = Slots;
         slots[slot..^1].CopyTo(slots[(slot + 1)..]);
-        slots[slot] = ((uint)HeadOf(suffix) << 16) | (uint)at;
+        slots[slot] = written;
         return true;
     }
 
@@ -199,6 +215,25 @@ internal readonly ref struct Page(PagePool pool, Span<byte> bytes)
         fields.Count--;
         if (at == fields.EntriesStart)
             fields.EntriesStart += (ushort)size;
+    }
+
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    private static int EntryBytes(ReadOnlySpan<byte> suffix, int longKeyNumber, ReadOnlySpan<byte> value) =>
+        LengthsBytes + value.Length + (longKeyNumber == ShortKey ? suffix.Length : sizeof(int));
+
+    // Returns the content of the entry's slot.
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    private uint WriteEntry(int at, ReadOnlySpan<byte> suffix, int longKeyNumber, ReadOnlySpan<byte> value)
+    {
+        Span<byte> entry = _bytes[at..], afterValue = entry[(LengthsBytes + value.Length)..];
+        entry[0] = checked((byte)value.Length);
+        entry[1] = longKeyNumber == ShortKey ? checked((byte)suffix.Length) : LongKeyMark;
+        value.CopyTo(entry[LengthsBytes..]);
+        if (longKeyNumber == ShortKey)
+            suffix.CopyTo(afterValue);
+        else
+            MemoryMarshal.Write(afterValue, in longKeyNumber);
+        return ((uint)HeadOf(suffix) << 16) | (uint)at;
     }
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]

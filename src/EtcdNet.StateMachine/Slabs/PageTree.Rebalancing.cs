@@ -147,10 +147,9 @@ internal sealed partial class PageTree
     {
         var subtree = new Subtree { Page = _pool.AddPage(), LastChange = isLeaf ? lastChange : 0 };
         Page page = _pool[subtree.Page];
-        page.Initialize(isLeaf, _moving.PrefixOf(from, to));
+        page.Initialize(isLeaf, _moving, from, to);
         for (int i = from; i < to; i++)
         {
-            Invariant.Check(TryInsert(page, i - from, _moving, i));
             if (isLeaf)
                 subtree.Count(_moving.Value(i), +1);
             else

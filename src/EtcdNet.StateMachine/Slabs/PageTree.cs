@@ -3,6 +3,7 @@ namespace EtcdNet.StateMachine.Slabs;
 /// <summary>
 /// The writer of a copy-on-write B+tree that maps keys to values of up to 255 bytes. It modifies only pages of the
 /// pool's current epoch, so any thread may read an earlier <see cref="Root"/> with a <see cref="TreeCursor"/>.
+/// After a change has thrown an exception, the tree must be neither changed nor published.
 /// </summary>
 internal sealed partial class PageTree
 {
@@ -41,7 +42,8 @@ internal sealed partial class PageTree
     /// <returns>True if the key is new.</returns>
     public bool Set(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, long lastChange = 0)
     {
-        bool found = TryGet(key, out ReadOnlySpan<byte> old);
+        bool found = Seek(key, mayCopyLeaf: true);
+        ReadOnlySpan<byte> old = found ? _pool[_pages[_leafLevel]].Value(_slots[_leafLevel]) : default;
         var change = new Subtree { LastChange = lastChange };
         change.Count(old, -1);
         change.Count(value, +1);
@@ -105,7 +107,8 @@ internal sealed partial class PageTree
         }
     }
 
-    private bool Seek(ReadOnlySpan<byte> key)
+    // After a search that may copy the leaf, the caller must call ModifyPath, which links the copy to its parent.
+    private bool Seek(ReadOnlySpan<byte> key, bool mayCopyLeaf = false)
     {
         bool found;
         Page page;
@@ -127,6 +130,9 @@ internal sealed partial class PageTree
             _isLastLeaf &= _slots[level] == page.Count - 1;
             _pages[level + 1] = page.Child(_slots[level]).Page;
         }
+        // A leaf is rarely in the CPU cache. Copying loads it sequentially, whereas a search waits for every probe.
+        if (mayCopyLeaf)
+            page = _pool[_pages[level] = Writable(_pages[level], int.MaxValue)];
         _slots[_leafLevel = level] = page.LowerBound(key, out found);
         return found;
     }
@@ -141,7 +147,7 @@ internal sealed partial class PageTree
             Page inner = _pool[_pages[level]];
             Subtree child = inner.Child(_slots[level]);
             child.Add(change);
-            child.Page = _pages[level + 1] = Writable(child.Page, pageLimit);
+            child.Page = _pages[level + 1] = Writable(_pages[level + 1], pageLimit);
             inner.SetChild(_slots[level], child);
         }
         return _pool[_pages[_leafLevel]];
