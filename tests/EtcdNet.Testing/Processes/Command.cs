@@ -13,6 +13,8 @@ public sealed record CommandResult(int ExitCode, string Output, string Error)
 /// <summary>A child process whose standard output is read line by line.</summary>
 public sealed class Command : IAsyncDisposable
 {
+    private static readonly TimeSpan s_drainLimit = TimeSpan.FromMinutes(1);
+
     private readonly Process _process;
     private readonly Channel<string> _lines = Channel.CreateUnbounded<string>();
     private readonly Task<string> _error;
@@ -101,8 +103,14 @@ public sealed class Command : IAsyncDisposable
         }
         catch (TimeoutException e)
         {
-            _process.Kill();
-            throw new TimeoutException($"{_process.StartInfo.FileName} {string.Join(' ', _process.StartInfo.ArgumentList)} ran longer than {limit}", e);
+            // A surviving descendant would keep the output open.
+            _process.Kill(entireProcessTree: true);
+            await Task.WhenAll(_pump, _error).WaitAsync(s_drainLimit)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            string command = $"{_process.StartInfo.FileName} {string.Join(' ', _process.StartInfo.ArgumentList)}";
+            string error = _error.IsCompletedSuccessfully ? await _error : "(still open)";
+            throw new TimeoutException(
+                $"{command} ran longer than {limit}; end of stderr: {error[Math.Max(0, error.Length - 1500)..]}", e);
         }
 
         await _process.WaitForExitAsync();
@@ -122,7 +130,8 @@ public sealed class Command : IAsyncDisposable
     {
         Kill();
         await _process.WaitForExitAsync();
-        await _pump;
+        // An orphaned descendant can keep the output open indefinitely.
+        await _pump.WaitAsync(s_drainLimit).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         _process.Dispose();
     }
 
