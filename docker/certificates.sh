@@ -24,10 +24,11 @@ for name in $(sort -u names) "$@"; do hosts="$hosts${name:+,$name}"; done
 
 # Files enter and leave the container as lines of "FILE TEXT". Unlike a mount, that makes them the caller's on every
 # kind of engine. An existing CA replaces the one from "init". The image has no programs for copying files.
+# An empty line ends the input, because Docker occasionally fails to close a container's standard input.
 generate='
   etcdnet init unused=localhost > /dev/null
   previous=
-  while read -r file line; do
+  while read -r file line && [ -n "$file" ]; do
     [ "$file" = "$previous" ] || : > "cluster/ca/$file"
     printf "%s\n" "$line" >> "cluster/ca/$file"
     previous=$file
@@ -40,7 +41,7 @@ generate='
     done
   done'
 ca=$([ ! -e ca.key ] || awk '{ print FILENAME, $0 }' ca.crt ca.key)
-files=$({ [ -z "$ca" ] || printf '%s\n' "$ca"; } |
+files=$(printf '%s\n\n' "$ca" |
   docker run --rm -i --network none --log-driver none "$image" sh -ec "$generate" sh "$hosts")
 
 # save FILE MODE
