@@ -50,7 +50,9 @@ public sealed class DropInTests(DockerEngine engine)
             """);
         await shell.UntilAsync("docker exec old etcdctl put route kept");
         await shell.RunAsync("docker stop old");
-        await shell.AssertRejectedAsync($"IMAGE={Default} timeout 60 docker compose run -T etcd", "/bitnami/etcd/data");
+        await shell.RunAsync($"IMAGE={Default} docker compose up -d");
+        await shell.UntilAsync("docker inspect -f '{{.State.ExitCode}}' $(docker compose ps -aq) | grep -x 1");
+        await shell.RunAsync("docker compose logs | grep 'fatal.*/bitnami/etcd/data'");
         await shell.RunAsync("docker compose up -d");
         Assert.Equal("kept", await shell.UntilAsync("etcdctl get route --print-value-only"));
     }
@@ -74,8 +76,10 @@ public sealed class DropInTests(DockerEngine engine)
         await shell.RunAsync($"docker run -d --tty --name old -v backups:/backups {DropIn}");
         await shell.UntilAsync("""docker logs old | grep '"status":"SERVING"'""");
         Assert.Matches(@"etcdctl version: 3\.[5-9]", await shell.RunAsync("docker exec old etcdctl version"));
-        await shell.RunAsync(
-            $"docker exec {Shell.Timeouts} old sh -c 'etcdctl put key saved && etcdctl snapshot save /backups/a.db'");
+        await shell.RunAsync($"""
+            docker exec old etcdctl {Shell.Timeouts} put key saved
+            docker exec old etcdctl {Shell.Timeouts} snapshot save /backups/a.db
+            """);
         Assert.Contains(
             "\"revision\":2,", await shell.RunAsync("docker exec old etcdutl snapshot status -w json /backups/a.db"));
         await shell.RunAsync($"""

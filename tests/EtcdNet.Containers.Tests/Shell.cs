@@ -8,8 +8,8 @@ namespace EtcdNet.Containers.Tests;
 /// </summary>
 internal sealed class Shell : IAsyncDisposable
 {
-    /// <summary>The options of <c>docker exec</c> that pass this shell's timeouts to a container's etcdctl.</summary>
-    public const string Timeouts = "-e ETCDCTL_DIAL_TIMEOUT -e ETCDCTL_COMMAND_TIMEOUT";
+    /// <summary>The flags that give etcdctl enough time on a busy machine, where a login can take seconds.</summary>
+    public const string Timeouts = "--dial-timeout=30s --command-timeout=30s";
 
     private readonly TempDirectory _directory = new();
     private readonly DockerEngine _engine;
@@ -23,9 +23,14 @@ internal sealed class Shell : IAsyncDisposable
         var shell = new Shell(engine);
         string checkout = Directory.CreateDirectory(shell._directory.At("checkout")).FullName;
         await File.WriteAllTextAsync(shell._directory.At("state"), $"cd '{checkout}'");
-        // etcdctl logs in within its dial timeout. On a busy machine, that takes longer than the default two seconds.
+        // The variables are for etcdctl.sh. etcdctl itself ignores the second one, so a wrapper passes flags.
         await shell.RunAsync($"""
             export ETCDCTL_DIAL_TIMEOUT=30s ETCDCTL_COMMAND_TIMEOUT=30s
+            install -D /dev/stdin ../bin/etcdctl <<END
+            #!/bin/sh
+            exec env -u ETCDCTL_DIAL_TIMEOUT -u ETCDCTL_COMMAND_TIMEOUT '$(command -v etcdctl)' {Timeouts} "\$@"
+            END
+            PATH=$(realpath ../bin):$PATH
             tar -C '{DockerEngine.Repository}' --exclude docker/.env --exclude docker/tls --exclude 'docker/*.db' \
                 --exclude docker/secrets -c Directory.Build.props .editorconfig docker protos src | tar -x
             """);
