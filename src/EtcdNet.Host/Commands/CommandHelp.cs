@@ -6,9 +6,35 @@ namespace EtcdNet.Host.Commands;
 /// <summary>Formats the <c>--help</c> output of commands in the same style as the server's.</summary>
 internal static class CommandHelp
 {
-    /// <summary>Returns the usage lines and all commands, which precede the flags in <c>etcdnet --help</c>.</summary>
+    /// <summary>
+    /// Returns the text that precedes the flags in <c>etcdnet --help</c>: a summary that fits on a screen of 80 by 24
+    /// characters, and then all commands.
+    /// </summary>
+    /// <remarks>Tools search the output for a flag's entry, so no line of the summary starts with a flag.</remarks>
     public static string Overview() => """
-        Usage:
+        Usage: etcdnet [COMMAND] [flags]
+
+        Start a member:
+          etcdnet                             Serve clients at http://localhost:2379.
+          etcdnet --name NAME --data-dir DIR  Choose its name and data directory.
+          etcdnet --config-file FILE          Take all settings from a file.
+          To serve other hosts, set --listen-client-urls and --advertise-client-urls.
+
+        Set up a cluster:
+          etcdnet init NAME=HOST...           Write its certificates and configuration.
+          etcdnet local-cluster               Run one on this machine for development.
+
+        Use a cluster (connect with --endpoints, --cacert, --cert, --key and --user):
+          etcdnet put KEY VALUE               Write a key.
+          etcdnet get KEY [--prefix]          Read a key, or all keys with a prefix.
+          etcdnet status                      Show the members.
+          etcdnet doctor                      Find problems and suggest fixes.
+          etcdnet snapshot save FILE          Save a backup.
+
+        Manual: docs/README.md in the source or the archive, or
+                /usr/share/doc/etcdnet/manual/README.md with the Debian package.
+
+        All commands:
           etcdnet COMMAND [flags]     Run a command. 'etcdnet COMMAND --help' shows its flags.
           etcdnet [flags]             Start a server. 'etcdnet --help' shows its flags.
           etcdnet --config-file FILE  Start a server from a file, ignoring other flags and variables.

@@ -3,8 +3,10 @@ using System.Net.Sockets;
 using System.Text.Json;
 using EtcdNet.Host.Client;
 using EtcdNet.Host.Commands;
+using EtcdNet.Hosting;
 using EtcdNet.Hosting.Client;
 using EtcdNet.Hosting.Configuration;
+using EtcdNet.Hosting.Configuration.Flags;
 
 namespace EtcdNet.Host.Tests.Commands;
 
@@ -92,6 +94,32 @@ public sealed class CommandTests
                 Assert.All(command.Flags, flag => Assert.Contains($"--{flag.Name} '{flag.Default}'\n    {flag.Help}\n", help, StringComparison.Ordinal));
             }
         }
+    }
+
+    [Fact]
+    public void The_help_has_the_essentials_on_its_first_screen_and_everything_below()
+    {
+        using var output = new StringWriter();
+        CommandLineResult result = CommandLine.Run(
+            ["--help"], new Dictionary<string, string>(), output, TextWriter.Null, CommandHelp.Overview);
+        Assert.Equal(0, result.ExitCode);
+        string[] lines = output.ToString().ReplaceLineEndings("\n").Split('\n');
+        string screen = string.Join('\n', lines.Take(24)), below = string.Join('\n', lines.Skip(24));
+
+        string[] essentials =
+        [
+            "--data-dir", "--config-file", "--listen-client-urls", "--endpoints", "etcdnet init ", "etcdnet put ",
+            "etcdnet get ", "etcdnet status ", "etcdnet doctor ", "etcdnet snapshot save ", "docs/README.md",
+        ];
+        Assert.All(essentials, text => Assert.Contains(text, screen, StringComparison.Ordinal));
+        Assert.All(
+            lines.TakeWhile(static line => line != "All commands:"), static line => Assert.InRange(line.Length, 0, 80));
+        Assert.DoesNotContain("\n  --", screen, StringComparison.Ordinal);
+
+        foreach (Command command in CommandTable.All)
+            Assert.Contains($"\n  etcdnet {command.Name}  ", below, StringComparison.Ordinal);
+        foreach (Flag flag in FlagTable.All.Where(static row => row.Status != FlagStatus.Removed))
+            Assert.Contains($"\n  --{flag.Name} '", below, StringComparison.Ordinal);
     }
 
     [Fact]
