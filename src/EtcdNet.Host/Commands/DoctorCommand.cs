@@ -27,6 +27,7 @@ internal static class DoctorCommand
         """,
     [
         .. ClientCommand.Flags(),
+        Command.Flag("verbose", FlagKind.Bool, "false", "Also list every passed and skipped check, as JSON does."),
         Command.Flag("skip-hash", FlagKind.Bool, "false", "Do not compare hashes, which reads every member's store."),
         Command.Flag("hash-timeout", FlagKind.Duration, "1m", "Timeout of hashing a member's store."),
     ], RunAsync);
@@ -36,15 +37,24 @@ internal static class DoctorCommand
     {
         foreach (DoctorFinding finding in findings)
             Print(finding, output);
-        int Count(string name) => findings.Count(finding => finding.Severity == name);
-        (int errors, int warnings, int notes) = (Count(Finding.Error), Count(Finding.Warning), Count(Finding.Info));
         output.WriteLine();
-        output.WriteLine(
-            new Cell(Wording.Count(errors, "error"), errors > 0 ? Tone.Error : Tone.Good),
-            ", ",
-            new Cell(Wording.Count(warnings, "warning"), warnings > 0 ? Tone.Warning : Tone.Good),
-            $"{(notes > 0 ? ", " + Wording.Count(notes, "note") : "")}; ",
-            $"{Wording.Count(Count(Finding.Ok), "check")} passed, {Count(Finding.Skipped)} skipped.");
+        PrintTotals(findings, output, hint: "");
+    }
+
+    /// <summary>Writes the problems in detail, the reasons why checks could not run, and a summary.</summary>
+    public static void PrintBriefly(IReadOnlyList<DoctorFinding> findings, ClusterReport report, TerminalStream output)
+    {
+        foreach (DoctorFinding finding in findings)
+        {
+            if (finding.Severity is not (Finding.Ok or Finding.Skipped))
+                Print(finding, output);
+        }
+        string[] gaps = [.. SkippedChecks.Summarize(findings, report)];
+        foreach (string gap in gaps)
+            WriteWrapped(output, [new Cell("SKIPPED".PadRight(SeverityWidth), Tone.Muted)], gap);
+        if (gaps.Length > 0)
+            output.WriteLine();
+        PrintTotals(findings, output, hint: " Use --verbose to list all checks.");
     }
 
     /// <summary>Writes a problem in detail, and any other finding on one line.</summary>
@@ -83,11 +93,27 @@ internal static class DoctorCommand
                 Findings = { findings },
             });
         }
-        else
+        else if (call.Flags.Bool("verbose"))
         {
             Print(findings, call.Terminal.OutputStream);
         }
+        else
+        {
+            PrintBriefly(findings, report, call.Terminal.OutputStream);
+        }
         return findings.Any(static finding => finding.Severity == Finding.Error) ? 1 : 0;
+    }
+
+    private static void PrintTotals(IReadOnlyList<DoctorFinding> findings, TerminalStream output, string hint)
+    {
+        int Count(string name) => findings.Count(finding => finding.Severity == name);
+        (int errors, int warnings, int notes) = (Count(Finding.Error), Count(Finding.Warning), Count(Finding.Info));
+        output.WriteLine(
+            new Cell(Wording.Count(errors, "error"), errors > 0 ? Tone.Error : Tone.Good),
+            ", ",
+            new Cell(Wording.Count(warnings, "warning"), warnings > 0 ? Tone.Warning : Tone.Good),
+            $"{(notes > 0 ? ", " + Wording.Count(notes, "note") : "")}; ",
+            $"{Wording.Count(Count(Finding.Ok), "check")} passed, {Count(Finding.Skipped)} skipped.{hint}");
     }
 
     private static Cell Label(string text) => new($"  {text}".PadRight(SeverityWidth), Tone.Muted);

@@ -19,15 +19,21 @@ internal static class Finding
         + "not start with both. If the member has a configuration file, change that instead, because it then ignores "
         + "variables.";
 
+    private const string NotChecked = "Not checked:";
+
     /// <summary>Creates the finding of a check that found no problem.</summary>
     public static DoctorFinding Pass(string measured) => new() { Severity = Ok, Measured = measured };
 
     /// <summary>Passes a check that found no problem, or skips it if it omitted members.</summary>
     public static DoctorFinding Pass(string measured, IEnumerable<MemberReport> omitted) =>
-        Wording.Names(omitted) is { Length: > 0 } names ? Skip($"{measured} Not checked: {names}.") : Pass(measured);
+        Wording.Names(omitted) is { Length: > 0 } names ? Skip($"{measured} {NotChecked} {names}.") : Pass(measured);
 
     /// <summary>Creates the finding of a check that had no data.</summary>
     public static DoctorFinding Skip(string reason) => new() { Severity = Skipped, Measured = reason };
+
+    /// <summary>Returns why a check was skipped, without what it found on the members that it did cover.</summary>
+    public static string SkipReason(DoctorFinding finding) =>
+        finding.Measured[Math.Max(finding.Measured.IndexOf(NotChecked, StringComparison.Ordinal), 0)..];
 
     /// <summary>Creates the finding of a check for which no member provided a measurement.</summary>
     /// <param name="report">The cluster.</param>

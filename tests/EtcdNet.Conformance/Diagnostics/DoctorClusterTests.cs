@@ -43,6 +43,10 @@ public sealed class DoctorClusterTests
         CommandResult text = await doctor.UntilLineAsync("doctor", "^0 errors, ");
         Assert.Equal("", text.Error);
         Assert.StartsWith("0 errors, ", text.Lines[^1], StringComparison.Ordinal);
+        Assert.Contains("--verbose", text.Lines[^1], StringComparison.Ordinal);
+        Assert.DoesNotMatch("(?m)^OK ", text.Output);
+        CommandResult verbose = await doctor.RunAsync("doctor", "--verbose");
+        Assert.All(s_checks, check => Assert.Matches($@"(?m)^[A-Z]+ +{check}\s", verbose.Output));
         string version = target.IsEtcdNet ? @"EtcdNet \S+" : $"etcd {target.Version}";
         foreach (MemberSummary member in healthy.Members)
         {
