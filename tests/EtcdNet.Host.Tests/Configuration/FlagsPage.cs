@@ -17,8 +17,8 @@ internal static class FlagsPage
         <!-- Generated from FlagTable. To update it, run:
         {UpdateCommand} -->
 
-        These are all flags of the server. [Configuration](../operations/configuration.md) explains how flags, variables
-        and [files](configuration-file.md) combine, and [Command line](cli.md) covers the commands. Flags that etcd has
+        These are all flags of the server. [Configuration](configuration.md) explains how flags, variables
+        and files combine, and [Command line](cli.md) covers the commands. Flags that etcd has
         replaced or removed are under [Deprecated flags](#deprecated-flags).
 
         | Label | Meaning |
