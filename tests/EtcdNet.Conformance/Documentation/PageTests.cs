@@ -10,16 +10,6 @@ public sealed class PageTests
 {
     private const string Ready = "ready to serve client requests";
 
-    /// <summary>Starts members b and c of the tutorial, and stops the service that uses a's ports.</summary>
-    private const string OtherFounders = """
-        systemctl stop etcdnet
-        for member in b:2 c:3; do
-          host=http://127.0.0.${member#*:}
-          etcdnet --name ${member%:*} --initial-cluster a=http://127.0.0.1:2380,b=http://127.0.0.2:2380,c=http://127.0.0.3:2380 \
-            --listen-peer-urls $host:2380 --initial-advertise-peer-urls $host:2380 --listen-client-urls $host:2379 --advertise-client-urls $host:2379 > /dev/null 2>&1 &
-        done
-        """;
-
     /// <summary>Starts a member like the one of the operations guide, with another number.</summary>
     private const string Member = """
         member() {
@@ -32,7 +22,7 @@ public sealed class PageTests
 
     [Fact]
     public Task The_readme_gets_a_new_user_running() => FollowAsync(
-        ["README.md", "docs/getting-started.md"],
+        ["README.md", "docs/getting-started.md", "docs/install.md#Packages"],
         PackageScript.Repository,
         ["deb", "binary", "tool"],
         new Mark("dotnet run") { Instead = "dotnet run --no-build", Until = Ready },
@@ -40,23 +30,16 @@ public sealed class PageTests
         new Mark("src/packaging/package") { NotHere = "the tests of the packages have made them" },
         new Mark("docker") { NotHere = "there is no container engine; the image is started by its own test" },
         new Mark("tests/run") { NotHere = "it is what runs this" },
-        new Mark("etcdnet local-cluster") { Until = "Ctrl+C" },
-        new Mark("etcdnet --name a") { Before = OtherFounders, Until = Ready },
-        new Mark("etcdnet member add") { NotYet = "the members have just met" },
-        new Mark("etcdnet --name d") { Until = Ready },
-        new Mark("etcdnet member promote 8e9e05c52164694d")
-        {
-            Instead = "etcdnet member promote $(etcdnet member list | sed -n 's/, .*, d, .*//p')",
-            NotYet = "it has to catch up",
-        });
+        new Mark("etcdnet local-cluster") { Until = "Ctrl+C" });
 
     [Fact]
     public Task The_operations_guide_leads_to_a_cluster() => FollowAsync(
         [
-            "docs/install.md",
-            "docs/operations/clustering.md",
+            "docs/install.md except #Packages",
+            "docs/operations/secure-cluster.md#Static bootstrap",
+            "docs/operations/membership.md",
             "docs/operations/upgrading.md",
-            "docs/operations/authentication.md",
+            "docs/operations/security.md#Create users and roles",
         ],
         Path.Combine(PackageScript.Repository, "artifacts", "packages"),
         ["deb", "binary"],
@@ -76,7 +59,7 @@ public sealed class PageTests
 
     [Fact]
     public Task The_security_page_leads_to_certificates() => FollowAsync(
-        ["docs/operations/security.md"],
+        ["docs/operations/security.md except #Create users and roles"],
         "/srv",
         [],
         new Mark("etcdnet --name") { Until = Ready },

@@ -35,6 +35,8 @@ internal sealed class Reader(ThrowawayRoot root, string folder, params Mark[] ma
 
     private const string Leave = "\n{ export -p; printf 'cd %q\\n' \"$PWD\"; } > /tmp/terminal";
 
+    private const string Except = " except #";
+
     private static readonly TimeSpan s_limit = TimeSpan.FromMinutes(3);
 
     private readonly HashSet<Mark> _seen = [];
@@ -42,24 +44,42 @@ internal sealed class Reader(ThrowawayRoot root, string folder, params Mark[] ma
     private int _typed;
 
     /// <summary>Runs the pages in order, in one shell environment, and checks that every mark was used.</summary>
+    /// <param name="pages">
+    /// Paths relative to the repository root. "PATH#HEADING" runs only that section, and "PATH except #HEADING" runs
+    /// all other sections.
+    /// </param>
     public async Task FollowAsync(string[] pages)
     {
         foreach (string page in pages)
-            await RunPageAsync(page, await File.ReadAllTextAsync(Path.Combine(PackageScript.Repository, page)));
+        {
+            string[] parts = page.Split([Except, "#"], StringSplitOptions.None);
+            string text = await File.ReadAllTextAsync(Path.Combine(PackageScript.Repository, parts[0]));
+            List<CodeBlock> blocks = Blocks(text);
+            if (parts is [_, string heading])
+            {
+                var byMatch = blocks.ToLookup(block => block.Section.TrimStart('#', ' ') == heading);
+                Assert.True(byMatch.Contains(true), $"{parts[0]} has no commands under the heading '{heading}'");
+                blocks = [.. byMatch[!page.Contains(Except, StringComparison.Ordinal)]];
+            }
+            await RunPageAsync(parts[0], blocks);
+        }
         Assert.Empty(marks.Except(_seen));
     }
 
     /// <summary>Runs a string as if it were a page, and checks that every mark was used.</summary>
     public async Task FollowAsync(string page, string text)
     {
-        await RunPageAsync(page, text);
+        await RunPageAsync(page, Blocks(text));
         Assert.Empty(marks.Except(_seen));
     }
 
-    private async Task RunPageAsync(string page, string text)
+    private static List<CodeBlock> Blocks(string text) => CodeBlock.Read(text
+        .Replace(",http://127.0.0.1:2379", "", StringComparison.Ordinal)
+        .Replace("10.0.0.", "127.0.0.", StringComparison.Ordinal).Split('\n'));
+
+    private async Task RunPageAsync(string page, List<CodeBlock> blocks)
     {
-        string[] lines = text.Replace(",http://127.0.0.1:2379", "", StringComparison.Ordinal).Replace("10.0.0.", "127.0.0.", StringComparison.Ordinal).Split('\n');
-        foreach (IGrouping<string, CodeBlock> section in CodeBlock.Read(lines).GroupBy(static block => block.Section))
+        foreach (IGrouping<string, CodeBlock> section in blocks.GroupBy(static block => block.Section))
         {
             // A "text" block shows output and is not a command.
             foreach (CodeBlock block in section.Where(static block => block.Language != "text"))

@@ -110,5 +110,13 @@ public sealed class SecureSetupTests
         new Mark("etcdnet cert renew") { Before = StartLoad },
         new Mark("sudo install -o etcdnet -m 600 etcd1/*.crt") { Before = UpdateOthers },
         new Mark("etcdnet cert revoke") { Before = CheckRenewal })
-        .FollowAsync(["docs/operations/secure-cluster.md", "docs/operations/undo.md"]);
+        .FollowAsync(
+        [
+            "docs/operations/secure-cluster.md except #Static bootstrap",
+            "docs/operations/secure-maintenance.md#Renew the certificates",
+            "docs/operations/secure-maintenance.md#Copy the files",
+            "docs/operations/secure-maintenance.md#Revoke a certificate",
+            "docs/operations/secure-maintenance.md#Copy the files",
+            "docs/operations/undo.md",
+        ]);
 }
