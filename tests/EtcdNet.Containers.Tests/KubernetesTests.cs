@@ -14,7 +14,7 @@ public sealed class KubernetesTests(DockerEngine engine, ITestOutputHelper outpu
     {
         ["short"] =
         [
-            "validate_options", "install_with_defaults", "lose_volume", "restart_all", "scale_up 4",
+            "validate_options", "install_with_defaults", "lose_volume", "lose_quorum", "restart_all", "scale_up 4",
             "scale_down_to_three",
         ],
         ["ipv6"] = ["install_with_defaults", "has_no_ipv4", "clone", "add_tls"],

@@ -2,7 +2,10 @@ using Xunit.Abstractions;
 
 namespace EtcdNet.Containers.Tests;
 
-/// <summary>Follows <c>docker/README.md</c> on a real engine, and checks the outcome of each section.</summary>
+/// <summary>
+/// Follows <c>docker/README.md</c> and the recovery page's procedures for Compose on a real engine, and checks the
+/// outcome of each section.
+/// </summary>
 [Collection(nameof(DockerEngine))]
 public sealed class ReadmeTests(DockerEngine engine, ITestOutputHelper output)
 {
@@ -19,8 +22,7 @@ public sealed class ReadmeTests(DockerEngine engine, ITestOutputHelper output)
             ("Enable TLS", OnlyTlsWorksAsync),
             ("Back up", DamagedBackupIsNotRestoredAsync),
             ("Restore", BackupIsRestoredAsync),
-            ("Replace a member", MemberIsReplacedAsync),
-            ("Let members replace themselves", MemberReplacedItselfAsync),
+            ("Let members replace themselves", RecoveryWorksWithJoiningAsync),
             ("Upgrade or change a setting", SettingIsChangedAsync),
             ("Other maintenance", ExportHoldsDataAsync),
             ("Remove the cluster", ClusterIsRemovedAsync),
@@ -34,6 +36,17 @@ public sealed class ReadmeTests(DockerEngine engine, ITestOutputHelper output)
             await shell.FollowAsync(section);
             await check(shell);
         }
+    }
+
+    [Fact]
+    public async Task A_cluster_without_automatic_joining_recovers_its_quorum()
+    {
+        await using Shell shell = await Shell.OpenAsync(engine);
+        await shell.RunAsync("cd docker");
+        await shell.FollowAsync("Run three members");
+        await LoseQuorumAsync(shell);
+        await shell.RunAsync(Readme.ScriptsOf("Let members replace themselves")[0]);
+        await RecoverQuorumAsync(shell);
     }
 
     [Fact]
@@ -138,30 +151,66 @@ public sealed class ReadmeTests(DockerEngine engine, ITestOutputHelper output)
         Assert.Equal("hello", await shell.RunAsync(Greeting));
         await AssertOneClusterAsync(shell);
         await shell.AssertRejectedAsync($"env -u ETCDCTL_USER {Greeting}", "user name is empty");
-        // Prometheus scrapes the restored members. Their age also allows the next section to change the membership.
+        // Prometheus scrapes the restored members. Their age also allows a change of the membership.
         await shell.UntilAsync("""
             started=$(docker inspect -f '{{.Created}}' $(docker compose ps -q etcd1) | date -f - +%s)
             members="process_start_time_seconds{job='etcd'} >= $started - 2 < time() - 12"
             curl -fsS http://127.0.0.1:9090/api/v1/query \
                 --data-urlencode "query=count($members and up == 1 and etcd_server_has_leader == 1)" | grep -F ',"3"]'
             """);
-        await shell.RunAsync("etcdctl member list > members.txt");
+        await ReplaceMemberAsync(shell, Readme.ScriptOf("Replace a member with Compose"));
     }
 
-    private static async Task MemberIsReplacedAsync(Shell shell)
+    /// <summary>Runs a script that must give etcd2, and no other member, a new ID.</summary>
+    private static async Task ReplaceMemberAsync(Shell shell, string script)
     {
-        await AssertOneClusterAsync(shell);
+        await shell.RunAsync("sh etcdctl.sh etcd1 member list > members.txt");
+        // The page says to repeat the block, which fails while a member has just started.
+        await shell.UntilAsync(script);
+        await AssertThreeVotersAsync(shell);
         string changed = await shell.RunAsync("etcdctl member list | grep -vFf members.txt");
         Assert.Matches(@"^\w+, started, etcd2,.*$", changed);
-        await shell.RunAsync("etcdctl member list > members.txt");
     }
 
-    private static async Task MemberReplacedItselfAsync(Shell shell)
+    private static async Task LoseQuorumAsync(Shell shell) => await shell.RunAsync("""
+        sh etcdctl.sh etcd1 put greeting survived
+        docker compose rm --stop --force etcd2 etcd3
+        docker volume rm etcdnet-cluster_etcd3-data
+        """);
+
+    private static async Task RecoverQuorumAsync(Shell shell)
     {
-        await shell.UntilAsync("sh etcdctl.sh etcd3 member list | grep 'etcd3.*, false'");
+        string[] scripts = Readme.ScriptsOf("Recover the quorum with Compose");
+        Assert.Equal(2, scripts.Length);
+        await shell.AssertRejectedAsync(scripts[0], "Nothing was changed");
+        await shell.RunAsync("tar -tf secrets/etcd1-*.tar | grep /member/");
+        await shell.RunAsync(scripts[1]);
+        await AssertThreeVotersAsync(shell);
+        Assert.Equal("survived", await shell.RunAsync(Greeting));
+    }
+
+    private static async Task AssertThreeVotersAsync(Shell shell)
+    {
+        await shell.UntilAsync("""
+            for member in etcd1 etcd2 etcd3; do
+              sh etcdctl.sh $member member list | grep -c ', started, .*, false$' | grep -x 3
+            done
+            """);
         await AssertOneClusterAsync(shell);
-        Assert.Matches(@"^\w+, started, etcd3,.*$",
-            await shell.RunAsync("etcdctl member list | grep -vFf members.txt"));
+    }
+
+    private static async Task RecoveryWorksWithJoiningAsync(Shell shell)
+    {
+        // A member that has lost its volume needs no procedure.
+        await ReplaceMemberAsync(shell, """
+            docker compose rm --stop --force etcd2
+            docker volume rm -f etcdnet-cluster_etcd2-data
+            docker compose up -d --wait --no-deps etcd2
+            """);
+        await ReplaceMemberAsync(shell, Readme.ScriptOf("Replace a member with Compose"));
+        await LoseQuorumAsync(shell);
+        await RecoverQuorumAsync(shell);
+        await shell.AssertRejectedAsync($"env -u ETCDCTL_USER {Greeting}", "user name is empty");
         Assert.Equal("700", await shell.RunAsync("stat -c %a secrets"));
         // The restore procedure stays valid with the flag.
         await shell.RunAsync("etcdctl put greeting later");

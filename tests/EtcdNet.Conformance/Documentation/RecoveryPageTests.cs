@@ -15,9 +15,14 @@ public sealed class RecoveryPageTests
         Require.Probe("needs network and PID namespaces", "unshare --net --pid --fork --mount-proc ip link set lo up");
         Require.Program("curl");
         using var directory = new TempDirectory();
-        foreach (string page in (string[])["secure-cluster", "backup-restore", "migration"])
+        string[] pages =
+        [
+            "operations/secure-cluster", "operations/backup-restore", "operations/recovery", "operations/migration",
+            "reference/backups",
+        ];
+        foreach (string page in pages)
         {
-            string[] lines = await File.ReadAllLinesAsync($"{PackageScript.Repository}/docs/operations/{page}.md");
+            string[] lines = await File.ReadAllLinesAsync($"{PackageScript.Repository}/docs/{page}.md");
             foreach (var section in CodeBlock.Read(lines).GroupBy(static block => block.Section.TrimStart('#', ' ')))
             {
                 foreach ((int index, CodeBlock block) in section.Index())

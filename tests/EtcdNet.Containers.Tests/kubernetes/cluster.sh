@@ -29,13 +29,13 @@ says() {
   grep -oE -- "$1" <<< "$output" || { tail <<< "$output"$'\n'"expected $1 from: ${*:2}" >&2; return 1; }
 }
 
-# Usage: block HEADING [NUMBER]      prints a code block of the manual's page
+# Usage: block HEADING [NUMBER]      prints a code block of the manual's Kubernetes or Recovery page
 block() {
   awk -v heading="$1" -v number="${2:-1}" '
     /^```/ { inside = !inside; count += inside; next }
     !inside && sub(/^#+ /, "") { section = $0; count = 0 }
     inside && section == heading && count == number { print; found = 1 }
-    END { exit !found }' "$repository/docs/operations/kubernetes.md" || fail "the page has no block $*"
+    END { exit !found }' "$repository"/docs/operations/{kubernetes,recovery}.md || fail "the pages have no block $*"
 }
 
 # Usage: start NAME COMMAND...

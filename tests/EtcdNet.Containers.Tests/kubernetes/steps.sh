@@ -181,7 +181,7 @@ delete_pod() {
 lose_volume() {
   local before started=$SECONDS
   before=$(member_id etcdnet-1)
-  follow 'One volume is lost'
+  follow 'Replace a member on Kubernetes'
   eventually has_size 3
   echo "the member voted again after $((SECONDS - started)) s"
   verify 3
@@ -208,8 +208,8 @@ lose_quorum() {
   eventually kubectl exec etcdnet-2 -- etcdnet get key
   kubectl delete pvc/data-etcdnet-{0,1} pod/etcdnet-{0,1}
   eventually says 'waiting to join a cluster' kubectl logs etcdnet-0
-  follow 'The quorum is lost' 1
-  follow 'The quorum is lost' 2
+  follow 'Recover the quorum on Kubernetes' 1
+  follow 'Recover the quorum on Kubernetes' 2
   start_writer
   verify 3
 }
@@ -220,9 +220,9 @@ lose_all_volumes_and_restore() {
   kubectl delete pvc,pod -l $release
   eventually says 'restore:' kubectl exec etcdnet-0 -- etcdnet doctor
   local choice
-  choice=$(eventually follow 'All volumes are lost' | tail -n 1)
+  choice=$(eventually follow 'Restore on Kubernetes' | tail -n 1)
   start_writer
-  ID=${choice#restore:} follow 'All volumes are lost' 2
+  ID=${choice#restore:} follow 'Restore on Kubernetes' 2
   verify 3
 }
 
