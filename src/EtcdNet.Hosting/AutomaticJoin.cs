@@ -20,20 +20,20 @@ namespace EtcdNet.Hosting;
 
 /// <summary>Decides how a member with <c>--etcdnet-join</c> starts, instead of <see cref="Bootstrap"/>.</summary>
 internal sealed class AutomaticJoin(EtcdOptions options, MemberTls tls, TimeProvider time, ServerLog serverLog)
-    : IDisposable
+    : IStartupMode, IDisposable
 {
     private readonly JoinSession _session = new(options, tls.ForPeer, time, serverLog.Logger);
     private readonly MemberLocation _location = new(options.DataDir, options.WalDir);
     private JoinedMember? _last;
+    private MemberOptions? _settings;
 
-    /// <summary>Whether the process continues, because the last member lost its membership or must wait.</summary>
+    public bool OutlivesRemoval => true;
+
     public bool Continues => _last is { HasLeft: true } || Identity.HasFailed;
 
-    /// <summary>Checks each opened member before it starts.</summary>
-    public IdentityCheck Identity => field ??= new IdentityCheck(_session);
+    private IdentityCheck Identity => field ??= new IdentityCheck(_session);
 
-    /// <summary>Waits until the member can start, and returns the options to open it with.</summary>
-    public async Task<MemberOptions> PrepareAsync(IMemberHost owner, ProgressMeter progress)
+    public async Task WaitAsync(IMemberHost owner, ProgressMeter progress)
     {
         FileDisk disk = FileDisk.Create();
         if (Identity.HasFailed)
@@ -59,7 +59,7 @@ internal sealed class AutomaticJoin(EtcdOptions options, MemberTls tls, TimeProv
             _session.Log.Warning("remove snapshot:PATH from --etcdnet-join-recovery once the cluster runs; without "
                 + "backups, that old file would be restored again after a loss of all volumes");
         }
-        JoinStep? step = isEmpty ? await WaitAsync(owner, progress, staysOut).ConfigureAwait(false) : null;
+        JoinStep? step = isEmpty ? await FindClusterAsync(owner, progress, staysOut).ConfigureAwait(false) : null;
         MemberOptions settings = MemberOptionsFactory.From(
             options, options.InitialCluster, (step as JoinStep.Join)?.Identity, _session.Log);
         if (step is JoinStep.Bootstrap(var cluster, var members))
@@ -72,7 +72,7 @@ internal sealed class AutomaticJoin(EtcdOptions options, MemberTls tls, TimeProv
             _session.Log.With(("cluster-id", $"{identity.ClusterId:x}"), ("local-member-id", $"{identity.MemberId:x}"))
                 .Information("joining an existing cluster");
         }
-        return settings with
+        _settings = settings with
         {
             IsFirstStart = step is not null,
             ForceNewCluster = options.ForceNewCluster && !isEmpty,
@@ -80,14 +80,23 @@ internal sealed class AutomaticJoin(EtcdOptions options, MemberTls tls, TimeProv
         };
     }
 
-    /// <summary>Creates the part of an opened member.</summary>
+    public Task<MemberOptions> PrepareAsync(CancellationToken cancellation) => Task.FromResult(_settings!);
+
+    public Task<bool> MayStartAsync(RunningMember member, CancellationToken cancellation) =>
+        Identity.PassesAsync(member, cancellation);
+
     public JoinedMember Attach(RunningMember member, CollectorRegistry registry) =>
         _last = new JoinedMember(_session, member, registry);
 
-    /// <summary>Makes room for a new member, after the last one has lost its membership and stopped.</summary>
-    public void SetDataAside() => LogKept(RemovedMemberData.SetAside(FileDisk.Create(), _location));
+    public bool TrySetDataAside()
+    {
+        SetDataAside();
+        return true;
+    }
 
     public void Dispose() => _session.Dispose();
+
+    private void SetDataAside() => LogKept(RemovedMemberData.SetAside(FileDisk.Create(), _location));
 
     private void LogKept(string path) => _session.Log.With(("path", path)).Warning(
         "moved the data of a former member aside; delete that directory when you no longer need it");
@@ -101,7 +110,7 @@ internal sealed class AutomaticJoin(EtcdOptions options, MemberTls tls, TimeProv
         return ServeWhileAsync(owner, reporter, WaitReporter.RejectAsync, () => removed.ConfirmAsync(owner.Token));
     }
 
-    private async Task<JoinStep?> WaitAsync(IMemberHost owner, ProgressMeter progress, bool staysOut)
+    private async Task<JoinStep?> FindClusterAsync(IMemberHost owner, ProgressMeter progress, bool staysOut)
     {
         WaitReporter reporter = NewReporter(owner);
         using var member = new EmptyMember(_session, reporter, progress);

@@ -26,7 +26,9 @@ namespace EtcdNet.Hosting;
 /// <param name="log">The logger.</param>
 /// <param name="tls">Creates the TLS settings of a peer connection; null for the platform's defaults.</param>
 /// <param name="comparison">Compares peer URLs; null to use the system's resolver.</param>
-internal sealed class Bootstrap(EtcdOptions options, ILogger log, Func<SslClientAuthenticationOptions>? tls = null, PeerUrlComparison? comparison = null)
+internal sealed class Bootstrap(
+    EtcdOptions options, ILogger log, Func<SslClientAuthenticationOptions>? tls = null,
+    PeerUrlComparison? comparison = null) : IStartupMode
 {
     private readonly ConnectTimeouts _connect = new(options.ElectionTimeout, TimeProvider.System);
     private readonly ILogger _log = log.ForContext<Bootstrap>();

@@ -51,14 +51,11 @@ public sealed class RunningMember : IAsyncDisposable, ICoreOwner
     private readonly CancellationTokenSource _stopping = new();
     private readonly TaskCompletionSource _removed = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly TaskCompletionSource _leaderKnown = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly List<Task> _jobs = [];
     private BackupListing? _backupListing;
     private IHistoryChannel? _historyChannel;
     private bool _hasThreads;
-    private Task _historyAgreed = Task.CompletedTask;
     private Task _started = Task.CompletedTask;
-    private Task _monitored = Task.CompletedTask;
-    private Task _firstElection = Task.CompletedTask;
-    private Task _scrub = Task.CompletedTask;
 
     private RunningMember(MemberOptions options, MemberStorage storage, Action<Exception> fatal, TimeProvider time, ILogger log)
     {
@@ -325,8 +322,8 @@ public sealed class RunningMember : IAsyncDisposable, ICoreOwner
         _threads.Start();
         _hasThreads = true;
         if (_historyChannel is { } channel)
-            _historyAgreed = MonitorAsync(end => History.RunAsync(channel, _options.BootstrapNeedsAllMembers, end));
-        _scrub = MonitorAsync(new StoreScrub(_storage, _time, _log).RunAsync);
+            StartJob(end => History.RunAsync(channel, _options.BootstrapNeedsAllMembers, end));
+        StartJob(new StoreScrub(_storage, _time, _log).RunAsync);
         AdvanceFirstElection();
         ClusterVersionMonitor versions = _parts.Versions;
         await versions.Releases.WaitForClusterAsync(_leaderKnown.Task, cancellation).ConfigureAwait(false);
@@ -343,15 +340,19 @@ public sealed class RunningMember : IAsyncDisposable, ICoreOwner
             await founding.RunAsync(cancellation).ConfigureAwait(false);
         var defragmentation = new DefragmentationAtStart(_options.DefragmentAtStartMegabytes, Backend, RunOnApplier, Housekeeping.DefragmentAsync, _log);
         var v2Expirer = new V2Expirer(Machine.V2, _core.State, _core.Proposer, _time, _log);
-        Func<CancellationToken, Task>[] jobs =
-            [versions.RunAsync, _parts.Integrity.RunAsync, defragmentation.RunAsync, _parts.Backups.RunAsync,
-                v2Expirer.RunAsync];
+        StartJob(versions.RunAsync);
+        StartJob(_parts.Integrity.RunAsync);
+        StartJob(defragmentation.RunAsync);
+        StartJob(_parts.Backups.RunAsync);
+        StartJob(v2Expirer.RunAsync);
         if (Promoter is { } promoter)
-            jobs = [.. jobs, promoter.RunAsync];
+            StartJob(promoter.RunAsync);
         if (Disarmer is { } disarmer)
-            jobs = [.. jobs, disarmer.RunAsync];
-        _monitored = Task.WhenAll(jobs.Select(MonitorAsync));
+            StartJob(disarmer.RunAsync);
     }
+
+    /// <summary>Starts a job that runs until the member stops. Only startup calls this, so it needs no lock.</summary>
+    private void StartJob(Func<CancellationToken, Task> run) => _jobs.Add(MonitorAsync(run));
 
     private void AdvanceFirstElection()
     {
@@ -362,7 +363,7 @@ public sealed class RunningMember : IAsyncDisposable, ICoreOwner
         }
         var election = new FirstElection(
             _core.State, () => _core.Client, _core.Loop.AdvanceElection, _options.ElectionTicks, _time, _log);
-        _firstElection = MonitorAsync(async cancellation =>
+        StartJob(async cancellation =>
         {
             await _core.Loop.Admitted.WaitAsync(cancellation).ConfigureAwait(false);
             await election.RunAsync(cancellation).ConfigureAwait(false);
@@ -424,10 +425,7 @@ public sealed class RunningMember : IAsyncDisposable, ICoreOwner
     {
         // Wait for startup first, because it starts the other jobs.
         await _started.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        await _monitored.ConfigureAwait(false);
-        await _firstElection.ConfigureAwait(false);
-        await _historyAgreed.ConfigureAwait(false);
-        await _scrub.ConfigureAwait(false);
+        await Task.WhenAll(_jobs).ConfigureAwait(false);
     }
 
     void ICoreOwner.OnLeaderChanged(LeaderChange change)
