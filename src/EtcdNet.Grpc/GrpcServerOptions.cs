@@ -62,6 +62,12 @@ public sealed record GrpcServerOptions
     /// </summary>
     public TimeSpan? ReadTimeout { get; init; }
 
+    /// <summary>
+    /// Whether the thread that flushes a response should also send it. That saves a wake-up if each connection has one
+    /// writer, but costs system calls if it has many. The epoll transport ignores it.
+    /// </summary>
+    public bool SendsInline { get; init; }
+
     /// <summary>The time that open calls have to finish during shutdown before connections are aborted.</summary>
     public TimeSpan ShutdownGrace { get; init; } = TimeSpan.FromSeconds(5);
 

@@ -29,16 +29,19 @@ public abstract class GrpcTransport
     /// </summary>
     public virtual WorkQueues CurrentQueues => default;
 
+    /// <summary>
+    /// The factor for the sessions' part of the memory budget. A transport with larger sessions needs a larger part to
+    /// hold as many TLS connections and watch streams.
+    /// </summary>
+    public virtual double SessionScale => 1;
+
     /// <summary>Finds a transport by its name, in any letter case.</summary>
     public static GrpcTransport? Find(string name) =>
         All.FirstOrDefault(transport => transport.Name.Equals(name, StringComparison.OrdinalIgnoreCase));
 
-    /// <summary>
-    /// Creates an object that reads outgoing connections on this transport's threads. Returns null if the caller should
-    /// use ordinary network streams.
-    /// </summary>
+    /// <summary>Creates an object that reads outgoing connections on this transport's threads.</summary>
     /// <param name="threadName">The name of its threads.</param>
-    public virtual IOutgoingSockets? CreateOutgoingSockets(string threadName) => null;
+    public abstract IOutgoingSockets CreateOutgoingSockets(string threadName);
 
     /// <inheritdoc/>
     public override string ToString() => Name;

@@ -11,6 +11,9 @@ public interface IOutgoingSockets : IDisposable
     /// <summary>Returns an asynchronous stream that owns a connected socket.</summary>
     Stream Open(Socket socket);
 
-    /// <summary>Runs a short work item after the data that has arrived so far has been read.</summary>
-    void PostLast(IThreadPoolWorkItem work);
+    /// <summary>
+    /// Runs a short work item after the data that has arrived on all streams has been read. Null if each stream has
+    /// its own thread.
+    /// </summary>
+    Action<IThreadPoolWorkItem>? PostLast { get; }
 }

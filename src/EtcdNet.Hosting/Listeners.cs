@@ -122,7 +122,11 @@ internal sealed class Listeners : IAsyncDisposable
     public static PeerListener ForPeers(
         EtcdOptions options, ListenAddresses addresses, int connections, ServerLog log) => new(
         addresses.Peers,
-        HttpOptions(options, connections, Limit.PeerConnections, log) with { ReadTimeout = options.RaftReadTimeout });
+        HttpOptions(options, connections, Limit.PeerConnections, log) with
+        {
+            ReadTimeout = options.RaftReadTimeout,
+            SendsInline = true,
+        });
 
     /// <summary>Creates the server for the client and metrics URLs of a member that waits to join.</summary>
     public static GrpcHost ForProbes(

@@ -44,6 +44,7 @@ internal static class MemberOptionsFactory
             QuotaBytes = options.QuotaBackendBytes,
             MemoryQuotaBytes = options.MemoryQuotaBytes,
             MemoryBudgetBytes = options.MemoryBudgetBytes,
+            SessionScale = options.Transport.SessionScale,
             AutoRecovery = options.AutoRecovery,
             LeaseCheckpoints = options.FeatureGates.Enabled["LeaseCheckpoint"],
             Backups = BackupTargets.Plan(options.Name, options.Backups, log),

@@ -18,7 +18,7 @@ namespace EtcdNet.Hosting;
 /// <summary>Connects a member to its peers, and handles their requests on the peer port.</summary>
 internal sealed class PeerNetwork : IAsyncDisposable
 {
-    private readonly IOutgoingSockets? _streams;
+    private readonly IOutgoingSockets _streams;
     private readonly PeerTransport _transport;
     private readonly PeerEndpoints _endpoints;
 
@@ -45,8 +45,8 @@ internal sealed class PeerNetwork : IAsyncDisposable
             Time = FailureScope.Clock,
             Tls = tls,
             Observer = observer,
-            OpenStream = _streams is null ? null : _streams.Open,
-            PostLast = _streams is null ? null : _streams.PostLast,
+            OpenStream = _streams.Open,
+            PostLast = _streams.PostLast,
             AdvertisedUrls = [.. options.InitialAdvertisePeerUrls.Select(static url => url.Text)],
         };
         _transport = new PeerTransport(settings, member.Receiver, registry, log);
@@ -66,6 +66,6 @@ internal sealed class PeerNetwork : IAsyncDisposable
     public async ValueTask DisposeAsync()
     {
         await _transport.DisposeAsync().ConfigureAwait(false);
-        _streams?.Dispose();
+        _streams.Dispose();
     }
 }

@@ -20,6 +20,7 @@ internal sealed class GrpcApplication(
 {
     private const string ContentType = GrpcHost.ContentType;
     private const int EnhanceYourCalm = 0xb;
+    private const int RequestLineBytesMax = 8 << 10;
 
     public Action<string>? LimitReached { get; init; }
 
@@ -55,7 +56,10 @@ internal sealed class GrpcApplication(
             context.Connection?.HeaderBudget?.Release(context.HeaderCharge);
             context.Connection?.Account.AddBuffered(-sizeof(char) * context.HeaderCharge);
             // Kestrel would keep the headers until the response is read, or for the connection's next request.
-            context.Http.Request.Headers.Clear();
+            // Clear is not enough, because it keeps the values of well-known headers for reuse.
+            IHeaderDictionary headers = context.Http.Request.Headers;
+            foreach (string name in headers.Keys.ToArray())
+                headers.Remove(name);
         }
         if (context.IsFlushing)
             context.Connection!.Account.AddBuffered(-BufferSizes.EndedStreamBytes);
@@ -83,12 +87,15 @@ internal sealed class GrpcApplication(
         if (connection is { UserAgent: null })
             connection.SetUserAgent(ClientText.Shorten(request.Headers.UserAgent.ToString()));
         bool isHttp2 = HttpProtocol.IsHttp2(request.Protocol);
-        context.HeaderCharge =
-            isHttp2 ? connection?.HeaderBudget?.Charge(request.Headers) ?? 0 : HeaderBudget.ExcessOf(request.Headers);
+        context.HeaderCharge = isHttp2
+            ? connection?.HeaderBudget?.Charge(http.Features, request.Headers) ?? 0
+            : HeaderBudget.ExcessOf(request.Headers);
         if (context.HeaderCharge > 0)
             connection?.Account.AddBuffered(sizeof(char) * context.HeaderCharge);
         if (!isHttp2)
-            return FallBackAsync(context);
+            return request.RawTarget.Length > RequestLineBytesMax ? RejectTargetAsync(http) : FallBackAsync(context);
+        if (connection is { HeaderBudget: not null })
+            CountPseudoHeaders(connection, request);
         if (context.HeaderCharge > 0 && connection!.HeaderBudget!.IsExceeded)
         {
             LimitReached?.Invoke("the request headers are too large");
@@ -110,6 +117,27 @@ internal sealed class GrpcApplication(
         // do not need it.
         http.Response.Headers.Date = DateTimeOffset.UtcNow.ToString("r", CultureInfo.InvariantCulture);
         return FallBackAsync(context);
+    }
+
+    /// <summary>Kestrel has one limit for the targets of all protocols, which is raised for HTTP/2.</summary>
+    private static Task RejectTargetAsync(HttpContext http)
+    {
+        (http.Response.StatusCode, http.Response.Headers.Connection) = (StatusCodes.Status414UriTooLong, "close");
+        return Task.CompletedTask;
+    }
+
+    /// <summary>
+    /// Kestrel's pooled streams keep up to three copies of their pseudo-headers, which cannot be removed. Long ones
+    /// therefore count until the connection closes, and the client is asked to replace that connection.
+    /// </summary>
+    private static void CountPseudoHeaders(ConnectionState connection, IHttpRequestFeature request)
+    {
+        int length = request.RawTarget.Length + request.Method.Length + request.Scheme.Length
+            + request.Headers.Host.ToString().Length;
+        if (length <= RequestLineBytesMax)
+            return;
+        connection.Account.AddBuffered(3L * sizeof(char) * length);
+        connection.Drain();
     }
 
     private static bool IsGrpc(string contentType) =>

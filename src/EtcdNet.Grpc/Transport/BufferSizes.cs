@@ -43,7 +43,7 @@ internal sealed class BufferSizes(MemoryBudget? budget, int callBytes)
     /// The open streams of a connection. The budget rejects calls before this limit, which bounds the rejections that a
     /// client leaves unread.
     /// </summary>
-    public int Streams => Scale(2 * CallBytes, 100, int.MaxValue);
+    public int Streams => Scale(14 << 10, 100, int.MaxValue);
 
     private int Scale(int divisor, int min, int max) => (int)Math.Clamp(_budget / divisor, min, max);
 }

@@ -1,4 +1,5 @@
 using Microsoft.AspNetCore.Http;
+using Microsoft.AspNetCore.Http.Features;
 using Microsoft.Extensions.Primitives;
 
 namespace EtcdNet.Grpc.Transport;
@@ -7,7 +8,8 @@ namespace EtcdNet.Grpc.Transport;
 /// Bounds the memory for the headers of a connection's open requests. With HPACK, a few bytes on the wire can stand
 /// for large headers, and Kestrel limits only each single request.
 /// </summary>
-internal sealed class HeaderBudget
+/// <param name="charging">Is told of each request, so that the transport can stop counting its headers.</param>
+internal sealed class HeaderBudget(Action<IFeatureCollection> charging)
 {
     /// <summary>
     /// The header bytes, as HPACK counts them, that each request may use without drawing on the shared budget.
@@ -31,8 +33,9 @@ internal sealed class HeaderBudget
     /// Charges the shared budget for the header bytes that exceed the per-request allowance, and returns that amount.
     /// If it is not zero, the caller must call <see cref="Release"/> when the request ends.
     /// </summary>
-    public int Charge(IHeaderDictionary headers)
+    public int Charge(IFeatureCollection features, IHeaderDictionary headers)
     {
+        charging(features);
         int charged = ExcessOf(headers);
         if (charged > 0)
             Interlocked.Add(ref _used, charged);

@@ -5,7 +5,8 @@ namespace EtcdNet.Grpc.Transport;
 /// <summary>Kestrel's limits, set to what gRPC and etcd's clients need.</summary>
 internal static class KestrelLimits
 {
-    private const int HeaderBytesMax = 256 * 1024;
+    /// <summary>The maximum size of a request's headers.</summary>
+    public const int HeaderBytesMax = 256 * 1024;
 
     /// <summary>Kestrel's default for the slowest request body that it accepts.</summary>
     private const int BodyBytesPerSecondMin = 240;

@@ -120,7 +120,7 @@ public sealed class PeerTransportOptions
 
     /// <summary>
     /// Schedules a work item to run after the available data of all <see cref="OpenStream"/> streams has been read;
-    /// null if <c>OpenStream</c> is not used.
+    /// null if the streams share no thread.
     /// </summary>
     public Action<IThreadPoolWorkItem>? PostLast { get; init; }
 

@@ -8,7 +8,7 @@ namespace EtcdNet.Server.Capacity;
 /// <summary>
 /// Keeps the memory budget at half of the heap that the stored state and the member's own buffers leave free. The other
 /// half is for Raft, pools, overdrafts and garbage. While the process really uses little memory, sessions may grow to
-/// twice their part.
+/// twice their part. A transport with larger sessions gets a permanent loan in addition.
 /// </summary>
 internal sealed class BudgetSizer : IDisposable
 {
@@ -53,7 +53,8 @@ internal sealed class BudgetSizer : IDisposable
         long unlimited = MemoryBudget.Unlimited.Bytes;
         if (_options.MemoryBudgetBytes is not 0 and var configured)
         {
-            Budget.Resize(configured < 0 ? unlimited : Math.Clamp(configured, ConfiguredBytesMin, unlimited));
+            long size = configured < 0 ? unlimited : Math.Clamp(configured, ConfiguredBytesMin, unlimited);
+            Budget.Resize(size, ExtraFor(size / 2));
             return;
         }
         (long heap, long state) = (MemorySizing.SoftLimitOf(_options), _stateBytes());
@@ -64,15 +65,19 @@ internal sealed class BudgetSizer : IDisposable
         long free = (heap - MemoryShares.Heap.FixedBytes - state - incoming) / 2;
         long bytes = Math.Max(min, free);
 
+        long loanMin = ExtraFor(bytes / 2);
         // The memory of TLS is outside the heap, and with a larger loan it would not fit beside a full heap.
-        long loanMax = Math.Max(0, free - (bytes / 2));
+        long loanMax = Math.Max(loanMin, free + ExtraFor(free) - (bytes / 2));
         long borrowed = Budget.UsedBySessions - (bytes / 2);
         long? process = _options.ProcessMemory();
         long loan = process is { } used ? borrowed + MemoryShares.Heap.ProcessWithLoan.Of(heap) - used : 0;
         // With its garbage, data uses about twice its size, so the data part shrinks by half of the borrowed bytes.
-        Budget.Resize(bytes, Math.Clamp(loan, 0, loanMax), Math.Clamp(borrowed / 2, 0, (bytes - min) / 2));
+        Budget.Resize(bytes, Math.Clamp(loan, loanMin, loanMax), Math.Clamp(borrowed / 2, 0, (bytes - min) / 2));
         // An incoming state is temporary, so it does not cost sessions their own half.
+        long half = Math.Max(min, free + (incoming / 2)) / 2;
         if (process > heap)
-            Budget.ReclaimSessions(Math.Max(min, free + (incoming / 2)) / 2);
+            Budget.ReclaimSessions(half + ExtraFor(half));
     }
+
+    private long ExtraFor(long sessionBytes) => (long)(sessionBytes * (_options.SessionScale - 1));
 }

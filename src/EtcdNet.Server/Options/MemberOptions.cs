@@ -159,6 +159,9 @@ public sealed record MemberOptions
     /// <summary>Returns a lower heap size for the budget and the buffers, but not for quotas; may be null.</summary>
     public Func<long>? SoftHeapLimit { get; init; }
 
+    /// <summary>The transport's factor for the sessions' part of the budget; at least 1.</summary>
+    public double SessionScale { get; init; } = 1;
+
     /// <summary>Returns the resident memory of the process without mapped files, or null if it is unknown.</summary>
     public Func<long?> ProcessMemory { get; init; } = static () => null;
 

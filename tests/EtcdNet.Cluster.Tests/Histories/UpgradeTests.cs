@@ -1,7 +1,9 @@
+using EtcdNet.Cluster.Tests.Overload;
 using EtcdNet.Protocol;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Testing.Clients;
 using EtcdNet.Testing.Clusters;
+using EtcdNet.Testing.Load;
 using EtcdNet.Testing.Processes;
 using Google.Protobuf;
 using static EtcdNet.Cluster.Tests.Histories.HistorySteps;
@@ -42,6 +44,28 @@ public sealed class UpgradeTests
     [Trait("tier", "release")]
     public Task A_rolling_upgrade_from_release_0_1_0_and_back_loses_nothing() =>
         UpgradeAndRollBackAsync("ad6bb318", hasHistoryId: false);
+
+    [Fact]
+    public async Task Clients_keep_their_writes_leases_and_watches_during_an_upgrade_and_a_rollback()
+    {
+        ServerTarget released = ServerTarget.ReleasedAt("b3b63013");
+        await using ProcessCluster cluster = await ProcessCluster.StartAsync(new()
+        {
+            Target = released, HasTls = true, HasAuthentication = true, MemoryMebibytes = 512, Flags = ["--enable-v2"],
+        });
+        await GrantLeaseAsync(cluster);
+        var data = new LoadData();
+        await data.CreateAsync(cluster.RootEndpoints);
+        await using var clients = new SteadyClients(cluster.RootEndpoints, new CallLog());
+        await clients.StartAsync(data);
+
+        foreach (ServerTarget target in new[] { ServerTarget.EtcdNet, released })
+        {
+            await SwitchToAsync(cluster, target);
+            await clients.CheckAsync();
+            await clients.VerifyAsync(CancellationToken.None);
+        }
+    }
 
     [Fact]
     public Task The_previous_release_opens_a_recycled_WAL() => RollBackRecycledAsync("b3b63013");

@@ -15,7 +15,7 @@ public sealed class IdleWatcherTests
     private static readonly ByteString s_key = ByteString.CopyFromUtf8("idle");
 
     [Theory]
-    [InlineData(256, 600, 1)]
+    [InlineData(256, 800, 1)]
     [InlineData(128, 1, 20_000)]
     public async Task Every_watcher_that_fits_in_memory_gets_its_event(int mebibytes, int connections, int watchers)
     {

@@ -74,6 +74,16 @@ internal sealed class RawHttp2 : IDisposable
         0x0f, 0x10, .. PlainString("application/grpc"), 0x00, .. PlainString("te"), .. PlainString("trailers"),
     ];
 
+    /// <summary>Encodes an HPACK integer that begins in the low bits of a byte.</summary>
+    public static byte[] Integer(int highBits, int prefixBits, int value)
+    {
+        int mask = (1 << prefixBits) - 1;
+        List<byte> bytes = [(byte)(highBits | Math.Min(value, mask))];
+        for (int rest = value - mask; rest >= 0; rest = rest < 0x80 ? -1 : rest >> 7)
+            bytes.Add((byte)(rest < 0x80 ? rest : 0x80 | (rest & 0x7f)));
+        return [.. bytes];
+    }
+
     public static byte[] PlainString(string text)
     {
         Assert.InRange(text.Length, 0, 126);

@@ -125,6 +125,23 @@ public sealed class ConnectionLimitTests
         Assert.Null(await closed);
     }
 
+    /// <summary>The Go client can send either frame after it has cancelled a call.</summary>
+    [Theory]
+    [InlineData(Frame.WindowUpdate)]
+    [InlineData(Frame.Reset)]
+    public async Task A_late_frame_for_a_cancelled_call_leaves_the_connection_open(byte type)
+    {
+        await using EchoHost host = await EchoHost.StartAsync();
+        using RawHttp2 client = await RawHttp2.ConnectAsync(host.Port);
+        for (int stream = 1; stream < 100; stream += 2)
+        {
+            await client.SendAsync(Begin(EchoHost.Watch, stream));
+            Assert.Equal(Frame.Headers, (await client.ReadAsync(Frame.Headers, Frame.GoAway))?.Type);
+            var reset = new Frame(Frame.Reset, 0, stream, [0, 0, 0, 8]);
+            await client.SendAsync(reset, reset with { Type = type });
+        }
+    }
+
     /// <summary>A small compressed message can become a huge object, which must not wait for the client.</summary>
     [Fact]
     public async Task A_single_request_is_not_parsed_before_the_client_has_ended_it()

@@ -28,6 +28,25 @@ public sealed class BudgetSizerTests
         Assert.Equal(sessions * MiB, sizer.Budget.SessionBytes);
     }
 
+    [Theory]
+    [InlineData(30, 0, 0, 108)]
+    [InlineData(150, 0, 0, 54)]
+    [InlineData(30, 144, 0, 18)]
+    [InlineData(30, 0, 16, 12)]
+    public void Larger_sessions_get_a_larger_part(long process, long state, long configured, long sessions)
+    {
+        using var sizer = new BudgetSizer(
+            MemberYard.Options with
+            {
+                HeapLimit = static () => 192 * MiB,
+                ProcessMemory = () => process * MiB,
+                MemoryBudgetBytes = configured * MiB,
+                SessionScale = 1.5,
+            },
+            () => state * MiB, new IncomingSnapshots(), _time);
+        Assert.Equal(sessions * MiB, sizer.Budget.SessionBytes);
+    }
+
     [Fact]
     public async Task Borrowers_reduce_the_data_part_and_are_closed_only_under_real_pressure()
     {

@@ -92,7 +92,7 @@ internal sealed class EpollTransport() : GrpcTransport("epoll")
 
         public Stream Open(Socket socket) => _streams.Open(socket);
 
-        public void PostLast(IThreadPoolWorkItem work) => _streams.PostLast(work);
+        public Action<IThreadPoolWorkItem> PostLast => _streams.PostLast;
 
         public void Dispose() => _streams.Dispose();
     }

@@ -3,7 +3,7 @@ using System.Runtime.InteropServices;
 
 namespace EtcdNet.Grpc.Transport.Kestrel;
 
-/// <summary>Applies <see cref="AuthorityRewriter"/> to a header block that is spread over frames and buffers.</summary>
+/// <summary>Reads and rewrites a header block that is spread over frames and buffers.</summary>
 internal static class HeaderFrames
 {
     private const int PrioritySize = 5;
@@ -29,6 +29,10 @@ internal static class HeaderFrames
             offset += segment.Length;
         }
     }
+
+    /// <summary>Returns the part of a header block that one complete frame carries.</summary>
+    public static ReadOnlySpan<byte> FragmentOf(in ReadOnlySequence<byte> frame) =>
+        Fragment(frame.IsSingleSegment ? Writable(frame.First) : frame.ToArray());
 
     private static int CopyFragments(Span<byte> frames, Span<byte> block, bool toBlock)
     {

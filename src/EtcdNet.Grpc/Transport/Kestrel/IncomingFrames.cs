@@ -6,13 +6,13 @@ namespace EtcdNet.Grpc.Transport.Kestrel;
 
 /// <summary>
 /// Inspects the client's HTTP/2 frames before Kestrel reads them. It counts the client's pings, for which Kestrel has
-/// no hook, and holds back the start of each header block until <see cref="AuthorityRewriter"/> has seen it. Validating
-/// the frames is left to Kestrel.
+/// no hook, and holds back header frames until <see cref="AuthorityRewriter"/> and <see cref="HeaderBacklog"/> have
+/// seen them. Validating the frames is left to Kestrel.
 /// </summary>
-internal sealed class IncomingFrames(PipeReader inner, PingPolicy pings, OutgoingFrames output, TimeProvider time)
-    : PipeReader
+internal sealed class IncomingFrames(
+    PipeReader inner, PingPolicy pings, HeaderBacklog backlog, OutgoingFrames output, TimeProvider time) : PipeReader
 {
-    /// <summary>The <c>:authority</c> field comes first, so only the first frames of a block are held back.</summary>
+    /// <summary>The <c>:authority</c> field comes first, so only the first frames of a block are rewritten.</summary>
     private const int HeldFramesMax = 4;
 
     /// <summary>
@@ -21,11 +21,15 @@ internal sealed class IncomingFrames(PipeReader inner, PingPolicy pings, Outgoin
     /// </summary>
     private static readonly TimeSpan s_headersTimeout = TimeSpan.FromSeconds(30);
 
+    /// <summary>A backlog that stays full for this long consists of blocks that will never leave it.</summary>
+    private static readonly TimeSpan s_backlogTimeout = TimeSpan.FromSeconds(5);
+
     private ReadOnlySequence<byte> _buffer;
     private long _released;
     private long _payloadLeft = Http2Preface.Length;
     private long? _heldSince;
     private bool _isReading;
+    private bool _waitsForRoom;
 
     public override bool TryRead(out ReadResult result)
     {
@@ -43,6 +47,11 @@ internal sealed class IncomingFrames(PipeReader inner, PingPolicy pings, Outgoin
                 : await inner.ReadAsync(cancellationToken).ConfigureAwait(false);
             _buffer = read.Buffer;
             Scan();
+            if (_waitsForRoom && _released == 0 && !read.IsCanceled)
+            {
+                await WaitForRoomAsync(cancellationToken).ConfigureAwait(false);
+                Scan();
+            }
             _isReading = _released > 0 || read.IsCompleted || read.IsCanceled;
             if (_isReading)
                 return new ReadResult(_buffer.Slice(0, _released), read.IsCanceled, read.IsCompleted);
@@ -60,7 +69,7 @@ internal sealed class IncomingFrames(PipeReader inner, PingPolicy pings, Outgoin
         _isReading = false;
         // If Kestrel has examined all bytes released to it, mark the held-back bytes as examined too, so that the next
         // read waits for new bytes instead of returning at once.
-        bool waits = _buffer.Slice(_buffer.Start, examined).Length == _released;
+        bool waits = !_waitsForRoom && _buffer.Slice(_buffer.Start, examined).Length == _released;
         _released -= _buffer.Slice(_buffer.Start, consumed).Length;
         SequencePosition end = waits ? _buffer.End : examined;
         _buffer = default;
@@ -86,6 +95,18 @@ internal sealed class IncomingFrames(PipeReader inner, PingPolicy pings, Outgoin
         }
     }
 
+    private async Task WaitForRoomAsync(CancellationToken cancellationToken)
+    {
+        try
+        {
+            await backlog.WaitForRoomAsync().WaitAsync(s_backlogTimeout, time, cancellationToken).ConfigureAwait(false);
+        }
+        catch (TimeoutException error)
+        {
+            throw new IOException("the client sent too many large trailers or invalid requests", error);
+        }
+    }
+
     /// <summary>
     /// Scans newly arrived frames and releases them to Kestrel, up to the first incomplete frame header or header
     /// block.
@@ -101,14 +122,19 @@ internal sealed class IncomingFrames(PipeReader inner, PingPolicy pings, Outgoin
             _payloadLeft -= skipped;
             if (!TryPeek(ref reader, out FramePrefix frame))
                 break;
-            if (frame is { Type: FramePrefix.Headers, Length: <= FramePrefix.LengthMax })
+            _waitsForRoom = frame.Type == FramePrefix.Headers && backlog.IsFull;
+            if (_waitsForRoom)
+                break;
+            if (frame is { Type: FramePrefix.Headers or FramePrefix.Continuation, Length: <= FramePrefix.LengthMax })
             {
-                if (!TryRewrite(reader))
+                int size = FramePrefix.Size + frame.Length;
+                if (reader.Remaining < size || (frame.Type == FramePrefix.Headers && !TryRewrite(reader)))
                 {
                     _heldSince ??= time.GetTimestamp();
                     break;
                 }
                 _heldSince = null;
+                backlog.Add(frame, HeaderFrames.FragmentOf(reader.UnreadSequence.Slice(0, size)));
             }
             else if (frame.Type == FramePrefix.Ping && !frame.Has(FramePrefix.Ack) && pings.PingArrived())
             {

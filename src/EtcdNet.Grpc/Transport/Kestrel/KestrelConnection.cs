@@ -29,9 +29,11 @@ internal sealed class KestrelConnection : IDuplexPipe, IConnectionHeartbeatFeatu
         _heartbeat = connection.Features.Get<IConnectionHeartbeatFeature>();
         _lifetime = connection.Features.Get<IConnectionLifetimeNotificationFeature>();
         _output = new OutgoingFrames(_transport, state);
+        var backlog = new HeaderBacklog(state, host.Options.Http2LimitReached);
+        _heartbeat?.OnHeartbeat(static backlog => ((HeaderBacklog)backlog).DrainIfStuck(), backlog);
         Input = new IncomingFrames(
-            _transport.Input, new PingPolicy(host.Options, state), _output, host.Options.TimeProvider);
-        state.HeaderBudget = new HeaderBudget();
+            _transport.Input, new PingPolicy(host.Options, state), backlog, _output, host.Options.TimeProvider);
+        state.HeaderBudget = new HeaderBudget(backlog.Remove);
         if (_output.Lingering is { } lingering)
             _heartbeat?.OnHeartbeat(static streams => ((LingeringStreams)streams).Expire(), lingering);
     }

@@ -14,18 +14,28 @@ namespace EtcdNet.Grpc.Transport.Kestrel;
 /// </summary>
 internal sealed class KestrelTransport() : GrpcTransport("kestrel")
 {
+    public override double SessionScale => 1.4;
+
+    public override IOutgoingSockets CreateOutgoingSockets(string threadName) => new OutgoingSockets(threadName);
+
     internal override int CallBytes => 11 << 10;
 
     internal override ITransportServer CreateServer(HostState host) => new Server(host);
 
+    private sealed class OutgoingSockets(string threadName) : IOutgoingSockets
+    {
+        public Action<IThreadPoolWorkItem>? PostLast => null;
+
+        public Stream Open(Socket socket) => new ReaderThreadStream(socket, threadName);
+
+        public void Dispose()
+        {
+            // Each thread ends with its stream.
+        }
+    }
+
     private sealed class Server(HostState host) : ITransportServer
     {
-        /// <summary>
-        /// The maximum size of a request's headers, which is Kestrel's default. Trailers, and the headers of requests
-        /// that Kestrel rejects itself, are not charged to the <see cref="HeaderBudget"/>, so this is their only limit.
-        /// </summary>
-        private const int HeaderBytesMax = 32 << 10;
-
         /// <summary>
         /// The flow-control window of a stream: the bytes that a client may send before the handler reads any.
         /// </summary>
@@ -57,6 +67,8 @@ internal sealed class KestrelTransport() : GrpcTransport("kestrel")
                 sockets.MaxWriteBufferSize = host.Buffers.SocketOutput;
                 // Use the longest backlog that the system allows. A client that finds it full waits a second to retry.
                 sockets.Backlog = int.MaxValue;
+                // This is safe for handlers that block, because .NET's event loop still passes all work to the pool.
+                sockets.UnsafePreferInlineScheduling = host.Options.SendsInline;
             });
             services.AddSingleton<SocketTransportFactory>();
             return static provider => provider.GetRequiredService<SocketTransportFactory>();
@@ -65,7 +77,7 @@ internal sealed class KestrelTransport() : GrpcTransport("kestrel")
         public void Configure(KestrelServerLimits limits)
         {
             GrpcServerOptions options = host.Options;
-            limits.MaxRequestHeadersTotalSize = limits.Http2.MaxRequestHeaderFieldSize = HeaderBytesMax;
+            limits.Http2.MaxRequestHeaderFieldSize = limits.MaxRequestLineSize = KestrelLimits.HeaderBytesMax;
             limits.Http2.MaxStreamsPerConnection = Math.Min(options.MaxConcurrentStreams, host.Buffers.Streams);
             limits.Http2.InitialStreamWindowSize = Math.Min(StreamWindowBytes, host.Buffers.StreamWindow);
             limits.Http2.InitialConnectionWindowSize = ConnectionWindowBytes;
