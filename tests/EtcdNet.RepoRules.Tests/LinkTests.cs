@@ -14,6 +14,22 @@ public sealed partial class LinkTests
         Assert.All(links, static link => Assert.True(Exists(link.Page, link.Target), $"{link.Page}: {link.Target}"));
     }
 
+    [Fact]
+    public void Messages_and_comments_name_pages_and_sections_that_exist()
+    {
+        string readme = Path.Combine(Repository.Root, "README.md");
+        (string File, string Target)[] links =
+        [
+            .. from path in Repository.Files()
+               where !path.EndsWith(".md", StringComparison.Ordinal) && new FileInfo(path).Length < 500_000
+               from link in NamedPage().Matches(JoinedLiterals().Replace(File.ReadAllText(path), ""))
+               let section = link.Groups["section"]
+               select (path, link.Groups["page"].Value + (section.Success ? $"#{AnchorOf(section.Value)}" : "")),
+        ];
+        Assert.Contains(links, static link => link.Target.Contains('#', StringComparison.Ordinal));
+        Assert.All(links, link => Assert.True(Exists(readme, link.Target), $"{link.File}: {link.Target}"));
+    }
+
     private static bool Exists(string page, string target)
     {
         string[] parts = target.Split('#');
@@ -25,6 +41,12 @@ public sealed partial class LinkTests
 
     [GeneratedRegex(@"\]\(([^):\s]+)\)")]
     private static partial Regex LocalLink();
+
+    [GeneratedRegex("""(?:\\"(?<section>[\w ]+)\\" in )?(?<page>docs/[\w/-]+\.md)""")]
+    private static partial Regex NamedPage();
+
+    [GeneratedRegex(@"""\s+\+ \$?""")]
+    private static partial Regex JoinedLiterals();
 
     [GeneratedRegex(@"[^\w\- ]")]
     private static partial Regex Punctuation();

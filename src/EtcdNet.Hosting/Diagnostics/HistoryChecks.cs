@@ -18,7 +18,7 @@ internal static class HistoryChecks
         + "remove' if its peer URL is listed, then 'etcdnet member add', and start it with an empty data directory. If "
         + "it has none, remove no member: stop all of them, run 'etcdnet recover' on one with the right data (in etcd, "
         + $"--force-new-cluster), start it and add the others. {RecoveryHints.WithJoin}. See \"Members belong to "
-        + "different histories\" in docs/operations/troubleshooting.md.";
+        + "different histories\" in docs/operations/recovery.md.";
 
     /// <summary>Whether the first measurements differ in a way that only a <see cref="Recheck"/> can explain.</summary>
     public static bool NeedsRecheck(ClusterReport report) => Pairs(report).Any(static pair =>

@@ -91,7 +91,7 @@ internal static class SecurityChecks
                 $"The v2 API needs no credentials on {Wording.Names(open)}.",
                 "v3 authentication does not protect v2 keys, and the v2 role guest may read and write all of them.",
                 "If no client needs the v2 API, restart the members without --enable-v2. Otherwise enable v2 "
-                + "authentication and restrict the role guest, as docs/reference/v2-api.md describes. The command "
+                + "authentication and restrict the role guest, as docs/reference/http-api.md describes. The command "
                 + "shows what anyone can read.", ShellCommand.Curl(report, open[0], "/v2/keys")));
         }
         else if (findings is [{ Severity: Finding.Ok } passed]

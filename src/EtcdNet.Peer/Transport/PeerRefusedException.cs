@@ -21,7 +21,7 @@ internal sealed class PeerRefusedException(string message, bool isRemoved = fals
             "the two members belong to different clusters; compare --initial-cluster and --initial-cluster-token, and start a joining member with an empty data directory",
         PeerHeaders.HistoryMismatch =>
             "the two members have different data; see \"Members belong to different histories\" in "
-            + "docs/operations/troubleshooting.md",
+            + "docs/operations/recovery.md",
         PeerHeaders.IncompatibleVersion => "the releases of the two members cannot run in one cluster; upgrade the older one first",
         PeerHeaders.UnknownSender => "the receiver does not know the sender yet, or is stopping; "
             + "if this persists, add the sender with 'etcdnet member add'",

@@ -13,7 +13,7 @@ public enum LeaseAccess
     Write,
 }
 
-/// <summary>Authorizes lease calls. See docs/internals/etcd-semantics.md.</summary>
+/// <summary>Authorizes lease calls. See docs/internals/state-machine.md.</summary>
 public interface ILeaseGuard
 {
     /// <summary>

@@ -211,7 +211,7 @@ internal sealed class MemberCore : IDisposable
 
     /// <summary>
     /// Chooses among etcd's three errors for a timed-out proposal: due to a leader failure, due to a lost connection,
-    /// or a plain timeout (see docs/internals/etcd-semantics.md).
+    /// or a plain timeout (see docs/internals/state-machine.md).
     /// </summary>
     private EtcdException TimeoutError(long deadline)
     {

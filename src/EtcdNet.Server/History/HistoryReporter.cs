@@ -57,7 +57,7 @@ internal sealed class HistoryReporter(TimeProvider time, ILogger log)
         HistoryConflict.OtherHistory =>
             "the two members belong to different histories, because some members were restored, recovered or started "
             + "empty without the others. Both keep their data. Decide which history is the right one, and follow "
-            + "\"Members belong to different histories\" in docs/operations/troubleshooting.md",
+            + "\"Members belong to different histories\" in docs/operations/recovery.md",
         HistoryConflict.OtherOrigin =>
             "the two members did not start from the same data. Restore the members that differ with the same snapshot "
             + "and options as the others, including --bump-revision. Leave a majority that already serves clients "

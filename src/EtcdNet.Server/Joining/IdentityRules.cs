@@ -89,6 +89,6 @@ public sealed class IdentityRules(JoinCard own, IReadOnlyList<Member> stored)
             ? "That is the URL of another member: mount the right volume, or correct --initial-advertise-peer-urls"
             : "If the change was a mistake, restore the previous settings. If the data is a copy, run 'etcdnet "
                 + "recover --data-dir DIR' on one of the copies, restart it, and start the others empty. To move a "
-                + "member or change its TLS, see \"Change peer URLs\" in docs/operations/joining.md"));
+                + "member or change its TLS, see \"Change peer URLs\" in docs/operations/membership.md"));
     }
 }

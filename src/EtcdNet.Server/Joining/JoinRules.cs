@@ -105,7 +105,7 @@ public sealed class JoinRules
             {
                 return Misconfigured($"this member would start with {own.Plan}, but {peer.Name} with {peer.Plan}; give "
                     + "all members the same --etcdnet-join-recovery and one shared backup destination, or restore one "
-                    + "member as described in docs/operations/joining.md");
+                    + "member; see \"Restore with automatic joining\" in docs/operations/recovery.md");
             }
         }
         return null;

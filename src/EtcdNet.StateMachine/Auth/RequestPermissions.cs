@@ -6,7 +6,7 @@ using Google.Protobuf.Collections;
 namespace EtcdNet.StateMachine.Auth;
 
 /// <summary>
-/// Defines the permissions that each request needs (see docs/internals/etcd-semantics.md). Writes are authorized when
+/// Defines the permissions that each request needs (see docs/internals/state-machine.md). Writes are authorized when
 /// they are applied, so that every member uses the same auth state. The services authorize reads with the same rules.
 /// </summary>
 public static class RequestPermissions

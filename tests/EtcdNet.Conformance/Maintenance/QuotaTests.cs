@@ -7,7 +7,7 @@ using Google.Protobuf;
 namespace EtcdNet.Conformance.Maintenance;
 
 /// <summary>
-/// Tests exceeding the quota and the standard recovery procedure. See "Quota" in docs/internals/etcd-semantics.md.
+/// Tests exceeding the quota and the standard recovery procedure. See "Quota" in docs/internals/state-machine.md.
 /// </summary>
 [Trait("tier", "default")]
 public sealed class QuotaTests

@@ -9,7 +9,7 @@ using Filter = EtcdNet.Protocol.Etcdserverpb.WatchCreateRequest.Types.FilterType
 
 namespace EtcdNet.Server.Tests.Watch;
 
-/// <summary>Tests etcd's watch semantics (docs/internals/etcd-semantics.md), one call at a time.</summary>
+/// <summary>Tests etcd's watch semantics (docs/internals/state-machine.md), one call at a time.</summary>
 public sealed class WatchServiceTests
 {
     [Theory]

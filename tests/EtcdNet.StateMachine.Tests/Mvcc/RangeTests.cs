@@ -7,7 +7,7 @@ using SortTarget = EtcdNet.Protocol.Etcdserverpb.RangeRequest.Types.SortTarget;
 
 namespace EtcdNet.StateMachine.Tests.Mvcc;
 
-/// <summary>Tests etcd's semantics for revisions and ranges (docs/internals/etcd-semantics.md).</summary>
+/// <summary>Tests etcd's semantics for revisions and ranges (docs/internals/state-machine.md).</summary>
 public sealed class RangeTests
 {
     private readonly Machine _machine = new();

@@ -6,7 +6,7 @@ using Target = EtcdNet.Protocol.Etcdserverpb.Compare.Types.CompareTarget;
 
 namespace EtcdNet.StateMachine.Tests.Txn;
 
-/// <summary>Tests etcd's semantics for transactions and puts (docs/internals/etcd-semantics.md).</summary>
+/// <summary>Tests etcd's semantics for transactions and puts (docs/internals/state-machine.md).</summary>
 public sealed class TxnTests
 {
     private readonly Machine _machine = new();

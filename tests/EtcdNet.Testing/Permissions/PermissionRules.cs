@@ -6,7 +6,7 @@ using Google.Protobuf.Collections;
 namespace EtcdNet.Testing.Permissions;
 
 /// <summary>
-/// A reference model of the permission rules in docs/internals/etcd-semantics.md. It treats a range as a set of keys
+/// A reference model of the permission rules in docs/internals/state-machine.md. It treats a range as a set of keys
 /// that must each be covered by a permission, and shares no code with the server.
 /// </summary>
 /// <param name="ends">All range boundaries. Keys between two adjacent boundaries have the same permissions.</param>
