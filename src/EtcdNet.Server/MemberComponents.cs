@@ -86,7 +86,8 @@ internal sealed class MemberComponents : IDisposable
         if (_tokens is SimpleTokens simple && storage.Tokens is { } kept)
             simple.Remember(new TokenPersistence(kept, machine.ConsistentIndex, () => machine.Auth.View.Revision));
         machine.Auth.Observer = _tokens as IAuthObserver;
-        Serving = new MemberServing(core, storage.History, machine, options.Proposals.RequestTimeout, time);
+        Serving = new MemberServing(
+            core, storage.History, machine, options.Proposals.RequestTimeout, options.ElectionTimeout, time);
         Guard = MakeGuard(machine);
         Memory.RequiresVerification = () => Guard.IsOn;
         Keys = new KeyInspector(machine, core, Guard);

@@ -430,6 +430,7 @@ public sealed class RunningMember : IAsyncDisposable, ICoreOwner
 
     void ICoreOwner.OnLeaderChanged(LeaderChange change)
     {
+        Serving.Election.OnLeaderChanged(change);
         if (change.Leader != 0)
             LeaderChanges++;
         if (change.Leader == _storage.MemberId)

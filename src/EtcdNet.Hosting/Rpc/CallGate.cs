@@ -100,6 +100,8 @@ internal sealed class CallGate(ServerMetrics metrics, RunningMember member, Time
         // The Go client's KeepAliveOnce opens a new stream without a backoff after CallContext.NoLeaderError.
         if (isRedirected && !isResumed && context.RequireLeader && (State & ServingState.Leaderless) != 0)
             await Task.Delay(s_reopenDelay, time, call.Cancellation).ConfigureAwait(false);
+        else if (!isRedirected && LacksOnlyLeader(context))
+            await member.Serving.WaitForElectionAsync(call.Cancellation).ConfigureAwait(false);
         ServingState state = State;
         if (Rejection(state, traits) is { } error)
             throw error.ToException();
@@ -154,8 +156,14 @@ internal sealed class CallGate(ServerMetrics metrics, RunningMember member, Time
             ? s_notExecuted
             : error;
 
+    private bool LacksOnlyLeader(GrpcCallContext context) =>
+        (State & ServingState.Leaderless) != 0 && context.RequireLeader && Rejection(State, context.Traits) is null;
+
     private async ValueTask AdmitAsync(GrpcCall call, GrpcCallContext context, bool isGoClient)
     {
+        // The Go client logs in before it reopens a stream.
+        if (!(RedirectsEarly && isGoClient) && context.Request is AuthenticateRequest && LacksOnlyLeader(context))
+            await member.Serving.WaitForElectionAsync(call.Cancellation).ConfigureAwait(false);
         (ServingState state, RpcTraits traits) = (State, context.Traits);
         if (Rejection(state, traits) is { } error)
             throw Retriable(error, traits, isGoClient).ToException();

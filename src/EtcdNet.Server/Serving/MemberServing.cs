@@ -27,8 +27,9 @@ public sealed class MemberServing
 
     internal MemberServing(
         MemberCore core, MemberHistory history, StateMachine.StateMachine machine, TimeSpan requestTimeout,
-        TimeProvider time)
+        TimeSpan electionTimeout, TimeProvider time)
     {
+        Election = new ElectionWait(() => core.State.Leader != 0, electionTimeout, time);
         (_consensus, _progress, _history, _machine) = (core.State, core.Progress, history, machine);
         (_reads, _requestTimeout, _time) = (core.Reads, requestTimeout, time);
         // A restored member has the auth state of its backup, although no member has started with that data.
@@ -71,6 +72,8 @@ public sealed class MemberServing
     /// <summary>Replaces <see cref="State"/>, so that a test can put a member in any state.</summary>
     internal ServingState? SimulatedState { get; set; }
 
+    internal ElectionWait Election { get; }
+
     internal bool IsCurrent => _history.IsCurrent;
 
     // A member's client URLs reach its state through the log, after every entry that preceded its first start. A
@@ -84,6 +87,9 @@ public sealed class MemberServing
         (state & ServingState.Diverged) != 0 ? Divergence.Error
         : (state & ServingState.KeptOut) != 0 ? KeptOutError
         : null;
+
+    /// <inheritdoc cref="ElectionWait.WaitAsync"/>
+    public Task WaitForElectionAsync(CancellationToken cancellation) => Election.WaitAsync(cancellation);
 
     /// <summary>
     /// Waits until the member has all acknowledged writes. Call it before authorizing a change that is not authorized

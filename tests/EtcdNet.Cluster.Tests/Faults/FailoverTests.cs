@@ -1,6 +1,9 @@
+using System.Diagnostics;
 using System.Globalization;
+using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Testing.Clients;
 using EtcdNet.Testing.Clusters;
+using EtcdNet.Testing.Load;
 
 namespace EtcdNet.Cluster.Tests.Faults;
 
@@ -35,6 +38,35 @@ public sealed class FailoverTests
         {
             throw new InvalidOperationException($"{error.Message}\nlogs: {cluster.Logs}", error);
         }
+    }
+
+    [Fact]
+    public async Task A_watch_that_requires_a_leader_can_resume_during_the_election()
+    {
+        const int ElectionMilliseconds = 3000;
+        await using ProcessCluster cluster =
+            await ProcessCluster.StartAsync(new() { Flags = [$"--election-timeout={ElectionMilliseconds}"] });
+        ClusterMember leader = await cluster.LeaderAsync();
+        var survivor = cluster[(leader.Number + 1) % cluster.Count];
+        using var client = new EtcdClient(survivor.ClientUrl);
+        await client.RangeAsync("connect");
+        var lost = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        survivor.LineWritten = line => _ = line.Contains(" leader ") && lost.TrySetResult();
+        var sinceKill = Stopwatch.StartNew();
+
+        leader.Server.SendKill();
+        await lost.Task.WaitAsync(ProcessCluster.Limit);
+        var headers = new Dictionary<string, string> { ["hasleader"] = "true" };
+        using var watch = client.Grpc.Open<WatchRequest, WatchResponse>("/etcdserverpb.Watch/Watch", headers);
+        watch.Send(EventWatcher.Request(1));
+        GrpcReply<byte[]> login = await client.Grpc.CallBytesAsync(
+            "/etcdserverpb.Auth/Authenticate", GrpcFrames.Encode(new AuthenticateRequest()), headers);
+
+        // Only an election that fails, for example by a split vote, may end the watch.
+        WatchResponse? response = await watch.ReadAsync(ProcessCluster.Limit);
+        bool hasFailed = sinceKill.ElapsedMilliseconds > 0.9 * ElectionMilliseconds;
+        Assert.True(hasFailed || response is { Created: true }, $"{watch.End}");
+        Assert.True(hasFailed || login.Message != "etcdserver: no leader", login.Message);
     }
 
     private static string Key(int round) => string.Create(CultureInfo.InvariantCulture, $"failover/{round}");

@@ -61,7 +61,7 @@ public sealed class UpgradeTests
 
         foreach (ServerTarget target in new[] { ServerTarget.EtcdNet, released })
         {
-            await SwitchToAsync(cluster, target);
+            await SwitchToAsync(cluster, target, isPlanned: true);
             await clients.CheckAsync();
             await clients.VerifyAsync(CancellationToken.None);
         }
@@ -146,15 +146,17 @@ public sealed class UpgradeTests
     }
 
     /// <summary>
-    /// Replaces the program of each member in turn, and writes before and during its downtime. The second member is
-    /// killed, so that the other program also has to open a directory after a crash.
+    /// Replaces the program of each member in turn, and writes before and during its downtime. Unless the stops are
+    /// planned, the second member is killed, so that the other program also has to open a directory after a crash.
     /// </summary>
-    private async Task SwitchToAsync(ProcessCluster cluster, ServerTarget target)
+    private async Task SwitchToAsync(ProcessCluster cluster, ServerTarget target, bool isPlanned = false)
     {
         foreach (ClusterMember member in cluster.Members)
         {
             await WriteAsync(member);
-            await (member.Number == 1 ? member.Server.KillAsync() : member.Server.TerminateAsync());
+            if (isPlanned)
+                await HandOverAsync(cluster, member);
+            await (member.Number == 1 && !isPlanned ? member.Server.KillAsync() : member.Server.TerminateAsync());
             for (int i = 0; i < WritesPerDowntime; i++)
                 await WriteAsync(cluster.Members[(member.Number + 1) % cluster.Count]);
             (member.Target, member.Place) = (target, member.Place with { InitialCluster = "" });
@@ -162,6 +164,22 @@ public sealed class UpgradeTests
             foreach (ClusterMember reader in cluster.Members)
                 await VerifyAsync(cluster, reader);
         }
+    }
+
+    /// <summary>Release 0.2.0 ends a watch that resumes during an election, so the election comes first.</summary>
+    private async Task HandOverAsync(ProcessCluster cluster, ClusterMember member)
+    {
+        if (cluster.Members.All(other => other == member || other.Target.Binary == ServerTarget.EtcdNet.Binary))
+            return;
+        var next = await cluster.Members[(member.Number + 1) % cluster.Count]
+            .CallAsync<StatusResponse>("Maintenance/Status", new StatusRequest());
+        var move = new MoveLeaderRequest { TargetID = next.Header.MemberId };
+        await Deadline.UntilAsync(
+            async () => await cluster.LeaderAsync() != member
+                || (await member.TryCallAsync<MoveLeaderResponse>("Maintenance/MoveLeader", move)).Value is not null,
+            ProcessCluster.Limit);
+        foreach (ClusterMember reader in cluster.Members)
+            await VerifyAsync(cluster, reader);
     }
 
     private async Task WriteAsync(ClusterMember member)

@@ -120,7 +120,7 @@ public sealed class EventWatcher(string name, int firstTurn, Endpoints endpoints
         }
     }
 
-    internal static WatchRequest Request(long first) => new()
+    public static WatchRequest Request(long first) => new()
     {
         CreateRequest = new WatchCreateRequest
         {
