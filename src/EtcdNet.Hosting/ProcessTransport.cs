@@ -18,7 +18,7 @@ internal static class ProcessTransport
     /// </summary>
     public static GrpcTransport Select(EtcdOptions options, long heapLimit) =>
         options.HasExplicitTransport || heapLimit >= SmallHeapBytes
-            || options.ListenClientUrls.Any(static url => url.IsTls)
+            || options.ListenClientUrls.All(static url => url.IsTls)
             ? options.Transport
             : GrpcTransport.Fastest;
 

@@ -8,7 +8,7 @@ namespace EtcdNet.Grpc.Transport;
 /// Bounds the memory for the headers of a connection's open requests. With HPACK, a few bytes on the wire can stand
 /// for large headers, and Kestrel limits only each single request.
 /// </summary>
-/// <param name="charging">Is told of each request, so that the transport can stop counting its headers.</param>
+/// <param name="charging">Receives each request, so that the transport can stop counting its headers.</param>
 internal sealed class HeaderBudget(Action<IFeatureCollection> charging)
 {
     /// <summary>

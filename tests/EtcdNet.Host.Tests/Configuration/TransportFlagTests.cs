@@ -24,6 +24,7 @@ public sealed class TransportFlagTests
     [Theory]
     [InlineData("kestrel", 1024, "http")]
     [InlineData("epoll", 1023, "http")]
+    [InlineData("epoll", 96, "http", "--etcdnet-transport=")]
     [InlineData("kestrel", 96, "https")]
     [InlineData("kestrel", 96, "http", "--etcdnet-transport=kestrel")]
     [InlineData("epoll", 4096, "https", "--etcdnet-transport=epoll")]

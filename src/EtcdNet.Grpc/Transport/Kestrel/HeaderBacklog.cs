@@ -24,10 +24,12 @@ internal sealed class HeaderBacklog(ConnectionState connection, Action<string>? 
     private int _blockBytes;
     private int _lastStream;
     private bool _isRequest;
-    private bool _wasLarge;
+    private volatile bool _wasLarge;
 
     /// <summary>Whether the next header block must wait.</summary>
     public bool IsFull => _bytes > BytesMax;
+
+    private bool IsLarge => _bytes > BytesMax / 4;
 
     /// <summary>Counts a HEADERS or CONTINUATION frame before Kestrel reads it.</summary>
     public void Add(FramePrefix frame, ReadOnlySpan<byte> fragment)
@@ -64,6 +66,7 @@ internal sealed class HeaderBacklog(ConnectionState connection, Action<string>? 
         {
             _requests?.Remove(request.Get<IHttp2StreamIdFeature>()!.StreamId, out bytes);
             _bytes -= bytes;
+            _wasLarge &= IsLarge;
             if (!IsFull)
                 _changed?.TrySetResult();
         }
@@ -76,7 +79,7 @@ internal sealed class HeaderBacklog(ConnectionState connection, Action<string>? 
     /// </summary>
     public void DrainIfStuck()
     {
-        bool isLarge = _bytes > BytesMax / 4;
+        bool isLarge = IsLarge;
         if (isLarge && _wasLarge && !connection.IsDraining)
         {
             limitReached?.Invoke("the headers of rejected requests or the trailers are too large");

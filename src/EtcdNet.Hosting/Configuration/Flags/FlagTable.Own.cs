@@ -38,7 +38,7 @@ public static partial class FlagTable
             "Enable gRPC reflection, for tools such as grpcurl.") { Versions = "EtcdNet" },
         new("etcdnet-transport", FlagKind.Choice, GrpcTransport.Kestrel.Name, FlagGroup.Member, FlagStatus.Built,
             "Implementation of sockets and HTTP/2: 'kestrel' is that of ASP.NET Core, 'epoll' is EtcdNet's own "
-            + "(faster, Linux only). Without client TLS and with a heap limit below 1 GiB, the default is 'epoll'.")
+            + "(faster, Linux only). With a cleartext client URL and a heap below 1 GiB, the default is 'epoll'.")
         {
             Choices = [.. GrpcTransport.All.Select(static transport => transport.Name)],
             IgnoresCase = true, EmptyIsDefault = true, Versions = "EtcdNet",
