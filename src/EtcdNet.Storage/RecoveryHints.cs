@@ -10,8 +10,9 @@ public static class RecoveryHints
     public const string WithJoin = "With --etcdnet-join, skip the member commands: an empty member adds itself";
 
     /// <summary>What to do before the member commands, which need a quorum.</summary>
-    public const string WithoutQuorum = "If the cluster has no quorum, start its other members first, or stop a "
-        + "member that has the data and run 'etcdnet recover' there";
+    public const string WithoutQuorum = "If the cluster has no quorum, start its other members first. If their data "
+        + "is lost, keep all empty members stopped, or they can form a new cluster; then stop a member that has the "
+        + "data and run 'etcdnet recover' there";
 
     /// <summary>How to replace a member of a cluster.</summary>
     public const string ReplaceMember =

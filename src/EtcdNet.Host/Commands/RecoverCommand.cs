@@ -13,6 +13,8 @@ internal static class RecoverCommand
 {
     public static Command Definition { get; } = new("recover", "", """
         Turns a stopped member into a single-member cluster with its data, after a permanent loss of quorum.
+        Stop the members that have lost their data before this one, or they can form a new, empty cluster.
+        See "The quorum is lost" in docs/operations/recovery.md.
         Shows what the member has and asks before changing anything. Run it for each remaining member, answer no, and choose the one whose last entry has
         the latest term and, within that term, the highest index.
         """,

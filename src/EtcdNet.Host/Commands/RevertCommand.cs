@@ -118,7 +118,10 @@ internal static class RevertCommand
             LocationRestore.Describe(call.Call.Terminal.Output, target, state, histories);
             // A relative time and the latest state move, and could be after the mistake next time.
             if (target.Revision == 0)
-                call.Print($"To repeat this revert, use --to-revision {state.Revision} without --to-time.");
+            {
+                string history = histories.Count > 1 ? $" --history {state.History.SelectorAmong(histories)}" : "";
+                call.Print($"To repeat this revert, use --to-revision {state.Revision}{history} without --to-time.");
+            }
             if (state.History.Cluster != cluster && target.Cluster == 0 && !call.Flags.Bool("allow-foreign"))
             {
                 throw new IOException($"the backups are not of this cluster ({cluster:x}). To use them anyway, add "

@@ -168,9 +168,13 @@ internal static class QuorumChecks
             : JoinCheck.IsEnabled(report) ? " If its data is lost, start it empty with --etcdnet-join to replace it."
             : $" Only if it is permanently lost, run 'etcdnet member remove {member.HexId()}' and add a replacement. "
                 + "A removed member cannot rejoin with its data.";
+        string how = member.IsUnstarted() && !JoinCheck.IsEnabled(report)
+            ? " If it was added with 'member add', it needs the printed settings and an empty data directory."
+            : "";
         return member.IsUnstarted() || member.Error?.Contains("refused", StringComparison.Ordinal) == true
             ? Finding.Problem("member-down", severity, measured, why,
-                "Start the member on its host. If it exits or already runs, its log says why it cannot join." + replace,
+                $"Start the member on its host.{how} If it exits or already runs, its log says why it cannot join."
+                + replace,
                 ShellCommand.Service("start", running))
             : Finding.Problem("member-silent", severity, measured, why,
                 "Check its host and the network. If the process is stopped or hangs, restart it." + replace,

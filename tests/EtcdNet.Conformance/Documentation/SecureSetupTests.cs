@@ -109,6 +109,14 @@ public sealed class SecureSetupTests
         },
         new Mark("etcdnet cert renew") { Before = StartLoad },
         new Mark("sudo install -o etcdnet -m 600 etcd1/*.crt") { Before = UpdateOthers },
+        new Mark("etcdnet revert /app/ --source")
+        {
+            Before = """
+                ETCDCTL_ENDPOINTS=${ETCDCTL_ENDPOINTS%%,*} etcdnet snapshot save before.db
+                etcdnet del --prefix /app/
+                """,
+        },
+        new Mark("etcdnet load") { Before = "etcdnet del --prefix /app/" },
         new Mark("etcdnet cert revoke") { Before = CheckRenewal })
         .FollowAsync(
         [
