@@ -154,7 +154,9 @@ public sealed class UpgradeTests
         foreach (ClusterMember member in cluster.Members)
         {
             await WriteAsync(member);
-            if (isPlanned)
+            bool hasOldPeer =
+                cluster.Members.Any(other => other != member && other.Target.Binary != ServerTarget.EtcdNet.Binary);
+            if (isPlanned && hasOldPeer)
                 await HandOverAsync(cluster, member);
             await (member.Number == 1 && !isPlanned ? member.Server.KillAsync() : member.Server.TerminateAsync());
             for (int i = 0; i < WritesPerDowntime; i++)
@@ -169,8 +171,6 @@ public sealed class UpgradeTests
     /// <summary>Release 0.2.0 ends a watch that resumes during an election, so the election comes first.</summary>
     private async Task HandOverAsync(ProcessCluster cluster, ClusterMember member)
     {
-        if (cluster.Members.All(other => other == member || other.Target.Binary == ServerTarget.EtcdNet.Binary))
-            return;
         var next = await cluster.Members[(member.Number + 1) % cluster.Count]
             .CallAsync<StatusResponse>("Maintenance/Status", new StatusRequest());
         var move = new MoveLeaderRequest { TargetID = next.Header.MemberId };
