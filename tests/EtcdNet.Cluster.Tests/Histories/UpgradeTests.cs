@@ -63,8 +63,9 @@ public sealed class UpgradeTests
         {
             await SwitchToAsync(cluster, target, isPlanned: true);
             await clients.CheckAsync();
-            await clients.VerifyAsync(CancellationToken.None);
         }
+
+        await clients.VerifyAsync(CancellationToken.None);
     }
 
     [Fact]
