@@ -18,7 +18,10 @@ public sealed class GrpcLoopbackCall : IAsyncDisposable
     // The pipes' backpressure threshold: a flush waits while this many written bytes are still unread.
     private const int BufferBytes = 64 << 10;
 
-    private static readonly PipeOptions s_requestOptions = Options(PipeScheduler.ThreadPool, pool: null);
+    // One event can reach thousands of watch streams at once, and none of them has reserved memory for it.
+    private const int DuplexBufferBytes = 4 << 10;
+
+    private static readonly PipeOptions s_requestOptions = Options(PipeScheduler.ThreadPool, pool: null, BufferBytes);
 
     private readonly LoopbackFeatures _features;
     private readonly Pipe _requests = new(s_requestOptions);
@@ -31,7 +34,8 @@ public sealed class GrpcLoopbackCall : IAsyncDisposable
     {
         // The reader of a unary response continues on the thread that wrote it, which saves a thread switch per call.
         PipeScheduler reader = method.Kind == MethodType.Unary ? PipeScheduler.Inline : PipeScheduler.ThreadPool;
-        _responses = new Pipe(Options(reader, connection?.Pool));
+        int bufferBytes = method.Kind == MethodType.DuplexStreaming ? DuplexBufferBytes : BufferBytes;
+        _responses = new Pipe(Options(reader, connection?.Pool, bufferBytes));
         _features = new LoopbackFeatures(_requests.Reader, _responses.Writer, aborted) { Reserved = reserved };
         HttpContext http = _features.NewRequest(method.Path, metadata);
         if (request is not null)
@@ -134,7 +138,7 @@ public sealed class GrpcLoopbackCall : IAsyncDisposable
         return StatusFields.Read(http.Response.Headers);
     }
 
-    private static PipeOptions Options(PipeScheduler readerScheduler, MemoryPool<byte>? pool) => new(
-        pool, readerScheduler, pauseWriterThreshold: BufferBytes, resumeWriterThreshold: BufferBytes / 2,
+    private static PipeOptions Options(PipeScheduler readerScheduler, MemoryPool<byte>? pool, int bufferBytes) => new(
+        pool, readerScheduler, pauseWriterThreshold: bufferBytes, resumeWriterThreshold: bufferBytes / 2,
         useSynchronizationContext: false);
 }

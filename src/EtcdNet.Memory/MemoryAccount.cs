@@ -22,6 +22,7 @@ public sealed class MemoryAccount : IDisposable
     private long _buffered;
     private long _shared;
     private long _transferred;
+    private volatile bool _isClosing;
 
     internal MemoryAccount(MemoryBudget budget, long connectionBytes, Action? abort)
     {
@@ -34,6 +35,11 @@ public sealed class MemoryAccount : IDisposable
 
     /// <summary>Whether a user has authenticated on the connection.</summary>
     public bool IsVerified { get; set; }
+
+    /// <summary>
+    /// Whether the budget is closing the connection. Its memory then counts as freed, so its work must not add more.
+    /// </summary>
+    public bool IsClosing => _isClosing;
 
     internal bool IsTrusted => IsVerified || !Budget.RequiresVerification();
 
@@ -59,8 +65,6 @@ public sealed class MemoryAccount : IDisposable
     internal LinkedListNode<MemoryAccount> Node { get; }
 
     internal long AdmittedAt { get; set; }
-
-    internal bool IsClosing { get; private set; }
 
     /// <summary>The number of open calls that keep the connection from being closed for newer ones.</summary>
     internal int Pins { get; set; }
@@ -170,7 +174,7 @@ public sealed class MemoryAccount : IDisposable
     /// <summary>Closes the connection to free its memory. Requires the budget's lock.</summary>
     internal void Close()
     {
-        IsClosing = true;
+        _isClosing = true;
         Budget.Report(Shortage.ClosedConnection);
         // The caller may hold a lock of that connection.
         ThreadPool.UnsafeQueueUserWorkItem(static abort => abort?.Invoke(), _abort, preferLocal: true);

@@ -31,9 +31,10 @@ internal static class HttpMemory
             memory.Release(-growth);
     }
 
-    /// <summary>Raises the total if that needs no wait.</summary>
-    public static bool TryGrowTo(this MemoryReservation memory, long total) =>
-        Growth(memory, total) is not (> 0 and var growth) || memory.TryReserve(growth);
+    /// <summary>Raises the total if that needs no wait, or only if the budget has memory to spare.</summary>
+    public static bool TryGrowTo(this MemoryReservation memory, long total, bool needsSpare = false) =>
+        Growth(memory, total) is not (> 0 and var growth)
+        || (needsSpare ? memory.TryReserveSpare(growth) : memory.TryReserve(growth));
 
     /// <summary>Raises the total, and waits if necessary.</summary>
     /// <exception cref="MemoryBudgetException">The budget has no room.</exception>

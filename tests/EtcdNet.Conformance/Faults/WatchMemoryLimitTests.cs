@@ -1,6 +1,8 @@
+using System.Net;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.Mvccpb;
 using EtcdNet.Testing.Clients;
+using EtcdNet.Testing.Clusters;
 using EtcdNet.Testing.Processes;
 using Google.Protobuf;
 
@@ -56,6 +58,36 @@ public sealed class WatchMemoryLimitTests
             Assert.True(response.Events.Select(static one => one.Kv.Key)
                 .SequenceEqual(Enumerable.Range(0, keys).Select(Key)));
             Assert.DoesNotContain(response.Events, one => one.PrevKv.Value.Length != valueBytes);
+        }
+    }
+
+    [Fact]
+    public async Task A_large_event_reaches_many_gateway_watchers_without_closing_their_connection()
+    {
+        ServerTarget.RequireNative();
+        await using ProcessCluster cluster =
+            await ProcessCluster.StartAsync(new() { Size = 1, HasTls = true, HeapMebibytes = HeapLimitBytes >> 20 });
+        using var http = new HttpClient(
+            new SocketsHttpHandler { SslOptions = cluster.Security.Nameless, UseProxy = false });
+        using var limit = new CancellationTokenSource(s_limit);
+        StreamReader[] watchers = await Task.WhenAll(Enumerable.Range(0, 200).Select(_ => OpenAsync()));
+        var put = new PutRequest { Key = Key(0), Value = ByteString.CopyFrom(new byte[256 << 10]) };
+        string expected = put.Value.ToBase64();
+        await cluster.Members[0].CallAsync<PutResponse>("KV/Put", put);
+        await Task.WhenAll(watchers.Select(async watcher =>
+            Assert.Contains(expected, await watcher.ReadLineAsync(limit.Token), StringComparison.Ordinal)));
+
+        async Task<StreamReader> OpenAsync()
+        {
+            var request = new HttpRequestMessage(HttpMethod.Post, new Uri(cluster[0].ClientUrl, "/v3/watch"))
+            {
+                Version = HttpVersion.Version20,
+                Content = new StringContent($$$"""{"create_request":{"key":"{{{Key(0).ToBase64()}}}"}}"""),
+            };
+            var response = await http.SendAsync(request, HttpCompletionOption.ResponseHeadersRead, limit.Token);
+            var lines = new StreamReader(await response.Content.ReadAsStreamAsync(limit.Token));
+            Assert.Contains("\"created\":true", await lines.ReadLineAsync(limit.Token));
+            return lines;
         }
     }
 

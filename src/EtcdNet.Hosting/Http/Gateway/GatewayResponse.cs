@@ -27,6 +27,9 @@ internal sealed class GatewayResponse(GatewayExchange exchange, MemoryReservatio
     // The size of a part if the budget has no room for more.
     private const int PartBytesMin = 16 << 10;
 
+    // The same for a stream whose client cannot see the parts. One event can reach thousands of streams at once.
+    private const int FrameBytesMin = 4 << 10;
+
     // Room for the conversion step that crosses the end of a part.
     private const int SlackBytes = 56 << 10;
 
@@ -36,6 +39,8 @@ internal sealed class GatewayResponse(GatewayExchange exchange, MemoryReservatio
 
     /// <summary>Set before the call is aborted because the budget has no room for its next request.</summary>
     public bool IsRejected { get; set; }
+
+    private bool StreamsFrames => _isStream && exchange.Framing == BodyFraming.Frames;
 
     /// <summary>Sends the result of a unary call.</summary>
     public async Task SendUnaryAsync(GrpcLoopbackCall call, JsonMessageSchema shape)
@@ -107,8 +112,10 @@ internal sealed class GatewayResponse(GatewayExchange exchange, MemoryReservatio
         GrpcLoopbackCall call, JsonMessageSchema shape, long size, PooledBuffer json)
     {
         var transcoder = new JsonTranscoder(json, shape, size, escapeHtml: _isStream);
-        long partBytes = PartBytesMin;
-        Func<ReadOnlySequence<byte>, long> convert = bytes => transcoder.Write(bytes, partBytes);
+        long partBytes = StreamsFrames ? FrameBytesMin : PartBytesMin;
+        Func<ReadOnlySequence<byte>, long> convert = bytes => memory.Account.IsClosing
+            ? throw new IOException("the connection is being closed to free memory")
+            : transcoder.Write(bytes, partBytes);
         while (await call.ReadAsync(convert).ConfigureAwait(false))
         {
             memory.Resize(json.Capacity);
@@ -140,7 +147,7 @@ internal sealed class GatewayResponse(GatewayExchange exchange, MemoryReservatio
         // Avoid waiting, because the handler keeps its own reservation until its message has been read.
         if (!canSplit)
             await GrowUnsplitAsync(bytes + SlackBytes, json.Written.Length).ConfigureAwait(false);
-        else if (!memory.TryGrowTo(bytes + SlackBytes))
+        else if (!memory.TryGrowTo(bytes + SlackBytes, needsSpare: StreamsFrames))
             return null;
         json.GrowTo(bytes + SlackBytes);
         return bytes;
