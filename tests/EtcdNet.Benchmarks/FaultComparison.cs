@@ -4,8 +4,8 @@ using EtcdNet.Testing.Processes;
 namespace EtcdNet.Benchmarks;
 
 /// <summary>
-/// Runs the fault matrix on etcd and EtcdNet and prints Markdown tables. The load is light, so both clusters run each
-/// row at the same time.
+/// Runs the fault matrix on etcd and on both transports of EtcdNet, and prints Markdown tables. The load is light, so
+/// all three clusters run each row at the same time.
 /// </summary>
 internal static class FaultComparison
 {
@@ -27,15 +27,20 @@ internal static class FaultComparison
             return 2;
         }
 
-        ServerTarget[] servers = [ServerTarget.Baseline, ServerTarget.EtcdNet];
+        ServerTarget[] servers =
+        [
+            ServerTarget.Baseline,
+            ServerTarget.EtcdNet with { Transport = "kestrel" },
+            ServerTarget.EtcdNet with { Transport = "epoll" },
+        ];
         bool isComplete = true;
         foreach (IGrouping<bool, MatrixRow> table in rows.GroupBy(static row => row.Scope == FaultScope.All))
         {
             Console.WriteLine(table.Key
-                ? "\n| Condition | New terms: etcd / EtcdNet | Rejected calls | Lost leases | Lost watches |\n"
+                ? "\n| Condition | New terms: etcd / kestrel / epoll | Rejected calls | Lost leases | Lost watches |\n"
                     + "|---|---:|---:|---:|---:|"
-                : "\n| Fault | On | Outage of etcd, s | Outage of EtcdNet, s | Lost leases: etcd / EtcdNet "
-                    + "| Lost watches |\n|---|---|---:|---:|---:|---:|");
+                : "\n| Fault | On | Outage in s: etcd / kestrel / epoll | Lost leases | Lost watches |\n"
+                    + "|---|---|---:|---:|---:|");
             foreach (MatrixRow row in table)
             {
                 MatrixResult?[] results =
@@ -70,18 +75,18 @@ internal static class FaultComparison
     private static string Line(MatrixRow row, MatrixResult?[] results)
     {
         string first = row.Scope == FaultScope.All
-            ? $"{Both(static result => result.Terms)} | {Both(static result => result.Rejections)}"
-            : $"{row.Scope} | {string.Join(" | ", results.Select(Outage))}";
-        return $"| {row.Title} | {first} | {Both(static result => result.LostLeases)} "
-            + $"| {Both(static result => result.LostWatches)} |";
+            ? $"{Each(static result => result.Terms)} | {Each(static result => result.Rejections)}"
+            : $"{row.Scope} | {string.Join(" / ", results.Select(Outage))}";
+        return $"| {row.Title} | {first} | {Each(static result => result.LostLeases)} "
+            + $"| {Each(static result => result.LostWatches)} |";
 
-        string Both(Func<MatrixResult, int> count) =>
+        string Each(Func<MatrixResult, int> count) =>
             string.Join(" / ", results.Select(result => result is null ? "failed" : $"{count(result)}"));
     }
 
     private static string Outage(MatrixResult? result) => result switch
     {
         null => "failed",
-        { Outage: var (length, isUnfinished) } => $"{(isUnfinished ? "> " : "")}{length.TotalSeconds:0.0}",
+        { Outage: var (length, isUnfinished) } => $"{(isUnfinished ? ">" : "")}{length.TotalSeconds:0.0}",
     };
 }

@@ -180,5 +180,5 @@ internal sealed class CorruptionCheck(
     }
 
     /// <summary>A peer's hash, or null if it returned no usable response.</summary>
-    private readonly record struct PeerHash(ulong Member, MemberHash? Hash);
+    private sealed record PeerHash(ulong Member, MemberHash? Hash);
 }

@@ -98,7 +98,7 @@ internal sealed class StateCheck(MemberCore core, StateMachine.StateMachine mach
 
     private void Diverge(SummaryPair[] majority)
     {
-        SummaryPair shown = majority.MaxBy(static pair => pair.Theirs.Checksum is not null);
+        SummaryPair shown = majority.MaxBy(static pair => pair.Theirs.Checksum is not null)!;
         _log.Error(
             "this member has diverged and stops serving clients: after entry {Index}, its data differs from that of "
             + "members {Majority:l}, which are a majority and agree with each other: {Difference:l}. Its data is kept, "

@@ -7,7 +7,7 @@ namespace EtcdNet.Server.Corruption;
 /// <param name="Member">The other member.</param>
 /// <param name="Theirs">Its summary.</param>
 /// <param name="Ours">This member's summary.</param>
-internal readonly record struct SummaryPair(ulong Member, StateSummary Theirs, StateSummary Ours)
+internal sealed record SummaryPair(ulong Member, StateSummary Theirs, StateSummary Ours)
 {
     public bool Differs => Theirs.Contradicts(Ours);
 

@@ -5,7 +5,7 @@ using System.Text;
 namespace EtcdNet.Benchmarks.Rows;
 
 /// <summary>
-/// Renders a report as an SVG chart with one bar per ratio and a mark at its target. Shorter bars are better.
+/// Renders a report as an SVG chart with one bar per result and transport. Shorter bars are better.
 /// </summary>
 internal static class ReportChart
 {
@@ -14,18 +14,18 @@ internal static class ReportChart
     private const double RatioMax = 1.5;
     private const int LineHeight = 22;
     private const int HeadHeight = 5 * LineHeight;
-    private const int Width = LabelWidth + (int)(UnitWidth * RatioMax) + 70;
+    private const int Width = LabelWidth + (int)(UnitWidth * RatioMax) + 90;
 
     /// <summary>Returns the SVG document.</summary>
     public static string Of(Report report)
     {
-        Result[] results = [.. report.Results.Where(static result => result.Bound is not null).OrderBy(static result => result.IsMemory)];
+        Result[] results = [.. report.Results.Where(static result => result is { Bound: not null, IsMemory: false })];
         int height = HeadHeight + (results.Length * LineHeight) + 10;
         var svg = new StringBuilder(Line($"<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"{Width}\" height=\"{height}\" font-family=\"sans-serif\" font-size=\"12\">"));
         svg.Append(Line($"<rect width=\"{Width}\" height=\"{height}\" fill=\"#fff\"/>"));
         string[] head =
         [
-            $"EtcdNet (epoll) ÷ etcd: the shorter the better; black marks are targets. {report.Machine}",
+            $"Ratios to etcd of kestrel (blue) and epoll (gray); shorter is better. {report.Machine}",
             report.EtcdNet, report.Etcd,
         ];
         for (int i = 0; i < head.Length; i++)
@@ -43,17 +43,19 @@ internal static class ReportChart
 
     private static void Add(StringBuilder svg, Result result, int top)
     {
-        // If higher values are better, draw the inverse.
-        (double ratio, double bound) = result.MoreIsBetter ? (1 / result.Ratio, 1 / result.Bound!.Value) : (result.Ratio, result.Bound!.Value);
-        double end = X(Math.Min(ratio, RatioMax));
-        string colour = result.IsReached == true ? "#2e8b57" : "#d2691e";
-        svg.Append(Text(LabelWidth - 8, top + 15, "end", $"{result.Title}: {result.Figure}{(result.MoreIsBetter ? " (inverse)" : "")}"));
-        svg.Append(Line($"<rect x=\"{LabelWidth}\" y=\"{top + 4}\" width=\"{end - LabelWidth:0.#}\" height=\"{LineHeight - 8}\" fill=\"{colour}\"/>"));
-        svg.Append(Line($"<path d=\"M{X(bound):0.#} {top + 1}v{LineHeight - 2}\" stroke=\"#000\" stroke-width=\"2\"/>"));
-        svg.Append(Text(Math.Max(end, X(bound)) + 5, top + 15, "start", ReportTable.Format(ratio)));
+        string label = $"{result.Title}: {result.Figure}{(result.MoreIsBetter ? " (inverse)" : "")}";
+        svg.Append(Text(LabelWidth - 8, top + 15, "end", label));
+        (double kestrel, double epoll) =
+            result.MoreIsBetter ? (1 / result.KestrelRatio, 1 / result.Ratio) : (result.KestrelRatio, result.Ratio);
+        svg.Append(Bar(kestrel, top + 7, "#2563a8")).Append(Bar(epoll, top + 15, "#999"));
+        string ratios = $"{ReportTable.Format(kestrel)} / {ReportTable.Format(epoll)}";
+        svg.Append(Text(X(Math.Max(kestrel, epoll)) + 5, top + 15, "start", ratios));
     }
 
-    private static double X(double ratio) => LabelWidth + (ratio * UnitWidth);
+    private static string Bar(double ratio, int y, string color) =>
+        Line($"<path d=\"M{LabelWidth} {y}H{X(ratio):0.#}\" stroke=\"{color}\" stroke-width=\"7\"/>");
+
+    private static double X(double ratio) => LabelWidth + (Math.Min(ratio, RatioMax) * UnitWidth);
 
     private static string Text(double x, int y, string anchor, string text) => Line($"<text x=\"{x:0.#}\" y=\"{y}\" text-anchor=\"{anchor}\">{WebUtility.HtmlEncode(text)}</text>");
 

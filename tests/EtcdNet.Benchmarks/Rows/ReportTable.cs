@@ -27,12 +27,12 @@ internal static class ReportTable
         Result[] rows = [.. results];
         if (rows.Length == 0)
             return;
-        text.Append($"\n| {what} | figure | etcd | epoll | ratio | target | kestrel | ratio | target |\n");
+        text.Append($"\n| {what} | figure | etcd | kestrel | ratio | target | epoll | ratio | target |\n");
         text.Append("|---|---|---|---|---|---|---|---|---|\n");
         foreach (Result row in rows)
         {
-            text.Append($"| {row.Title} | {row.Figure} | {Format(row.Etcd)} | {Cells(row, row.EtcdNet, row.Bound)} | ");
-            text.Append($"{Cells(row, row.Kestrel, row.KestrelBound)} |\n");
+            text.Append($"| {row.Title} | {row.Figure} | {Format(row.Etcd)} | ");
+            text.Append($"{Cells(row, row.Kestrel, row.KestrelBound)} | {Cells(row, row.EtcdNet, row.Bound)} |\n");
         }
     }
 

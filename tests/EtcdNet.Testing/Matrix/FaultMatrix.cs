@@ -39,7 +39,9 @@ public sealed class FaultMatrix(ServerTarget target, int seed) : IAsyncDisposabl
 
     /// <summary>Returns the directory with the logs of the members and the clients during a row.</summary>
     public string LogsOf(MatrixRow row) =>
-        Path.Combine(ServerTarget.Artifacts(), "cluster-logs", $"matrix-{target.Name.Split(' ')[0]}", row.Name);
+        Path.Combine(
+            ServerTarget.Artifacts(), "cluster-logs", $"matrix-{target.Name.Split(' ')[0]}", target.Transport ?? "",
+            row.Name);
 
     /// <summary>Runs a row, with a fault that lasts for at least the given time.</summary>
     /// <exception cref="InvalidOperationException">The row failed. The message names the logs.</exception>
