@@ -42,12 +42,12 @@ job windows Windows.Tests 6
 job overload Cluster.Tests alone Overload.
 
 if [ -z "${ETCDNET_TRANSPORT:-}" ]; then
-  extra_job grpc-kestrel Grpc.Tests 7 ETCDNET_TRANSPORT=kestrel
+  extra_job grpc-epoll Grpc.Tests 7 ETCDNET_TRANSPORT=epoll
   # The process tests of the default tier cover every feature once.
   if [ "$tier" != default ] && ! is_selection; then
-    extra_job kestrel Conformance 8 threads=2 ETCDNET_TRANSPORT=kestrel only=tier=default \
+    extra_job epoll Conformance 8 threads=2 ETCDNET_TRANSPORT=epoll only=tier=default \
       Authentication. Coordination. EtcdCtl. Gateway. LanguageClients. Protocol. Semantics. Tls. V2.
-    extra_job cluster-kestrel Cluster.Tests 8 threads=1 ETCDNET_TRANSPORT=kestrel only=tier=default \
+    extra_job cluster-epoll Cluster.Tests 8 threads=1 ETCDNET_TRANSPORT=epoll only=tier=default \
       Faults. Growth. Joining. Mixed.
   fi
 fi

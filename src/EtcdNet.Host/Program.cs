@@ -48,7 +48,7 @@ using var signals = new ShutdownSignals(environment.ContainsKey(ShutdownSignals.
 using PosixSignalRegistration? hangup = log.ReopenOnHangup();
 RuntimeHeap.CollectInForegroundIfTiny();
 using var heap = HeapLimitMonitor.Start(environment, log.Logger);
-var daemon = new Daemon(options, log)
+var daemon = new Daemon(ProcessTransport.Apply(options, heap.SoftBytes, log.Logger), log)
 {
     HeapLimit = () => heap.Bytes,
     SoftHeapLimit = () => heap.SoftBytes,

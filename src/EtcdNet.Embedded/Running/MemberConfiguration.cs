@@ -37,8 +37,6 @@ internal static class MemberConfiguration
     public static EtcdOptions Load(ResolvedMemberOptions plan, ILogger log)
     {
         var values = new FlagValues();
-        // Embedded members use the Kestrel transport by default. The application can override it with a flag.
-        ArgumentParser.Parse(["--etcdnet-transport=kestrel"], values);
         foreach ((string name, string value) in plan.OwnFlags)
         {
             string bare = name.Trim().TrimStart('-');

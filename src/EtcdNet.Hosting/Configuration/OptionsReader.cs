@@ -38,6 +38,7 @@ public static class OptionsReader
             SelfSignedCertValidity = values.Integer("self-signed-cert-validity"),
             MemoryBudgetBytes = values.Integer("etcdnet-memory-budget-bytes"),
             Transport = Transport(values.Text("etcdnet-transport")),
+            HasExplicitTransport = values.HasText("etcdnet-transport"),
             EnableGrpcGateway = values.Bool("enable-grpc-gateway"),
             AutoRecovery = AutoRecoveryReader.Read(values),
             EnableV2 = values.Bool("enable-v2"),

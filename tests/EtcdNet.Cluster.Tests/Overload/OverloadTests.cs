@@ -17,7 +17,7 @@ public sealed class OverloadTests(ITestOutputHelper output)
 
     /// <summary>Both transports, beginning with the one under test.</summary>
     private static readonly string[] s_transports =
-        ServerTarget.UnderTest.Transport == "kestrel" ? ["kestrel", "epoll"] : ["epoll", "kestrel"];
+        ServerTarget.UnderTest.Transport == "epoll" ? ["epoll", "kestrel"] : ["kestrel", "epoll"];
 
     private readonly int _clients = TestSeed.Setting("ETCDNET_OVERLOAD_CLIENTS", UsualClients);
     private readonly int _seconds = TestSeed.Setting("ETCDNET_OVERLOAD_SECONDS", UsualSeconds);

@@ -1,6 +1,6 @@
 namespace EtcdNet.Grpc.Tests;
 
-/// <summary>The transport under test: the one that <c>ETCDNET_TRANSPORT</c> names, or else the fastest.</summary>
+/// <summary>The transport under test: the one that <c>ETCDNET_TRANSPORT</c> names, or else Kestrel.</summary>
 internal static class TestTransport
 {
 #if EPOLL_ONLY
@@ -10,7 +10,7 @@ internal static class TestTransport
 #endif
 
     public static GrpcTransport Current { get; } = string.IsNullOrEmpty(s_name)
-        ? GrpcTransport.Fastest
+        ? GrpcTransport.Kestrel
         : GrpcTransport.Find(s_name) ?? throw new InvalidOperationException($"there is no transport named {s_name}");
 
     /// <summary>The default options with the transport under test.</summary>

@@ -52,7 +52,6 @@ internal static class FlagsPage
     private static string DefaultOf(Flag flag) => flag switch
     {
         { Name: "data-dir" } => "`NAME.etcdnet`",
-        { Name: "etcdnet-transport" } => "`epoll` on Linux, otherwise `kestrel`",
         { Default: "" } => "",
         _ => $"`{flag.Default}`",
     };

@@ -1,13 +1,15 @@
+using EtcdNet.Hosting;
+
 namespace EtcdNet.Host.Tests.Configuration;
 
 /// <summary>The choice of a transport.</summary>
 public sealed class TransportFlagTests
 {
     [Theory]
-    [InlineData("epoll")]
-    [InlineData("epoll", "--etcdnet-transport=")]
-    [InlineData("kestrel", "--etcdnet-transport=kestrel")]
-    [InlineData("kestrel", "--etcdnet-transport", "Kestrel")]
+    [InlineData("kestrel")]
+    [InlineData("kestrel", "--etcdnet-transport=")]
+    [InlineData("epoll", "--etcdnet-transport=epoll")]
+    [InlineData("epoll", "--etcdnet-transport", "Epoll")]
     public void The_flag_selects_a_transport(string expected, params string[] flags) =>
         Assert.Equal(expected, Starter.Run(flags).Options.Transport.Name);
 
@@ -15,8 +17,24 @@ public sealed class TransportFlagTests
     public void The_variable_and_the_configuration_file_select_one_too()
     {
         Assert.Equal(
-            "kestrel", Starter.RunWith(new() { ["ETCD_ETCDNET_TRANSPORT"] = "kestrel" }).Options.Transport.Name);
-        Assert.Equal("kestrel", Starter.RunFile("etcdnet-transport: kestrel\n").Options.Transport.Name);
+            "epoll", Starter.RunWith(new() { ["ETCD_ETCDNET_TRANSPORT"] = "epoll" }).Options.Transport.Name);
+        Assert.Equal("epoll", Starter.RunFile("etcdnet-transport: epoll\n").Options.Transport.Name);
+    }
+
+    [Theory]
+    [InlineData("kestrel", 1024, "http")]
+    [InlineData("epoll", 1023, "http")]
+    [InlineData("epoll", 96, "http", "--etcdnet-transport=")]
+    [InlineData("kestrel", 96, "https")]
+    [InlineData("kestrel", 96, "http", "--etcdnet-transport=kestrel")]
+    [InlineData("epoll", 4096, "https", "--etcdnet-transport=epoll")]
+    public void Only_a_small_member_without_TLS_defaults_to_epoll(
+        string expected, long heapMebibytes, string scheme, params string[] flags)
+    {
+        string url = $"{scheme}://127.0.0.1:2379";
+        Starter run =
+            Starter.Run([$"--listen-client-urls={url}", $"--advertise-client-urls={url}", "--auto-tls", .. flags]);
+        Assert.Equal(expected, ProcessTransport.Select(run.Options, heapMebibytes << 20).Name);
     }
 
     [Fact]

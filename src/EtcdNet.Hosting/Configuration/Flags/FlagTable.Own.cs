@@ -36,9 +36,9 @@ public static partial class FlagTable
             + "The default is false with --enable-grpc-gateway=false.") { Versions = "EtcdNet" },
         new("etcdnet-grpc-reflection", FlagKind.Bool, "false", FlagGroup.Member, FlagStatus.Built,
             "Enable gRPC reflection, for tools such as grpcurl.") { Versions = "EtcdNet" },
-        new("etcdnet-transport", FlagKind.Choice, GrpcTransport.Fastest.Name, FlagGroup.Member, FlagStatus.Built,
-            "Implementation of sockets and HTTP/2: 'epoll' is EtcdNet's own (faster, Linux only), 'kestrel' is that of "
-            + "ASP.NET Core.")
+        new("etcdnet-transport", FlagKind.Choice, GrpcTransport.Kestrel.Name, FlagGroup.Member, FlagStatus.Built,
+            "Implementation of sockets and HTTP/2: 'kestrel' is that of ASP.NET Core, 'epoll' is EtcdNet's own "
+            + "(faster, Linux only). With a cleartext client URL and a heap below 1 GiB, the default is 'epoll'.")
         {
             Choices = [.. GrpcTransport.All.Select(static transport => transport.Name)],
             IgnoresCase = true, EmptyIsDefault = true, Versions = "EtcdNet",

@@ -22,6 +22,9 @@ public sealed class FlagValues(IReadOnlyDictionary<string, Flag> table)
     /// <summary>True when the flag was given.</summary>
     public bool IsGiven(string name) => given.ContainsKey(name);
 
+    /// <summary>True when the flag was given a value that is not empty.</summary>
+    public bool HasText(string name) => given.TryGetValue(name, out var value) && value.Text.Length > 0;
+
     /// <summary>The flag of this name, or null.</summary>
     public Flag? Find(string name) => table.GetValueOrDefault(name);
 

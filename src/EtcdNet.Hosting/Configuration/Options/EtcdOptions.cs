@@ -255,6 +255,9 @@ public sealed record EtcdOptions
     /// <summary>The implementation of sockets and HTTP/2, for all listeners and for connections to peers.</summary>
     public GrpcTransport Transport { get; init; } = GrpcTransport.Kestrel;
 
+    /// <summary>Whether the configuration sets <see cref="Transport"/>.</summary>
+    public bool HasExplicitTransport { get; init; }
+
     /// <summary>Whether to serve gRPC reflection.</summary>
     public bool EnableGrpcReflection { get; init; }
 
