@@ -55,7 +55,7 @@ public sealed class PageTests
             NotYet = "it has to catch up",
         },
         // Keep the modified configuration file.
-        new Mark("sudo apt install ./") { Instead = "sudo apt install -o Dpkg::Options::=--force-confold ../" });
+        new Mark("sudo apt install ./") { Instead = "sudo apt install -o Dpkg::Options::=--force-confold ./" });
 
     [Fact]
     public Task The_security_page_leads_to_certificates() => FollowAsync(
