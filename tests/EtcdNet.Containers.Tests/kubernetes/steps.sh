@@ -189,7 +189,7 @@ lose_volume() {
 }
 
 restart_all() {
-  kubectl delete pod -l $release
+  kubectl delete pod -l $release --wait=false
   verify 3
 }
 
