@@ -19,6 +19,9 @@ internal sealed class Flooder(Uri server, string kind, Dictionary<string, string
     private static readonly byte[] s_login =
         GrpcFrames.Encode(new AuthenticateRequest { Name = User, Password = User });
 
+    // A login waits for the password hashes of all other callers, which takes over 30 s on a slow machine.
+    private static readonly TimeSpan s_callLimit = TimeSpan.FromMinutes(2);
+
     private readonly GrpcTestClient _grpc = new(server);
     private readonly HttpClient _http = new(new SocketsHttpHandler { UseProxy = false });
 
@@ -54,7 +57,7 @@ internal sealed class Flooder(Uri server, string kind, Dictionary<string, string
 
     private async Task<bool> CallAsync(string path, byte[] request, GrpcStatus? rejection)
     {
-        GrpcReply<byte[]> reply = await _grpc.CallBytesAsync(path, request, token);
+        GrpcReply<byte[]> reply = await _grpc.CallBytesAsync(path, request, token, s_callLimit);
         return reply.Status == GrpcStatus.OK || reply.Status == rejection
             ? reply.Status == GrpcStatus.OK
             : throw new GrpcCallException(reply.Status, reply.Message);
