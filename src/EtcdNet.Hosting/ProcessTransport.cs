@@ -1,5 +1,6 @@
 using EtcdNet.Grpc;
 using EtcdNet.Hosting.Configuration.Options;
+using EtcdNet.Hosting.Platform;
 using Serilog;
 
 namespace EtcdNet.Hosting;
@@ -9,8 +10,6 @@ internal static class ProcessTransport
 {
     /// <summary>From this heap limit on, Kestrel holds about 15,000 connections without TLS.</summary>
     private const long SmallHeapBytes = 1L << 30;
-
-    private const int ThreadsForDiskReads = 6;
 
     /// <summary>
     /// Returns the transport to use. Without TLS, a Kestrel connection needs more than twice the memory of an epoll
@@ -32,12 +31,9 @@ internal static class ProcessTransport
                 "using EtcdNet's own HTTP/2 server, which holds more connections without TLS in a heap below 1 GiB; "
                 + "set --etcdnet-transport=kestrel to use that of ASP.NET Core");
         }
+        // Kestrel shares the thread pool with handlers that block on disk reads.
         if (transport == GrpcTransport.Kestrel)
-        {
-            // Kestrel shares the thread pool with handlers that block on disk reads, and the pool grows only slowly.
-            ThreadPool.GetMinThreads(out int workers, out int ports);
-            ThreadPool.SetMinThreads(workers + ThreadsForDiskReads, ports);
-        }
+            ThreadPoolWatchdog.Start();
         return options with { Transport = transport };
     }
 }

@@ -37,7 +37,7 @@ public static partial class FlagTable
         new("max-request-bytes", FlagKind.UInt, "1572864", FlagGroup.Member, FlagStatus.Built,
             "Maximum size of a client request, in bytes."),
         new("max-concurrent-streams", FlagKind.UInt32, "4294967295", FlagGroup.Member, FlagStatus.Built,
-            "Maximum number of concurrent streams per client connection (0: unlimited)."),
+            "Maximum number of concurrent streams per client connection (0: the default). Memory can lower it."),
         new("max-learners", FlagKind.Int, "1", FlagGroup.Member, FlagStatus.Built,
             "Maximum number of learners in the cluster. Must be the same on all members; do not lower it while there are learners.") { Versions = "3.6–3.8" },
         new("grpc-keepalive-min-time", FlagKind.Duration, "5s", FlagGroup.Member, FlagStatus.Built,

@@ -49,7 +49,7 @@ public static partial class FlagTable
         new("distributed-tracing-sampling-rate", FlagKind.Int, "0", FlagGroup.Tracing, FlagStatus.Built,
             "Number of RPCs to sample per million, unless the client has decided (0: only those sampled by the client).") { Versions = "3.6–3.8" },
         new("config-file", FlagKind.Text, "", FlagGroup.Features, FlagStatus.Built,
-            "Path to the configuration file; all other flags and environment variables are then ignored.") { YamlPath = null },
+            "Path to the configuration file; all other flags and their variables are then ignored.") { YamlPath = null },
         new("version", FlagKind.Bool, "false", FlagGroup.Features, FlagStatus.Built,
             "Print the version and exit.") { YamlPath = null },
         new("feature-gates", FlagKind.Text, "", FlagGroup.Features, FlagStatus.Built,

@@ -36,7 +36,7 @@ public static class Usage
             Show all commands and flags.
 
           etcdnet --config-file
-            Path of a configuration file. All other flags and environment variables are then ignored.
+            Path of a configuration file. All other flags and their variables are then ignored.
 
           etcdnet config check [flags]
             Check the configuration a server would start with.

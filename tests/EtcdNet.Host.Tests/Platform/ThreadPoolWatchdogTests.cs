@@ -1,0 +1,51 @@
+using EtcdNet.Hosting.Platform;
+
+namespace EtcdNet.Host.Tests.Platform;
+
+/// <summary>One test blocks the thread pool, so no other test may run at the same time.</summary>
+[CollectionDefinition(nameof(ThreadPoolWatchdogTests), DisableParallelization = true)]
+[Collection(nameof(ThreadPoolWatchdogTests))]
+public sealed class ThreadPoolWatchdogTests
+{
+    [Fact]
+    public void Spare_threads_come_with_a_delay_and_stay_until_the_last_delay_is_old()
+    {
+        (bool isDelayed, int spare) = (false, 0);
+        var watchdog = new ThreadPoolWatchdog(() => isDelayed, count => spare = count);
+        int SpareAfter(int checks, bool areDelayed)
+        {
+            isDelayed = areDelayed;
+            for (int i = 0; i < checks; i++)
+                watchdog.Check();
+            return spare;
+        }
+
+        for (int episode = 0; episode < 2; episode++)
+        {
+            Assert.Equal(0, SpareAfter(2 * ThreadPoolWatchdog.ChecksToHold, areDelayed: false));
+            for (int delay = 0; delay < 2; delay++)
+            {
+                Assert.Equal(ThreadPoolWatchdog.SpareThreads, SpareAfter(1, areDelayed: true));
+                Assert.Equal(
+                    ThreadPoolWatchdog.SpareThreads,
+                    SpareAfter(ThreadPoolWatchdog.ChecksToHold - 1, areDelayed: false));
+            }
+
+            Assert.Equal(0, SpareAfter(1, areDelayed: false));
+        }
+    }
+
+    [Fact]
+    public async Task The_pool_is_delayed_only_while_its_threads_are_blocked()
+    {
+        using var disk = new ManualResetEventSlim();
+        Task[] reads = [.. Enumerable.Range(0, 10_000).Select(_ => Task.Factory.StartNew(
+            disk.Wait, CancellationToken.None, TaskCreationOptions.PreferFairness, TaskScheduler.Default))];
+        bool wasDelayed = ThreadPoolWatchdog.IsPoolDelayed();
+        disk.Set();
+        await Task.WhenAll(reads);
+
+        Assert.True(wasDelayed);
+        Assert.True(SpinWait.SpinUntil(static () => !ThreadPoolWatchdog.IsPoolDelayed(), TimeSpan.FromSeconds(30)));
+    }
+}
