@@ -27,14 +27,17 @@ public static class UsageScan
                 foreach (KeyHistory item in pinned.View.Index.Keys(interval.Range))
                 {
                     cancellation.ThrowIfCancellationRequested();
-                    Add(pinned, item, usage);
+                    if (!item.TryGetOnly(out KeyVersion only))
+                        AddVersions(pinned, item, usage);
+                    else if (only.Main <= pinned.Revision)
+                        usage.Add(item.KeyToArray(), only.Size, historyBytes: 0, only.Version);
                 }
             }
             return usage.Finish(pinned.Revision);
         });
     }
 
-    private static void Add(PinnedView pinned, in KeyHistory item, UsageAccumulator usage)
+    private static void AddVersions(PinnedView pinned, in KeyHistory item, UsageAccumulator usage)
     {
         long bytes = 0, liveBytes = 0, writes = 0;
         VersionCursor versions = item.From(item.RetainedFrom(pinned.CompactRevision));
