@@ -33,7 +33,7 @@ internal static class ProcessTransport
         }
         // Kestrel shares the thread pool with handlers that block on disk reads.
         if (transport == GrpcTransport.Kestrel)
-            ThreadPoolWatchdog.Start();
+            ThreadPoolWatchdog.Start(options.HeartbeatInterval);
         return options with { Transport = transport };
     }
 }

@@ -8,7 +8,7 @@ namespace EtcdNet.Hosting.Platform;
 /// because the pool wakes them for work that a running thread would have taken.
 /// </summary>
 /// <param name="isDelayed">Returns whether queued work waits too long for a thread.</param>
-/// <param name="setSpareThreads">Sets the number of threads that the pool has above its default minimum.</param>
+/// <param name="setSpareThreads">Sets the number of threads that the pool has above its usual minimum.</param>
 internal sealed class ThreadPoolWatchdog(Func<bool> isDelayed, Action<int> setSpareThreads)
 {
     public const int SpareThreads = 6;
@@ -16,30 +16,30 @@ internal sealed class ThreadPoolWatchdog(Func<bool> isDelayed, Action<int> setSp
     /// <summary>The spare threads hide the cause of a delay, so they stay for this many checks after it.</summary>
     public const int ChecksToHold = 100;
 
-    private static readonly TimeSpan s_interval = TimeSpan.FromMilliseconds(100);
+    /// <summary>With a single thread, every disk read would delay all other calls.</summary>
+    private const int ThreadsMin = 2;
+
+    private static readonly TimeSpan s_intervalMax = TimeSpan.FromMilliseconds(100);
     private static readonly TimeSpan s_delayMax = TimeSpan.FromMilliseconds(10);
 
     private int _checksLeft;
 
     /// <summary>Watches the pool until the process exits. A timer would not do, because it runs on the pool.</summary>
-    public static void Start()
+    /// <param name="heartbeatInterval">The pool sends Raft's heartbeats, so it is checked at least as often.</param>
+    public static void Start(TimeSpan heartbeatInterval)
     {
         ThreadPool.GetMinThreads(out int workers, out int ports);
-        var watchdog = new ThreadPoolWatchdog(IsPoolDelayed, spare => ThreadPool.SetMinThreads(workers + spare, ports));
-        FailureScope.TryStartOptional(new Thread(watchdog.Run) { IsBackground = true, Name = "pool-watchdog" });
+        void SetSpareThreads(int spare) => ThreadPool.SetMinThreads(Math.Max(workers + spare, ThreadsMin), ports);
+
+        SetSpareThreads(0);
+        var watchdog = new ThreadPoolWatchdog(IsPoolDelayed, SetSpareThreads);
+        TimeSpan interval = heartbeatInterval < s_intervalMax ? heartbeatInterval : s_intervalMax;
+        var thread = new Thread(() => watchdog.Run(interval)) { IsBackground = true, Name = "pool-watchdog" };
+        if (!FailureScope.TryStartOptional(thread))
+            SetSpareThreads(SpareThreads);
     }
 
-    /// <summary>Whether the pool has a backlog that keeps a new work item waiting. Blocks while it finds out.</summary>
-    public static bool IsPoolDelayed()
-    {
-        if (ThreadPool.PendingWorkItemCount == 0)
-            return false;
-        var probe = new TaskCompletionSource();
-        FailureScope.Queue(null, static probe => probe.SetResult(), probe);
-        return !probe.Task.Wait(s_delayMax);
-    }
-
-    /// <summary>Adds or removes the spare threads.</summary>
+    /// <summary>Adds the spare threads at once, or allows the pool to remove them gradually.</summary>
     public void Check()
     {
         if (isDelayed())
@@ -53,11 +53,21 @@ internal sealed class ThreadPoolWatchdog(Func<bool> isDelayed, Action<int> setSp
         }
     }
 
-    private void Run()
+    /// <summary>Whether the pool has a backlog that keeps a new work item waiting. Blocks while it finds out.</summary>
+    private static bool IsPoolDelayed()
+    {
+        if (ThreadPool.PendingWorkItemCount == 0)
+            return false;
+        var probe = new TaskCompletionSource();
+        FailureScope.Queue(null, static probe => probe.SetResult(), probe);
+        return !probe.Task.Wait(s_delayMax);
+    }
+
+    private void Run(TimeSpan interval)
     {
         while (true)
         {
-            Thread.Sleep(s_interval);
+            Thread.Sleep(interval);
             Check();
         }
     }

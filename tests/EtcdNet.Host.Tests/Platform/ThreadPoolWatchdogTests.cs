@@ -1,4 +1,6 @@
+using EtcdNet.Hosting;
 using EtcdNet.Hosting.Platform;
+using Serilog.Core;
 
 namespace EtcdNet.Host.Tests.Platform;
 
@@ -36,16 +38,25 @@ public sealed class ThreadPoolWatchdogTests
     }
 
     [Fact]
-    public async Task The_pool_is_delayed_only_while_its_threads_are_blocked()
+    public async Task A_process_with_Kestrel_gets_spare_threads_when_its_pool_is_blocked()
     {
+        TimeSpan limit = TimeSpan.FromSeconds(30);
+        int usual = MinThreads();
+        ProcessTransport.Apply(Starter.Run("--heartbeat-interval=10").Options, long.MaxValue, Logger.None);
         using var disk = new ManualResetEventSlim();
         Task[] reads = [.. Enumerable.Range(0, 10_000).Select(_ => Task.Factory.StartNew(
             disk.Wait, CancellationToken.None, TaskCreationOptions.PreferFairness, TaskScheduler.Default))];
-        bool wasDelayed = ThreadPoolWatchdog.IsPoolDelayed();
+        bool hadSpares = SpinWait.SpinUntil(() => MinThreads() == usual + ThreadPoolWatchdog.SpareThreads, limit);
         disk.Set();
         await Task.WhenAll(reads);
 
-        Assert.True(wasDelayed);
-        Assert.True(SpinWait.SpinUntil(static () => !ThreadPoolWatchdog.IsPoolDelayed(), TimeSpan.FromSeconds(30)));
+        Assert.True(hadSpares);
+        Assert.True(SpinWait.SpinUntil(() => MinThreads() == Math.Max(usual, 2), limit));
+    }
+
+    private static int MinThreads()
+    {
+        ThreadPool.GetMinThreads(out int workers, out _);
+        return workers;
     }
 }
