@@ -12,6 +12,9 @@ public sealed class AccessControl(IReadOnlySet<string> origins, IReadOnlySet<str
 {
     private const string Any = "*";
 
+    private readonly bool _allowsAnyOrigin = origins.Contains(Any);
+    private readonly bool _allowsAnyHost = hosts.Contains(Any);
+
     /// <summary>
     /// Sets the CORS headers. Returns true if the request is fully handled: an OPTIONS request or a rejected one.
     /// </summary>
@@ -24,7 +27,7 @@ public sealed class AccessControl(IReadOnlySet<string> origins, IReadOnlySet<str
             HttpResponseWriter.Text(context, StatusCodes.Status403Forbidden, reason);
             return true;
         }
-        if (origins.Contains(Any)) AddHeaders(context, Any);
+        if (_allowsAnyOrigin) AddHeaders(context, Any);
         else if (origin.Length > 0 && origins.Contains(origin)) AddHeaders(context, origin);
         if (!HttpMethods.IsOptions(context.Request.Method)) return false;
         context.Response.StatusCode = StatusCodes.Status200OK;
@@ -35,7 +38,7 @@ public sealed class AccessControl(IReadOnlySet<string> origins, IReadOnlySet<str
     /// <summary>Rejects a plaintext request whose host is not in the whitelist, and then returns true.</summary>
     public bool TryRejectHost(HttpContext context)
     {
-        if (context.Request.IsHttps || hosts.Contains(Any) || hosts.Contains(context.Request.Host.Host)) return false;
+        if (_allowsAnyHost || context.Request.IsHttps || hosts.Contains(context.Request.Host.Host)) return false;
         RejectHost(context);
         return true;
     }
@@ -64,7 +67,7 @@ public sealed class AccessControl(IReadOnlySet<string> origins, IReadOnlySet<str
         bool isSameOrigin = (!request.IsHttps && IsOwn("http://")) || headers["Sec-Fetch-Site"] == "same-origin";
         // Without CORS headers, the browser hides the response to a read from the page.
         bool isRead = request.Method is "GET" or "HEAD" or "OPTIONS" && !WebSocketExchange.IsUpgrade(request);
-        return origins.Contains(Any) || isSameOrigin || isRead
+        return _allowsAnyOrigin || isSameOrigin || isRead
             ? null
             : "This web page's origin is not allowed. To allow it, add it to --cors exactly as in the Origin header: "
                 + "in lower case, with the scheme, and without a default port or a trailing slash.\n";

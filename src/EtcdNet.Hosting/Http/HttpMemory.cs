@@ -19,7 +19,8 @@ internal static class HttpMemory
 
     /// <summary>Returns the reservation that ends with the request.</summary>
     public static MemoryReservation Memory(this HttpContext context) =>
-        context.Features.Get<MemoryReservation>() ?? new MemoryReservation(MemoryBudget.Unlimited.Internal);
+        (MemoryReservation?)context.Features[typeof(MemoryReservation)]
+        ?? new MemoryReservation(MemoryBudget.Unlimited.Internal);
 
     /// <summary>Sets the total for memory that is already allocated, even if that overdraws the budget.</summary>
     public static void Resize(this MemoryReservation memory, long total)

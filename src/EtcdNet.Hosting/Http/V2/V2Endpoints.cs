@@ -112,12 +112,13 @@ internal sealed class V2Endpoints
 
     private Task RouteAsync(HttpContext context)
     {
-        string? reason = _isReady
-            ? MemberServing.DataError(_member.Serving.State)?.Message
-            : "the member has not joined a quorum yet";
+        bool isReady = _isReady;
+        ServingState state = _member.Serving.State;
+        string? reason = isReady ? MemberServing.DataError(state)?.Message : "the member has not joined a quorum yet";
         if (reason is not null)
             return V2Responses.WriteErrorAsync(context, StatusCodes.Status503ServiceUnavailable, reason);
-        DrainIfRedirecting(GrpcConnection.Of(context.Features));
+        if ((state & ServingState.Redirecting) != 0)
+            DrainIfRedirecting(GrpcConnection.Of(context.Features));
         if (DecodePath(context.Features.Get<IHttpRequestFeature>()!.RawTarget) is not { } path)
             HttpResponseWriter.Plain(context, StatusCodes.Status400BadRequest, "400 Bad Request");
         else if (Below(path, "/v2/keys") is { } key)

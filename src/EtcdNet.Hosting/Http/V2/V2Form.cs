@@ -32,7 +32,7 @@ internal sealed class V2Form
     public long Bytes { get; private set; }
 
     /// <summary>The value of a parameter, or null if it is absent.</summary>
-    public string? this[string name] => _values.GetValueOrDefault(name);
+    public string? this[string name] => _values.TryGetValue(name, out string? value) ? value : null;
 
     /// <exception cref="V2FormException">The form is malformed.</exception>
     /// <exception cref="V2RejectedException">The body is too large.</exception>
