@@ -5,8 +5,10 @@ source tests/sid.sh
 # The reference etcd. Later minor versions lack the v2 API, and patch releases change responses that tests compare.
 etcd_version=3.5.30
 
-# The releases that the upgrade tests start. UpgradeTests names the same commits.
+# The releases that the upgrade tests start. The tests name the same commits.
 previous_release=b3b63013
+# Rollback tests need 0.2.0 even after later releases, because it knows neither saved indexes nor recycled WAL segments.
+second_release=b3b63013
 first_release=ad6bb318
 
 as_root() { if [ "$(id -u)" = 0 ]; then "$@"; else sudo "$@"; fi; }

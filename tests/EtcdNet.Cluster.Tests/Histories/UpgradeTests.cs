@@ -16,6 +16,9 @@ public sealed class UpgradeTests
     /// <summary>More than the entries that members keep, so that a member that was down needs a snapshot.</summary>
     private const int WritesPerDowntime = 40;
 
+    /// <summary>The same commit as <c>previous_release</c> in tests/tools.sh.</summary>
+    private const string PreviousRelease = "b3b63013";
+
     private const long LeaseId = 0x1ea5e;
     private int _written;
 
@@ -38,7 +41,7 @@ public sealed class UpgradeTests
 
     [Fact]
     public Task A_rolling_upgrade_from_the_previous_release_and_back_loses_nothing() =>
-        UpgradeAndRollBackAsync("b3b63013", hasHistoryId: true);
+        UpgradeAndRollBackAsync(PreviousRelease, hasHistoryId: true);
 
     [Fact]
     [Trait("tier", "release")]
@@ -48,7 +51,7 @@ public sealed class UpgradeTests
     [Fact]
     public async Task Clients_keep_their_writes_leases_and_watches_during_an_upgrade_and_a_rollback()
     {
-        ServerTarget released = ServerTarget.ReleasedAt("b3b63013");
+        ServerTarget released = ServerTarget.ReleasedAt(PreviousRelease);
         await using ProcessCluster cluster = await ProcessCluster.StartAsync(new()
         {
             Target = released, HasTls = true, HasAuthentication = true, MemoryMebibytes = 512, Flags = ["--enable-v2"],
@@ -69,7 +72,7 @@ public sealed class UpgradeTests
     }
 
     [Fact]
-    public Task The_previous_release_opens_a_recycled_WAL() => RollBackRecycledAsync("b3b63013");
+    public Task Release_0_2_0_opens_a_recycled_WAL() => RollBackRecycledAsync("b3b63013");
 
     [Fact]
     [Trait("tier", "release")]
