@@ -6,7 +6,7 @@ source tests/sid.sh
 etcd_version=3.5.30
 
 # The releases that the upgrade tests start. The tests name the same commits.
-previous_release=b3b63013
+previous_release=0351769a
 # Rollback tests need 0.2.0 even after later releases, because it knows neither saved indexes nor recycled WAL segments.
 second_release=b3b63013
 first_release=ad6bb318

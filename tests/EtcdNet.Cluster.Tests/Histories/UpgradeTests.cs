@@ -17,7 +17,10 @@ public sealed class UpgradeTests
     private const int WritesPerDowntime = 40;
 
     /// <summary>The same commit as <c>previous_release</c> in tests/tools.sh.</summary>
-    private const string PreviousRelease = "b3b63013";
+    private const string PreviousRelease = "0351769a";
+
+    /// <summary>Release 0.2.0, the same commit as <c>second_release</c> in tests/tools.sh.</summary>
+    private const string SecondRelease = "b3b63013";
 
     private const long LeaseId = 0x1ea5e;
     private int _written;
@@ -44,14 +47,20 @@ public sealed class UpgradeTests
         UpgradeAndRollBackAsync(PreviousRelease, hasHistoryId: true);
 
     [Fact]
+    public Task A_rolling_upgrade_from_release_0_2_0_and_back_loses_nothing() =>
+        UpgradeAndRollBackAsync(SecondRelease, hasHistoryId: true);
+
+    [Fact]
     [Trait("tier", "release")]
     public Task A_rolling_upgrade_from_release_0_1_0_and_back_loses_nothing() =>
         UpgradeAndRollBackAsync("ad6bb318", hasHistoryId: false);
 
-    [Fact]
-    public async Task Clients_keep_their_writes_leases_and_watches_during_an_upgrade_and_a_rollback()
+    [Theory]
+    [InlineData(PreviousRelease)]
+    [InlineData(SecondRelease)]
+    public async Task Clients_keep_their_writes_leases_and_watches_during_an_upgrade_and_a_rollback(string commit)
     {
-        ServerTarget released = ServerTarget.ReleasedAt(PreviousRelease);
+        ServerTarget released = ServerTarget.ReleasedAt(commit);
         await using ProcessCluster cluster = await ProcessCluster.StartAsync(new()
         {
             Target = released, HasTls = true, HasAuthentication = true, MemoryMebibytes = 512, Flags = ["--enable-v2"],
@@ -72,7 +81,7 @@ public sealed class UpgradeTests
     }
 
     [Fact]
-    public Task Release_0_2_0_opens_a_recycled_WAL() => RollBackRecycledAsync("b3b63013");
+    public Task Release_0_2_0_opens_a_recycled_WAL() => RollBackRecycledAsync(SecondRelease);
 
     [Fact]
     [Trait("tier", "release")]
