@@ -26,6 +26,8 @@ public abstract class GrpcConnection(EndPoint? remote)
     /// <summary>The connection's account in the memory budget.</summary>
     public MemoryAccount Account { get; init; } = MemoryBudget.Unlimited.Internal;
 
+    internal EndPoint? Remote => remote;
+
     internal ITlsConnectionFeature? Tls { get; init; }
 
     internal IConnectionLifetimeNotificationFeature? Lifetime { get; init; }

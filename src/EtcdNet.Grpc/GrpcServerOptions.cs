@@ -1,3 +1,4 @@
+using EtcdNet.Grpc.Transport;
 using EtcdNet.Memory;
 using Grpc.Core;
 using Microsoft.Extensions.Logging;
@@ -31,9 +32,13 @@ public sealed record GrpcServerOptions
     /// <summary>Receives a description when a client reaches a limit of HTTP/2. It must not block or throw.</summary>
     public Action<string>? Http2LimitReached { get; init; }
 
+    /// <summary>Receives each protocol error, however many a client causes. It must not block or throw.</summary>
+    public Action<ProtocolError>? ProtocolErrorOccurred { get; init; }
+
     /// <summary>
     /// The shortest interval at which a client may ping (etcd: <c>--grpc-keepalive-min-time</c>, 5 s). After three
-    /// violations, the client gets GOAWAY with ENHANCE_YOUR_CALM and "too_many_pings".
+    /// violations, the client gets GOAWAY with ENHANCE_YOUR_CALM and "too_many_pings". See <see cref="PingPolicy"/> for the
+    /// endpoints to which this applies.
     /// </summary>
     public TimeSpan KeepaliveMinTime { get; init; } = TimeSpan.FromSeconds(5);
 

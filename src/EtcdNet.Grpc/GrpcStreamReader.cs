@@ -1,4 +1,5 @@
 using System.Runtime.CompilerServices;
+using EtcdNet.Grpc.Hosting;
 using Grpc.Core;
 using Microsoft.AspNetCore.Connections;
 
@@ -63,20 +64,8 @@ public sealed class GrpcStreamReader<T>
         if (_pending is not Task pending)
             return;
         if (!pending.IsCompleted)
-            CancelPendingRead();
+            PendingRead.Cancel(_call.Http);
         await pending.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-    }
-
-    private void CancelPendingRead()
-    {
-        try
-        {
-            _call.Http.Request.BodyReader.CancelPendingRead();
-        }
-        catch (Exception error) when (error is IOException or InvalidOperationException or OperationCanceledException)
-        {
-            // Kestrel throws if the stream was reset. The reset has already ended the read, so ignore the error.
-        }
     }
 
     /// <summary>

@@ -26,6 +26,9 @@ internal sealed partial class HostState : IDisposable
 
     public BufferSizes Buffers { get; }
 
+    /// <summary>The number of streams that a client may have open on a connection.</summary>
+    public int StreamsMax => Math.Min(Options.MaxConcurrentStreams, Buffers.Streams);
+
     public IGrpcObserver? Observer { get; }
 
     /// <summary>
@@ -59,6 +62,9 @@ internal sealed partial class HostState : IDisposable
         Observer?.HandlerFailed(method, error);
         return new Status(StatusCode.Unknown, error.Message, error);
     }
+
+    public void ReportProtocolError(GrpcConnection connection, string reason, bool closesConnection) =>
+        Options.ProtocolErrorOccurred?.Invoke(new ProtocolError(connection.Remote, reason, closesConnection));
 
     /// <summary>Logs an unhandled exception from the fallback delegate or the transport.</summary>
     [LoggerMessage(Level = LogLevel.Error, Message = "a request failed")]

@@ -13,6 +13,7 @@ using EtcdNet.Hosting.Observability;
 using EtcdNet.Hosting.Platform;
 using EtcdNet.Hosting.Policies;
 using EtcdNet.Hosting.Rpc;
+using EtcdNet.Hosting.Tls;
 using EtcdNet.Memory;
 using EtcdNet.Peer.Bootstrap;
 using EtcdNet.Server;
@@ -196,6 +197,7 @@ internal sealed class Listeners : IAsyncDisposable
             MaxConnections = maxConnections,
             ConnectionLimitReached = detail => log.Limits.Report(Limit.ClientConnections, detail),
             Http2LimitReached = detail => log.Limits.Report(Limit.Http2, detail),
+            ProtocolErrorOccurred = ProtocolErrorLog(log),
             MaxConcurrentStreams = (int)Math.Min(options.MaxConcurrentStreams, 1_000_000),
             KeepaliveMinTime = options.GrpcKeepaliveMinTime,
             KeepaliveInterval = options.GrpcKeepaliveInterval,
@@ -238,6 +240,16 @@ internal sealed class Listeners : IAsyncDisposable
             MaxConnections = connections / 8,
             ConnectionLimitReached = detail => log.Limits.Report(limit, detail),
             Http2LimitReached = detail => log.Limits.Report(Limit.Http2, detail),
+            ProtocolErrorOccurred = ProtocolErrorLog(log),
             LoggerFactory = new FrameworkLog(log.Logger),
         };
+
+    /// <summary>Logs the protocol errors of one server. Rejected requests cannot crowd out closed connections.</summary>
+    private static Action<ProtocolError> ProtocolErrorLog(ServerLog serverLog)
+    {
+        ILogger log = serverLog.Logger.ForContext<Listeners>();
+        var connections = new RejectionLogger("closed connection after an HTTP/2 error", TimeProvider.System, log);
+        var requests = new RejectionLogger("rejected request after an HTTP/2 error", TimeProvider.System, log);
+        return error => (error.ClosesConnection ? connections : requests).Write(error.Client, error.Reason);
+    }
 }

@@ -65,6 +65,7 @@ internal sealed class GrpcApplication(
             context.Connection!.Account.AddBuffered(-BufferSizes.EndedStreamBytes);
         (context.HeaderCharge, context.IsFlushing) = (0, false);
         context.Connection?.StreamEnded();
+        context.Connection?.HandlerEnded?.Invoke(context.Http.Features);
         context.Http.Uninitialize();
     }
 
@@ -180,6 +181,8 @@ internal sealed class GrpcApplication(
             http.Features.Set(memory);
             http.Features.Set(loopback);
             await handler(http).ConfigureAwait(false);
+            if (HttpProtocol.IsHttp2(http.Request.Protocol))
+                PendingRead.Cancel(http);
         }
         finally
         {

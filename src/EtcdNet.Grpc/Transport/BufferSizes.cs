@@ -22,8 +22,17 @@ internal sealed class BufferSizes(MemoryBudget? budget, int callBytes)
     /// <summary>The memory of any other open request, with the first block of its body.</summary>
     public int HttpRequestBytes => callBytes + (4 << 10);
 
-    /// <summary>The most that a client can send on a stream before the handler reads. At least 64 KiB.</summary>
-    public int StreamWindow => Scale(1024, 64 << 10, 768 << 10);
+    /// <summary>
+    /// The most that a client can send on a stream before the handler reads. At least 64 KiB. A request that fits takes
+    /// one round trip, and the maximum holds etcd's largest by default.
+    /// </summary>
+    public int StreamWindow => Scale(1024, 64 << 10, budget is null ? 768 << 10 : 2 << 20);
+
+    /// <summary>
+    /// The most that a client can send on all streams of a connection before their handlers read. Kestrel stalls the
+    /// connection once half of it is unread, so that half holds as many stream windows as can wait for the budget.
+    /// </summary>
+    public int ConnectionWindow => Math.Max(64 << 20, budget is null ? 0 : 256 * StreamWindow);
 
     /// <summary>The received bytes at which a connection stops reading from its socket.</summary>
     public int SocketInput => Scale(4096, 16 << 10, budget is null ? 1 << 20 : 256 << 10);

@@ -1,4 +1,5 @@
 using System.Net;
+using Microsoft.AspNetCore.Http.Features;
 
 namespace EtcdNet.Grpc.Transport;
 
@@ -21,6 +22,9 @@ internal sealed class ConnectionState(GrpcEndpoint endpoint, EndPoint? remote) :
     /// The memory budget for the connection's request headers; null if the transport limits that memory itself.
     /// </summary>
     public HeaderBudget? HeaderBudget { get; set; }
+
+    /// <summary>Receives each request whose handler has ended; null if the transport does not need that.</summary>
+    public Action<IFeatureCollection>? HandlerEnded { get; set; }
 
     /// <summary>The pool whose memory counts in the connection's account; null without a budget.</summary>
     public MeteredMemory? Pool { get; init; }

@@ -8,6 +8,9 @@ internal static class KestrelLimits
     /// <summary>The maximum size of a request's headers.</summary>
     public const int HeaderBytesMax = 256 * 1024;
 
+    /// <summary>The maximum number of a request's header fields.</summary>
+    public const int HeaderCountMax = 1000;
+
     /// <summary>Kestrel's default for the slowest request body that it accepts.</summary>
     private const int BodyBytesPerSecondMin = 240;
 
@@ -28,7 +31,7 @@ internal static class KestrelLimits
         limits.MinResponseDataRate = null;
         limits.KeepAliveTimeout = TimeSpan.FromDays(1);
         limits.MaxRequestHeadersTotalSize = HeaderBytesMax;
-        limits.MaxRequestHeaderCount = 1000;
+        limits.MaxRequestHeaderCount = HeaderCountMax;
         if (readTimeout is not { } timeout)
             return;
         limits.KeepAliveTimeout = timeout;

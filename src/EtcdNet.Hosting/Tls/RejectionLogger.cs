@@ -10,7 +10,7 @@ namespace EtcdNet.Hosting.Tls;
 /// for the same reason in the previous window gets only one line in the current one. Each line reports how many were
 /// omitted since the previous line.
 /// </summary>
-/// <param name="message">etcd's log message for the listener.</param>
+/// <param name="message">The log message, which is etcd's if it has one.</param>
 /// <param name="time">The clock.</param>
 /// <param name="log">The destination log.</param>
 internal sealed class RejectionLogger(string message, TimeProvider time, ILogger log)
@@ -31,17 +31,27 @@ internal sealed class RejectionLogger(string message, TimeProvider time, ILogger
     /// <summary>Logs a rejected connection with its SNI server name, unless the rate limit is reached.</summary>
     public void Write(EndPoint? remote, string? serverName, Refusal refusal)
     {
-        if (!MayWrite(((remote as IPEndPoint)?.Address.ToString() ?? "", refusal.Reason), out long omitted))
+        if (BeginLine(remote, refusal.Reason) is not { } line)
             return;
-        ILogger line = log.With(("remote-addr", remote?.ToString() ?? ""), ("server-name", Refusal.Short(serverName ?? "")));
+        line = line.With(("server-name", Refusal.Short(serverName ?? "")));
         if (refusal.HasCertificate)
         {
             line = line.With(
                 ("subject", refusal.Subject), ("issuer", refusal.Issuer), ("serial", refusal.Serial), ("ip-addresses", refusal.Addresses), ("dns-names", refusal.Hosts));
         }
-        if (omitted > 0)
-            line = line.With(("omitted", omitted));
         line.With(("error", refusal.Reason)).Warning(message);
+    }
+
+    /// <summary>Logs a rejection that does not concern TLS, unless the rate limit is reached.</summary>
+    public void Write(EndPoint? remote, string reason) =>
+        BeginLine(remote, reason)?.With(("error", reason)).Warning(message);
+
+    private ILogger? BeginLine(EndPoint? remote, string reason)
+    {
+        if (!MayWrite(((remote as IPEndPoint)?.Address.ToString() ?? "", reason), out long omitted))
+            return null;
+        ILogger line = log.With(("remote-addr", remote?.ToString() ?? ""));
+        return omitted > 0 ? line.With(("omitted", omitted)) : line;
     }
 
     private bool MayWrite((string Remote, string Reason) cause, out long omitted)

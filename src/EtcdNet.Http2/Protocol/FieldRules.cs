@@ -33,7 +33,7 @@ internal static class FieldRules
 
     /// <summary>Whether a client may send this field, which is not a pseudo-header, in headers or trailers.</summary>
     public static bool IsAllowedInRequest(string name, string value) =>
-        name == "te" ? Is(value, "trailers") : !IsConnectionSpecific(name);
+        name == "te" ? value == "trailers" : !IsConnectionSpecific(name);
 
     /// <summary>
     /// Compares case-insensitively, because the HPACK static table spells header names with ASP.NET Core's

@@ -9,7 +9,6 @@ namespace EtcdNet.Http2.Protocol;
 /// </summary>
 internal sealed class FrameReader(Http2Connection connection, RequestReader requests, IPingPolicy? pings)
 {
-    private const int PriorityBytes = 5;
     private const int GoAwayBytesMin = 8;
 
     private bool _hasPreface;
@@ -39,7 +38,7 @@ internal sealed class FrameReader(Http2Connection connection, RequestReader requ
         WriteSetting(settings[6..], 4, connection.StreamWindow);
         WriteSetting(settings[12..], 6, Http2Request.HeaderBytesMax);
         connection.Output.Write(FrameType.Settings, 0, 0, settings);
-        connection.Output.WriteWindowUpdate(0, Http2Connection.WindowBytes - 65_535);
+        connection.Output.WriteWindowUpdate(0, connection.Window - 65_535);
     }
 
     /// <summary>Consumes the complete frames, and starts the requests that they opened.</summary>
@@ -80,7 +79,7 @@ internal sealed class FrameReader(Http2Connection connection, RequestReader requ
         ReadOnlySpan<byte> left = bytes;
         while (left.Length >= FrameHeader.Size)
         {
-            FrameHeader header = ReadHeader(left);
+            FrameHeader header = FrameHeader.ReadChecked(left);
             if (left.Length < FrameHeader.Size + header.Length || PausesAt(header))
                 break;
             Take(header, left.Slice(FrameHeader.Size, header.Length));
@@ -92,7 +91,7 @@ internal sealed class FrameReader(Http2Connection connection, RequestReader requ
     /// <summary>Consumes a frame that spans several segments. Returns false if it is incomplete or must wait.</summary>
     private bool TryTakeSplit(ref ReadOnlySequence<byte> buffer)
     {
-        if (!TryPeekHeader(buffer, out FrameHeader header)
+        if (!FrameHeader.TryPeek(buffer, out FrameHeader header)
             || buffer.Length < FrameHeader.Size + header.Length || PausesAt(header))
         {
             return false;
@@ -120,24 +119,7 @@ internal sealed class FrameReader(Http2Connection connection, RequestReader requ
     }
 
     private static bool StartsWithHeaders(in ReadOnlySequence<byte> buffer) =>
-        !buffer.IsEmpty && TryPeekHeader(buffer, out FrameHeader header) && header.Type == FrameType.Headers;
-
-    private static bool TryPeekHeader(in ReadOnlySequence<byte> buffer, out FrameHeader header)
-    {
-        header = default;
-        if (buffer.Length < FrameHeader.Size)
-            return false;
-        Span<byte> bytes = stackalloc byte[FrameHeader.Size];
-        buffer.Slice(0, FrameHeader.Size).CopyTo(bytes);
-        header = ReadHeader(bytes);
-        return true;
-    }
-
-    private static FrameHeader ReadHeader(ReadOnlySpan<byte> bytes)
-    {
-        FrameHeader header = FrameHeader.Read(bytes);
-        return header.Length <= FrameHeader.PayloadBytesMax ? header : throw WrongSize(header);
-    }
+        !buffer.IsEmpty && FrameHeader.TryPeek(buffer, out FrameHeader header) && header.Type == FrameType.Headers;
 
     private bool ReadPreface(ref ReadOnlySequence<byte> buffer)
     {
@@ -158,13 +140,10 @@ internal sealed class FrameReader(Http2Connection connection, RequestReader requ
         switch (header.Type)
         {
             case FrameType.Data:
-                requests.OnData(header, Unpad(header, payload, 0));
-                break;
-            case FrameType.Headers when header.Has(FrameFlags.Priority):
-                requests.OnHeaders(header, SkipPriority(header, Unpad(header, payload, PriorityBytes)));
+                requests.OnData(header, header.ContentOf(payload));
                 break;
             case FrameType.Headers:
-                requests.OnHeaders(header, Unpad(header, payload, 0));
+                requests.OnHeaders(header, header.ContentOf(payload));
                 break;
             case FrameType.Continuation:
                 requests.OnContinuation(header, payload);
@@ -183,13 +162,12 @@ internal sealed class FrameReader(Http2Connection connection, RequestReader requ
                 TakeWindowUpdate(header, payload);
                 break;
             case FrameType.Priority:
-                CheckSize(header, PriorityBytes);
-                SkipPriority(header, payload);
+                CheckSize(header, FrameHeader.PriorityBytes);
                 break;
             case FrameType.PushPromise:
                 throw ProtocolError("a client must not send PUSH_PROMISE");
             case FrameType.GoAway when header.Length < GoAwayBytesMin:
-                throw WrongSize(header);
+                throw header.WrongSize();
         }
     }
 
@@ -199,14 +177,11 @@ internal sealed class FrameReader(Http2Connection connection, RequestReader requ
         if (!_hasSettings && (header.Type != FrameType.Settings || header.Has(FrameFlags.Ack)))
             throw ProtocolError("the first frame is not SETTINGS");
         _hasSettings = true;
-        bool isContinuation = header.Type == FrameType.Continuation;
-        if (requests.Block.IsOpen && (!isContinuation || header.Stream != requests.Block.First.Stream))
-            throw ProtocolError("a header block is interrupted");
+        requests.Block.CheckPosition(header);
         bool isAllowed = header.Type switch
         {
-            FrameType.Data or FrameType.Headers or FrameType.Reset => (header.Stream & 1) == 1,
-            FrameType.Priority => header.Stream != 0,
-            FrameType.Continuation => requests.Block.IsOpen,
+            FrameType.Headers => (header.Stream & 1) == 1,
+            FrameType.Data or FrameType.Reset or FrameType.Priority => header.Stream != 0,
             FrameType.Settings or FrameType.Ping or FrameType.GoAway => header.Stream == 0,
             _ => true,
         };
@@ -222,7 +197,7 @@ internal sealed class FrameReader(Http2Connection connection, RequestReader requ
             return;
         }
         if (header.Length % 6 != 0)
-            throw WrongSize(header);
+            throw header.WrongSize();
         int window = connection.Output.InitialWindow;
         bool shrinksTable = false;
         for (; !payload.IsEmpty; payload = payload[6..])
@@ -300,34 +275,15 @@ internal sealed class FrameReader(Http2Connection connection, RequestReader requ
         if (header.Stream != 0)
             requests.OnWindowUpdate(header, bytes);
         else if (bytes == 0)
-            throw ProtocolError("a window increment of 0");
+            throw ProtocolError(RequestReader.NoIncrement);
         else if (!connection.Output.Grant(bytes))
             throw new Http2ConnectionException(Http2Error.FlowControl, "the connection window is too large");
     }
 
-    /// <summary>Removes the padding. The rest must have at least <paramref name="fixedBytes"/> bytes.</summary>
-    private static ReadOnlySpan<byte> Unpad(in FrameHeader header, ReadOnlySpan<byte> payload, int fixedBytes)
-    {
-        if (!header.Has(FrameFlags.Padded))
-            return payload.Length >= fixedBytes ? payload : throw WrongSize(header);
-        if (payload.Length <= fixedBytes)
-            throw WrongSize(header);
-        int padding = payload[0];
-        if (1 + fixedBytes + padding > payload.Length)
-            throw ProtocolError("the padding is longer than its frame");
-        return payload[1..^padding];
-    }
-
-    /// <summary>Priorities are ignored, but they must be valid (RFC 7540, section 5.3.1).</summary>
-    private static ReadOnlySpan<byte> SkipPriority(in FrameHeader header, ReadOnlySpan<byte> payload) =>
-        (BinaryPrimitives.ReadInt32BigEndian(payload) & int.MaxValue) != header.Stream
-            ? payload[PriorityBytes..]
-            : throw ProtocolError($"stream {header.Stream} depends on itself");
-
     private static void CheckSize(in FrameHeader header, int size)
     {
         if (header.Length != size)
-            throw WrongSize(header);
+            throw header.WrongSize();
     }
 
     private static void WriteSetting(Span<byte> setting, short id, int value)
@@ -337,7 +293,4 @@ internal sealed class FrameReader(Http2Connection connection, RequestReader requ
     }
 
     private static Http2ConnectionException ProtocolError(string message) => new(Http2Error.Protocol, message);
-
-    private static Http2ConnectionException WrongSize(in FrameHeader header) =>
-        new(Http2Error.FrameSize, $"a {header.Type} frame of {header.Length} bytes");
 }

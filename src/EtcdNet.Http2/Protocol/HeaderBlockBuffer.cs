@@ -5,14 +5,17 @@ namespace EtcdNet.Http2.Protocol;
 /// <summary>Collects a header block that arrives in several frames, and limits its size and its duration.</summary>
 internal sealed class HeaderBlockBuffer(TimeProvider clock, ConnectionArrays arrays)
 {
+    /// <summary>The reason for closing a connection whose block <see cref="IsOverdue"/>.</summary>
+    public const string TimedOut = "a header block was not finished in time";
+
     /// <summary>The time within which a client must finish a header block that it has started.</summary>
-    public static readonly TimeSpan Timeout = TimeSpan.FromSeconds(30);
+    public static readonly TimeSpan Timeout = TimeSpan.FromSeconds(60);
 
     /// <summary>
-    /// The limit on the total size of a header block's frames. It is larger than the separate limit on the size of the
-    /// decoded fields.
+    /// The limit on the total size of a header block's frames. It is more than twice the separate limit on the decoded
+    /// fields, so that a request that exceeds that limit usually fails alone.
     /// </summary>
-    private const int BytesMax = 320 << 10;
+    private const int BytesMax = 576 << 10;
 
     private const long NotStarted = long.MinValue;
 
@@ -29,6 +32,17 @@ internal sealed class HeaderBlockBuffer(TimeProvider clock, ConnectionArrays arr
     /// <summary>Whether the current block has timed out. Thread-safe.</summary>
     public bool IsOverdue =>
         Volatile.Read(ref _startedAt) is var start and not NotStarted && clock.GetElapsedTime(start) >= Timeout;
+
+    /// <summary>Checks that a frame continues the open block, or else that it is not a CONTINUATION.</summary>
+    /// <exception cref="Http2ConnectionException">It does not.</exception>
+    public void CheckPosition(in FrameHeader header)
+    {
+        bool isContinuation = header.Type == FrameType.Continuation;
+        if (IsOpen && (!isContinuation || header.Stream != First.Stream))
+            throw new Http2ConnectionException(Http2Error.Protocol, "a header block is interrupted");
+        if (!IsOpen && isContinuation)
+            throw new Http2ConnectionException(Http2Error.Protocol, "a CONTINUATION frame without a header block");
+    }
 
     /// <summary>Starts the timeout, unless it is running.</summary>
     public void StartTimeout()

@@ -24,6 +24,9 @@ internal sealed class HeaderDecoder
     /// </summary>
     public long TableVersion => _table.Version;
 
+    /// <summary>The start of the name of the last field that had an invalid name or value.</summary>
+    public string? LastInvalidName { get; private set; }
+
     /// <summary>Decodes a complete block.</summary>
     /// <returns>False if a field has an invalid name or value. The receiver gets all fields regardless.</returns>
     /// <exception cref="Http2ConnectionException">The block is malformed, so the HPACK state is lost.</exception>
@@ -37,7 +40,8 @@ internal sealed class HeaderDecoder
             if ((kind & 0x80) != 0)
             {
                 HeaderField field = Find(ReadInteger(ref block, 7));
-                isValid &= field.HasValidName & field.HasValidValue;
+                if (!field.HasValidName || !field.HasValidValue)
+                    (isValid, LastInvalidName) = (false, Truncate(field.Name));
                 receiver.OnHeader(field.Name, field.Value);
             }
             else if ((kind & 0xe0) == 0x20)
@@ -57,13 +61,16 @@ internal sealed class HeaderDecoder
                 bool hasValidValue = FieldRules.IsValidValue(value);
                 if (isKept)
                     _table.Add(new HeaderField(name, value, hasValidName, hasValidValue));
-                isValid &= hasValidName & hasValidValue;
+                if (!hasValidName || !hasValidValue)
+                    (isValid, LastInvalidName) = (false, Truncate(name));
                 receiver.OnHeader(name, value);
             }
             isFirst = false;
         }
         return isValid;
     }
+
+    private static string Truncate(string name) => name[..Math.Min(name.Length, RequestHead.QuotedCharactersMax)];
 
     private HeaderField Find(int number) => _table.Find(number) ?? throw Malformed();
 

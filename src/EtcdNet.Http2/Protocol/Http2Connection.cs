@@ -19,10 +19,7 @@ internal sealed class Http2Connection : IThreadPoolWorkItem
     /// <summary>The default of <see cref="Http2ServerOptions.StreamWindowBytes"/>.</summary>
     public const int StreamWindowBytes = 768 << 10;
 
-    /// <summary>
-    /// The number of body bytes that a client may send on all streams together before their handlers read any. It is
-    /// large enough for 84 streams with a full window, so that streams that are not read do not stall the others.
-    /// </summary>
+    /// <summary>The default of <see cref="Http2ServerOptions.ConnectionWindowBytes"/>.</summary>
     public const int WindowBytes = 64 << 20;
 
     /// <summary>The time that a client has to read the final frames before the connection is aborted.</summary>
@@ -35,7 +32,7 @@ internal sealed class Http2Connection : IThreadPoolWorkItem
     private readonly RequestReader _requestReader;
     private readonly FrameReader _reader;
     private readonly Keepalive _keepalive;
-    private readonly ReceiveWindow _window = new(WindowBytes);
+    private readonly ReceiveWindow _window;
     private readonly TaskCompletionSource _drained = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private IHttpConnectionFeature? _ends;
     private volatile Http2ConnectionException? _error;
@@ -53,6 +50,7 @@ internal sealed class Http2Connection : IThreadPoolWorkItem
         Output = new FrameWriter(options, pings, ConnectionSender.For(connection), connection.Abort, arrays);
         Requests = new RequestQueue(Output.Flush, Fail);
         Resets = new DeferredResets(Output);
+        _window = new ReceiveWindow(Window);
         _streams = new StreamTable(options.MaxConcurrentStreams, options.SpareStreams, arrays);
         _keepalive = new Keepalive(options, connection, Output, _streams);
         _requestReader = new RequestReader(this, _streams, _window, options.TimeProvider);
@@ -81,11 +79,16 @@ internal sealed class Http2Connection : IThreadPoolWorkItem
 
     public ConnectionArrays Arrays { get; }
 
+    public int Window => _options.ConnectionWindowBytes;
+
     public int StreamWindow => _options.StreamWindowBytes;
 
     public int MaxStreams => _options.MaxConcurrentStreams;
 
     public void ReportLimit(string description) => _options.OnLimit?.Invoke(description);
+
+    public void ReportError(string reason, bool closesConnection) =>
+        _options.OnProtocolError?.Invoke(_connection.RemoteEndPoint, reason, closesConnection);
 
     /// <summary>Creates the features through which the application sees the requests of a stream.</summary>
     public StreamFeatures CreateFeatures(Http2Stream stream) => _createFeatures(stream, this);
@@ -213,7 +216,7 @@ internal sealed class Http2Connection : IThreadPoolWorkItem
             Output.Flush();
         if (_error is not null || !_requestReader.Block.IsOverdue)
             return;
-        _error = new Http2ConnectionException(Http2Error.EnhanceYourCalm, "a header block was not finished in time");
+        _error = new Http2ConnectionException(Http2Error.EnhanceYourCalm, HeaderBlockBuffer.TimedOut);
         _connection.Transport.Input.CancelPendingRead();
     }
 
@@ -329,6 +332,8 @@ internal sealed class Http2Connection : IThreadPoolWorkItem
         _isClosed = true;
         if (error is Http2ConnectionException { Error: Http2Error.EnhanceYourCalm })
             ReportLimit(error.Message);
+        if (error is Http2ConnectionException { Error: not Http2Error.Internal })
+            ReportError(error.Message, closesConnection: true);
         bool isHeard = error is null or Http2ConnectionException;
         if (isHeard)
             SendFinalGoAway(error as Http2ConnectionException);

@@ -12,6 +12,8 @@ internal sealed class Http2Request(RequestBody body) : IHeaderReceiver, IHttpReq
     /// <summary>The maximum total size of a request's headers, as HPACK counts it.</summary>
     public const int HeaderBytesMax = 256 << 10;
 
+    public const string TooLarge = "the request headers are too large";
+
     private const int HeadersMax = 1000;
 
     private readonly HeaderFields _headers = new();
@@ -20,20 +22,7 @@ internal sealed class Http2Request(RequestBody body) : IHeaderReceiver, IHttpReq
     private string? _query;
     private Stream? _stream;
     private int _headerCount;
-    private SeenFields _seen;
-
-    [Flags]
-    private enum SeenFields
-    {
-        None = 0,
-        Method = 1,
-        Scheme = 2,
-        Path = 4,
-        Authority = 8,
-        Host = 16,
-        Regular = 32,
-        Malformed = 64,
-    }
+    private RequestHead _head;
 
     public RequestBody Content => body;
 
@@ -41,12 +30,12 @@ internal sealed class Http2Request(RequestBody body) : IHeaderReceiver, IHttpReq
     public int HeaderBytes { get; private set; }
 
     /// <summary>The value of the content-length header as it was received.</summary>
-    public long? DeclaredLength { get; private set; }
+    public long? DeclaredLength => _head.ContentLength;
 
     public bool IsTooLarge => HeaderBytes > HeaderBytesMax || _headerCount > HeadersMax;
 
-    /// <summary>Whether the headers form a well-formed request (RFC 9113, sections 8.2, 8.3 and 8.5).</summary>
-    public bool IsValid { get; private set; }
+    /// <summary>Why the request is malformed, or null.</summary>
+    public string? Problem => _head.Problem;
 
     public string Protocol { get; set => Change(ref field, value); } = HttpProtocol.Http2;
 
@@ -95,16 +84,20 @@ internal sealed class Http2Request(RequestBody body) : IHeaderReceiver, IHttpReq
     public void Begin(ReadOnlySpan<byte> block, HeaderDecoder decoder, bool hasBody)
     {
         body.Reset();
-        CanHaveBody = hasBody;
         long tableVersion = decoder.TableVersion;
-        if (!_headers.HasChanged && _block.Is(block, tableVersion))
+        if (!_headers.HasChanged && CanHaveBody == hasBody && _block.Is(block, tableVersion))
             return;
-        _block = default;
+        (_block, CanHaveBody) = (default, hasBody);
         _headers.Reset();
+        (HeaderBytes, _headerCount, _head) = (0, 0, default);
+        bool isValid = decoder.Decode(block, this);
+        _head.Complete(isValid ? null : decoder.LastInvalidName, hasBody, allowsProtocol: false);
         (Protocol, Scheme, Method, RawTarget, PathBase, _path, _query) =
-            (HttpProtocol.Http2, "", "", "", "", null, null);
-        (HeaderBytes, _headerCount, _seen, DeclaredLength) = (0, 0, SeenFields.None, null);
-        IsValid = decoder.Decode(block, this) && !Has(SeenFields.Malformed) && HasValidTarget();
+            (HttpProtocol.Http2, _head.Scheme ?? "", _head.Method ?? "", _head.Target ?? "", "", null, null);
+        if (_head.Host is { } host)
+            _headers.Append(HeaderNames.Host, host);
+        if (_head.ContentLength is { } length)
+            _headers.Append(HeaderNames.ContentLength, length.ToString(CultureInfo.InvariantCulture));
         _block.Set(block, tableVersion);
         _headers.HasChanged = false;
     }
@@ -121,69 +114,8 @@ internal sealed class Http2Request(RequestBody body) : IHeaderReceiver, IHttpReq
             return;
         HeaderBytes += HeaderField.SizeOf(name, value);
         _headerCount++;
-        bool isValid = name.StartsWith(':')
-            ? !Has(SeenFields.Regular) && TryAddPseudo(name, value)
-            : TryAddRegular(name, value);
-        if (!isValid)
-            _seen |= SeenFields.Malformed;
-    }
-
-    private bool TryAddRegular(string name, string value)
-    {
-        _seen |= SeenFields.Regular;
-        if (FieldRules.Is(name, "content-length"))
-        {
-            if (DeclaredLength is not null
-                || !long.TryParse(value, NumberStyles.None, CultureInfo.InvariantCulture, out long length))
-            {
-                return false;
-            }
-            DeclaredLength = length;
-        }
-        // Drop a host field if :authority or an earlier host field has already set the host.
-        if (!FieldRules.Is(name, "host") || IsFirst(SeenFields.Host))
+        if (_head.Add(name, value))
             _headers.Append(name, value);
-        return FieldRules.IsAllowedInRequest(name, value);
-    }
-
-    private bool TryAddPseudo(string name, string value)
-    {
-        switch (name)
-        {
-            case ":method" when IsFirst(SeenFields.Method):
-                Method = value;
-                return FieldRules.IsToken(value);
-            case ":path" when IsFirst(SeenFields.Path):
-                RawTarget = value;
-                return true;
-            case ":scheme" when IsFirst(SeenFields.Scheme):
-                Scheme = value;
-                return value.Length > 0;
-            case ":authority" when IsFirst(SeenFields.Authority):
-                // The authority is not validated, because some clients send a URL or the path of a socket in it.
-                _seen |= SeenFields.Host;
-                _headers.Append(HeaderNames.Host, value);
-                return true;
-            default:
-                return false;
-        }
-    }
-
-    private bool HasValidTarget()
-    {
-        if (Method == "CONNECT")
-            return Has(SeenFields.Authority) && !Has(SeenFields.Scheme) && !Has(SeenFields.Path);
-        return Has(SeenFields.Method) && Has(SeenFields.Scheme)
-            && (RawTarget.StartsWith('/') || (RawTarget == "*" && Method == "OPTIONS"));
-    }
-
-    private bool Has(SeenFields field) => (_seen & field) != 0;
-
-    private bool IsFirst(SeenFields field)
-    {
-        bool isFirst = !Has(field);
-        _seen |= field;
-        return isFirst;
     }
 
     /// <summary>

@@ -1,3 +1,5 @@
+using System.Net;
+
 namespace EtcdNet.Http2.Protocol;
 
 /// <summary>The limits and timers of HTTP/2 connections.</summary>
@@ -8,6 +10,12 @@ public sealed class Http2ServerOptions
 
     /// <summary>The body bytes that a client may send on a stream before the handler reads. At least 65,535.</summary>
     public int StreamWindowBytes { get; init; } = Http2Connection.StreamWindowBytes;
+
+    /// <summary>
+    /// The body bytes that a client may send on all streams together before their handlers read any. It should hold the
+    /// windows of many streams, so that those that are not read do not stall the others.
+    /// </summary>
+    public int ConnectionWindowBytes { get; init; } = Http2Connection.WindowBytes;
 
     /// <summary>The number of ended streams that a connection keeps for reuse.</summary>
     public int SpareStreams { get; init; } = 64;
@@ -34,6 +42,12 @@ public sealed class Http2ServerOptions
 
     /// <summary>Receives a description when a client reaches a limit. It must not block or throw.</summary>
     public Action<string>? OnLimit { get; init; }
+
+    /// <summary>
+    /// Receives a client's address, how it has violated the protocol, and whether that closes the connection instead of
+    /// one stream. It must not block or throw.
+    /// </summary>
+    public Action<EndPoint?, string, bool>? OnProtocolError { get; init; }
 
     /// <summary>
     /// The only header field of most successful responses. It is kept in the client's HPACK table.

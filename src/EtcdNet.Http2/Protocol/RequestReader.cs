@@ -4,11 +4,18 @@ namespace EtcdNet.Http2.Protocol;
 
 /// <summary>
 /// Applies a client's frames to its streams (RFC 9113, sections 5.1 and 8.1): opens requests, delivers their bodies
-/// and resets those that are malformed. Used by one thread at a time.
+/// and resets those that are malformed. As in grpc-go, no frame of an idle or closed stream harms the connection. Used
+/// by one thread at a time.
 /// </summary>
 internal sealed class RequestReader(
     Http2Connection connection, StreamTable streams, ReceiveWindow window, TimeProvider clock)
 {
+    // The reasons for resetting a stream, which both transports log.
+    public const string AfterEnd = "a frame follows the end of the request";
+    public const string InvalidTrailers = "a second header block is not a trailer that ends the request";
+    public const string NoIncrement = "a window increment of 0";
+    public const string WindowExceeded = "the request exceeds its flow-control window";
+
     /// <summary>
     /// The maximum number of requests in a batch. A batch is the frames that are read together, before the handlers of
     /// their requests run.
@@ -40,6 +47,10 @@ internal sealed class RequestReader(
     /// while too many handlers of closed streams are still running.
     /// </summary>
     public bool CanOpenStream => _arrived.Count < BatchMax && !streams.IsFull;
+
+    /// <summary>The error for a request whose identifier is not new. The client has lost track of its streams.</summary>
+    public static Http2ConnectionException ReusedStream(int id) =>
+        new(Http2Error.Protocol, $"a request on closed stream {id}");
 
     /// <summary>Returns whether frames were written in reply since the last call.</summary>
     public bool TakeHasReplied()
@@ -94,7 +105,11 @@ internal sealed class RequestReader(
             return;
         }
         if (!stream.Window.TryTake(header.Length))
-            throw new Http2ConnectionException(Http2Error.FlowControl, $"DATA exceeds the window of stream {state.Id}");
+        {
+            Reset(state, stream, Http2Error.FlowControl, WindowExceeded);
+            connection.Taken(header.Length);
+            return;
+        }
         if (header.Length > data.Length)
             stream.Taken(header.Length - data.Length);
         Deliver(stream, data, isLast);
@@ -118,14 +133,14 @@ internal sealed class RequestReader(
             return;
         if (bytes == 0)
         {
-            Reset(state, stream, Http2Error.Protocol);
+            Reset(state, stream, Http2Error.Protocol, NoIncrement);
             return;
         }
         bool isValid = stream is null
             ? (state.SendWindow += bytes) <= int.MaxValue
             : connection.Output.Grant(stream.Response, bytes);
         if (!isValid)
-            Reset(state, stream, Http2Error.FlowControl);
+            Reset(state, stream, Http2Error.FlowControl, "the window of the stream is too large");
     }
 
     /// <summary>Applies a new SETTINGS_INITIAL_WINDOW_SIZE to the open streams.</summary>
@@ -159,15 +174,15 @@ internal sealed class RequestReader(
         Http2Request request = stream.Request;
         request.Begin(block, _headers, hasBody);
         stream.Begin(id, connection.Output.InitialWindow);
-        Http2Error error = Admit(stream);
+        (Http2Error error, string? reason) = Admit(stream);
         if (error == Http2Error.EnhanceYourCalm)
-            connection.ReportLimit("the request headers are too large");
+            connection.ReportLimit(Http2Request.TooLarge);
         // The last permitted stream is reported too, because a correct client waits instead of exceeding the limit.
         else if (_openedStreams - connection.Output.ClosedStreams >= connection.MaxStreams - 1)
-            connection.ReportLimit("a connection has the maximum number of concurrent streams");
+            connection.ReportLimit(StreamTable.AtLimit);
         if (error != Http2Error.None)
         {
-            Reset(stream.Receiving, null, error);
+            Reset(stream.Receiving, null, error, reason);
             if (hasBody)
                 streams.Remember(stream.Receiving);
             return;
@@ -181,16 +196,16 @@ internal sealed class RequestReader(
     }
 
     /// <summary>Adds a stream to the table, or returns the reason to reject it.</summary>
-    private Http2Error Admit(Http2Stream stream)
+    private (Http2Error Error, string? Reason) Admit(Http2Stream stream)
     {
         Http2Request request = stream.Request;
         if (request.IsTooLarge)
-            return Http2Error.EnhanceYourCalm;
-        if (!request.IsValid || !stream.Receiving.TryCount(0, isLast: !request.CanHaveBody))
-            return Http2Error.Protocol;
+            return (Http2Error.EnhanceYourCalm, Http2Request.TooLarge);
+        if (request.Problem is { } problem)
+            return (Http2Error.Protocol, problem);
         if (_openedStreams - connection.Output.ClosedStreams >= connection.MaxStreams)
-            return Http2Error.RefusedStream;
-        return streams.TryAdd(stream) ? Http2Error.None : Http2Error.EnhanceYourCalm;
+            return (Http2Error.RefusedStream, StreamTable.AtLimit);
+        return streams.TryAdd(stream) ? default : (Http2Error.EnhanceYourCalm, Http2Request.TooLarge);
     }
 
     /// <summary>Trailers are validated and dropped. They end the body, and they may change the HPACK table.</summary>
@@ -198,20 +213,17 @@ internal sealed class RequestReader(
     {
         var validator = new TrailerValidator();
         bool isLast = header.Has(FrameFlags.EndStream);
-        bool isValid = _headers.Decode(block, validator) && validator.IsValid && isLast;
+        bool hasValidFields = _headers.Decode(block, validator);
         ReceiveState? state = Find(header, out Http2Stream? stream);
-        if (state is null)
+        if (state is null || state.IsResetByServer || (state.IsClosedByClient && stream is not { IsAborted: false }))
         {
-            if (isValid && streams.MayBeForgotten(header.Stream))
-                return;
-            // The stream is closed and unknown. Valid trailers suggest that it was once open. Any other block is an
-            // attempt to open a new stream with an old identifier, which is a protocol error.
-            throw ClosedStream(header, isValid ? Http2Error.StreamClosed : Http2Error.Protocol);
+            if (hasValidFields && validator.IsRequest)
+                throw ReusedStream(header.Stream);
+            state?.IsClosedByClient |= isLast;
+            return;
         }
-        if (state.IsClosedByClient)
-            throw ClosedStream(header, Http2Error.StreamClosed);
-        if (!isValid && !state.IsResetByServer)
-            Reset(state, stream, Http2Error.Protocol);
+        if (!hasValidFields || !validator.IsValid || !isLast)
+            Reset(state, stream, Http2Error.Protocol, InvalidTrailers);
         if (Accept(state, stream, 0, isLast) && stream is not null)
             Deliver(stream, default, isLast);
     }
@@ -232,7 +244,11 @@ internal sealed class RequestReader(
             _hasReplied |= connection.Resets.Settle(state);
             return true;
         }
-        Reset(state, stream, wasClosed ? Http2Error.StreamClosed : Http2Error.Protocol);
+        // A frame that follows the client's own reset is not logged, because real clients send it.
+        if (wasClosed)
+            Reset(state, stream, Http2Error.StreamClosed, stream is { IsAborted: false } ? AfterEnd : null);
+        else
+            Reset(state, stream, Http2Error.Protocol, "the body does not match content-length");
         return false;
     }
 
@@ -245,12 +261,9 @@ internal sealed class RequestReader(
             connection.Taken(data.Length);
     }
 
-    /// <summary>Returns the state of a frame's stream, or null if that is closed and no longer known.</summary>
-    /// <exception cref="Http2ConnectionException">The stream is idle.</exception>
+    /// <summary>Returns the state of a frame's stream, or null if that is idle or no longer known.</summary>
     private ReceiveState? Find(in FrameHeader header, out Http2Stream? stream)
     {
-        if (header.Stream > LastStream || (header.Stream & 1) == 0)
-            throw IdleStream(header);
         // Fast path: the frame usually belongs to the request that was just opened.
         stream = _arrived is [.., var last] && last.Id == header.Stream ? last : null;
         return stream?.Receiving ?? streams.Find(header.Stream, out stream);
@@ -258,20 +271,22 @@ internal sealed class RequestReader(
 
     /// <summary>
     /// Resets a closed stream whose state is unknown, and remembers it so that it is reset only once. Does nothing if
-    /// the client may have sent the frame before it learned that the server had ended the stream.
+    /// the stream is idle, or if the client may have sent the frame before it learned that the server had ended it.
     /// </summary>
     private void RejectOnClosedStream(int id, Http2Error error)
     {
-        if (streams.MayBeForgotten(id))
+        if (id > LastStream || (id & 1) == 0 || streams.MayBeForgotten(id))
             return;
         var state = new ReceiveState();
         state.Begin(id, contentLength: null, hasBody: false);
-        Reset(state, null, error);
+        Reset(state, null, error, reason: null);
         streams.Remember(state);
     }
 
-    private void Reset(ReceiveState state, Http2Stream? stream, Http2Error error)
+    private void Reset(ReceiveState state, Http2Stream? stream, Http2Error error, string? reason)
     {
+        if (reason is not null)
+            connection.ReportError(reason, closesConnection: false);
         state.IsResetByServer = true;
         connection.Resets.Settle(state);
         stream?.Cut(new ConnectionAbortedException($"the client has violated the protocol ({error} error)"));
@@ -279,17 +294,26 @@ internal sealed class RequestReader(
         _hasReplied = true;
     }
 
-    private static Http2ConnectionException IdleStream(in FrameHeader header) =>
-        new(Http2Error.Protocol, $"a {header.Type} frame on idle stream {header.Stream}");
-
-    private static Http2ConnectionException ClosedStream(in FrameHeader header, Http2Error error) =>
-        new(error, $"a {header.Type} frame on closed stream {header.Stream}");
-
     private sealed class TrailerValidator : IHeaderReceiver
     {
+        private RequestHead _head;
+
         public bool IsValid { get; private set; } = true;
 
-        public void OnHeader(string name, string value) =>
+        /// <summary>Whether the block would be a valid request.</summary>
+        public bool IsRequest
+        {
+            get
+            {
+                _head.Complete(invalidName: null, hasBody: true, allowsProtocol: false);
+                return _head.Problem is null;
+            }
+        }
+
+        public void OnHeader(string name, string value)
+        {
+            _head.Add(name, value);
             IsValid &= !name.StartsWith(':') && FieldRules.IsAllowedInRequest(name, value);
+        }
     }
 }

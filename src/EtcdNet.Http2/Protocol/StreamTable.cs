@@ -32,6 +32,8 @@ internal sealed class StreamTable(int maxStreams, int sparesMax, ConnectionArray
     /// <summary>The number of streams whose state is kept after the server has ended them.</summary>
     public const int RememberedMax = 128;
 
+    public const string AtLimit = "a connection has the maximum number of concurrent streams";
+
     private readonly Lock _gate = new();
     private readonly Dictionary<int, Http2Stream> _streams = [];
     private readonly Stack<Http2Stream> _spares = new();

@@ -41,7 +41,23 @@ internal sealed class FramesTarget : IFuzzTarget
 
     public IEnumerable<string> Assemblies => ["EtcdNet.Http2"];
 
-    public IEnumerable<byte[]> Seeds()
+    public static ReadOnlySpan<byte> Preface => "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"u8;
+
+    public IEnumerable<byte[]> Seeds() => Connections();
+
+    /// <summary>Writes the bytes that a part of an input stands for.</summary>
+    public static void WritePart(byte[] part, PipeWriter input)
+    {
+        if (part.Length < 3)
+            return;
+        if ((part[0] & Raw) != 0)
+            input.Write(part.AsSpan(1));
+        else
+            input.Write(Frame((byte)(part[0] & ~Batched), part[1], part[2], part.AsSpan(3)));
+    }
+
+    /// <summary>Valid inputs.</summary>
+    public static IEnumerable<byte[]> Connections()
     {
         byte[] start = [Settings, 0, 0, 0, 4, 0, 1, 0, 0, 0, 1, 0, 0, 0x10, 0];
         byte[] post = [0x83, 0x86, 0x01, 1, .. "a"u8, 0x84];
@@ -89,13 +105,10 @@ internal sealed class FramesTarget : IFuzzTarget
             BandwidthProbe = "12345679"u8.ToArray(),
         };
         Task serving = Http2Server.ServeAsync(connection, application, options);
-        input.Writer.Write("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"u8);
+        input.Writer.Write(Preface);
         foreach (byte[] part in parts.Where(static part => part.Length >= 3))
         {
-            if ((part[0] & Raw) != 0)
-                input.Writer.Write(part.AsSpan(1));
-            else
-                input.Writer.Write(Frame((byte)(part[0] & ~Batched), part[1], part[2], part.AsSpan(3)));
+            WritePart(part, input.Writer);
             if ((part[0] & Batched) == 0)
                 await input.Writer.FlushAsync();
             await RunUntilIdleAsync();

@@ -92,18 +92,31 @@ public sealed class BudgetedHostTests
     [Fact]
     public async Task Rejected_uploads_count_for_as_long_as_Kestrel_keeps_their_streams()
     {
+        const int Streams = 100;
+        var gate = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        var budget = new MemoryBudget(1 << 30, TimeProvider.System);
+        int started = 0;
+        GrpcMethod failing = GrpcMethod.Duplex<WatchRequest, WatchResponse>(
+            EchoHost.Watch, WatchRequest.Parser, (_, _) =>
+            {
+                Interlocked.Increment(ref started);
+                return gate.Task;
+            });
         await using var host = new GrpcHost(
-            new GrpcServerOptions { Memory = _budget, Transport = GrpcTransport.Kestrel },
-            [new GrpcEndpoint { Address = new IPEndPoint(IPAddress.Loopback, 0) }], []);
+            new GrpcServerOptions { Memory = budget, Transport = GrpcTransport.Kestrel },
+            [new GrpcEndpoint { Address = new IPEndPoint(IPAddress.Loopback, 0) }], [failing]);
         await host.StartAsync();
         using RawHttp2 client = await RawHttp2.ConnectAsync(((IPEndPoint)host.BoundEndPoints[0]).Port);
-        for (int id = 1; id < 200; id += 2)
-        {
-            await client.SendAsync(Open(id, EchoHost.Watch));
+        await client.SendAsync([.. Enumerable.Range(0, Streams).Select(static i => Open((2 * i) + 1, EchoHost.Watch))]);
+        await Eventually.TrueAsync(() => Volatile.Read(ref started) == Streams, "all calls have started");
+
+        // Kestrel would release the streams with the client's next frame, but the client stays silent.
+        gate.SetResult();
+        for (int i = 0; i < Streams; i++)
             await client.ReadAsync(Frame.Reset);
-        }
-        Assert.InRange(_budget.Buffered, 200_000, 1 << 20);
-        await Eventually.TrueAsync(() => _budget.Buffered == 0, "the streams are released");
+
+        Assert.InRange(budget.Buffered, 700_000, 2 << 20);
+        await Eventually.TrueAsync(() => budget.Buffered == 0, "the streams are released");
     }
 
     [Fact]

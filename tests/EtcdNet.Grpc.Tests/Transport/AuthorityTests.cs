@@ -23,6 +23,8 @@ public sealed class AuthorityTests
     [InlineData("/var/run/etcd.sock", true, 0x41)]
     [InlineData("%2Fvar%2Frun%2Fetcd.sock", true, 0x41)]
     [InlineData("unix:/a=b", true, 0x41)]
+    [InlineData("#initially=[https://127.0.0.1:2379;https://[::1]:2379]", true, 0x41)]
+    [InlineData("h\u00f6st:2379", true, 0x41)]
     [InlineData("etcd_1:2379", true, 0x41)]
     [InlineData("user@host:1", true, 0x41)]
     [InlineData("a:b:c", false, 0x41)]

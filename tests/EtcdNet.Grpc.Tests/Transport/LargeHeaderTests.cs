@@ -67,48 +67,36 @@ public sealed class LargeHeaderTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task Headers_that_Kestrel_keeps_to_itself_count_and_finally_close_the_connection(bool areTrailers)
+    public async Task Large_trailers_and_rejected_headers_are_not_kept(bool areTrailers)
     {
-        var time = new ManualTimeProvider();
-        var budget = new MemoryBudget(1 << 30, time);
-        await using GrpcHost host = await StartAsync(
-            new GrpcServerOptions { Memory = budget, TimeProvider = time, Transport = GrpcTransport.Kestrel });
-        using RawHttp2 client = await RawHttp2.ConnectAsync(((IPEndPoint)host.BoundEndPoints[0]).Port);
-        List<Frame> frames = [];
-        for (int id = 1; id < 30; id += 2)
+        var budget = new MemoryBudget(1 << 30, new ManualTimeProvider());
+        await using WatchedConnection connection = await WatchedConnection.OpenAsync(memory: budget);
+        for (int i = 0; i < 50; i++)
         {
+            int id = connection.NextStream();
             // Without a request before it, the block is a request that lacks the mandatory fields.
             if (areTrailers)
-                frames.Add(new Frame(Frame.Headers, Frame.EndHeaders, id, s_request));
-            frames.Add(new Frame(Frame.Headers, Frame.EndHeaders | Frame.EndStream, id, s_large));
+                await connection.Client.SendAsync(WatchedConnection.Open(id), WatchedConnection.Body(id, false));
+            await connection.Client.SendAsync(WatchedConnection.Trailers(id) with { Payload = s_large });
+            Assert.Equal(areTrailers ? WatchedConnection.Ok : "reset Protocol", await connection.ResultAsync(id));
         }
-        await client.SendAsync([.. frames, new Frame(Frame.Ping, 0, 0, new byte[8])]);
 
-        await Eventually.TrueAsync(() => budget.Buffered > 2 << 20, "the headers count");
-        Task<Frame?> pong = client.ReadAsync(Frame.Ping);
-        await Eventually.TrueAsync(
-            () =>
-            {
-                Assert.InRange(budget.Buffered, 0, 3 << 20);
-                time.Advance(TimeSpan.FromSeconds(6));
-                return pong.IsCompleted && budget.Buffered == 0;
-            },
-            "the connection closes");
-        Assert.Null(await pong);
+        await connection.CheckAsync();
+        Assert.InRange(budget.Buffered, 0, 512 << 10);
     }
 
     [Fact]
-    public async Task After_oversized_headers_Kestrel_asks_the_client_for_a_new_connection()
+    public async Task Oversized_headers_are_reported_as_a_limit()
     {
         string? reported = null;
-        await using GrpcHost host = await StartAsync(
-            new GrpcServerOptions { Transport = GrpcTransport.Kestrel, Http2LimitReached = text => reported = text });
+        await using GrpcHost host =
+            await StartAsync(TestTransport.Options with { Http2LimitReached = text => reported = text });
         using RawHttp2 client = await RawHttp2.ConnectAsync(((IPEndPoint)host.BoundEndPoints[0]).Port);
 
         await client.SendAsync(
             new Frame(Frame.Headers, Frame.EndHeaders | Frame.EndStream, 1, [.. s_request, .. s_large, .. s_large]));
 
-        Assert.Equal([0, 0, 0, 0], (await client.ReadAsync(Frame.GoAway))!.Payload[4..]);
+        Assert.Equal([0, 0, 0, 11], (await client.ReadAsync(Frame.Reset))!.Payload);
         Assert.Contains("too large", reported, StringComparison.Ordinal);
     }
 

@@ -53,7 +53,7 @@ public sealed class FrameTests
         using var client = await RawHttp2.ConnectAsync(host.Port);
         await client.SendAsync(Call(EchoHost.Range, 1), Data(1, RawHttp2.RangeBody("a")));
         await client.ReadRangeAsync(1);
-        await client.SendAsync(Ping, Data(2, []));
+        await client.SendAsync(Ping, Data(0, []));
         Assert.Equal(Frame.Ping, (await client.ReadAsync(Frame.Ping, Frame.GoAway))!.Type);
         Assert.Equal(Frame.GoAway, (await client.ReadAsync(Frame.Ping, Frame.GoAway))!.Type);
         Assert.Null(await client.ReadAsync());

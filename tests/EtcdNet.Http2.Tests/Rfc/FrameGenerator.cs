@@ -60,7 +60,7 @@ internal sealed class FrameGenerator(Random random)
         int closed = _closed.Count == 0 ? 0 : Pick([.. _closed]);
         int idle = _last + 2;
         string field = Pick(s_invalidFields);
-        return random.Next(16) switch
+        return random.Next(17) switch
         {
             < 3 => NewRequest($"field {field}", fields => fields.Add(field)),
             3 => NewRequest("missing pseudo-header", fields => fields.RemoveAt(random.Next(3))),
@@ -73,7 +73,8 @@ internal sealed class FrameGenerator(Random random)
             9 when open != 0 => new("invalid credit", [WindowUpdate(open, Pick(0, int.MaxValue))]),
             10 when closed != 0 => new("DATA on a closed stream", [Data(closed, 1)]),
             11 when closed != 0 => new("HEADERS on a closed stream", [Request(closed)]),
-            12 => new("idle stream", [Pick(Data(idle, 1), Cancel(idle), WindowUpdate(idle, 1), Request(idle + 1))]),
+            12 => new("idle stream", [Pick(Data(idle, 1), Cancel(idle), WindowUpdate(idle, 1))]),
+            15 => Pick<Step>(new("even stream", [Request(idle + 1)]), new("self-dependency", [Priority(idle, idle)])),
             13 => new("invalid block", [Headers(idle, [.. Post("/"), .. Pick<byte[]>([0x80], [0xff, 0x7f], [0, 5])])]),
             14 => new("interrupted block", [Request(idle) with { Flags = 0 }, ControlFrame()]),
             _ => new Step("invalid frame", [InvalidFrame(idle)]),
@@ -92,7 +93,7 @@ internal sealed class FrameGenerator(Random random)
         Setting((byte)random.Next(0x20, 0x100), random.Next()));
 
     private Frame InvalidFrame(int idle) => Pick(
-        Data(0, 1), Request(0), Cancel(0), Priority(0, 1), Priority(idle, idle), WindowUpdate(0, 0),
+        Data(0, 1), Request(0), Cancel(0), Priority(0, 1), WindowUpdate(0, 0),
         WindowUpdate(0, int.MaxValue), Setting(2, 2), Setting(4, 1L << 31), Setting(5, Pick(16_383, 1 << 24)),
         Setting(3, 1) with { Stream = idle }, Setting(3, 1) with { Flags = Frame.Ack },
         new Frame(Pick(Frame.Settings, Frame.Ping, Frame.WindowUpdate), 0, 0, Bytes(Pick(1, 5, 9))),

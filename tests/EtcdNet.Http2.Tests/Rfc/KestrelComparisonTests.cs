@@ -47,8 +47,10 @@ public sealed class KestrelComparisonTests(ITestOutputHelper output)
         ({ Stream: 0, Code: Http2Error.Protocol }, { Stream: 0, Code: Http2Error.StreamClosed })
             when step.Name == "HEADERS on a closed stream" =>
             "reopening a stream is PROTOCOL_ERROR (5.1.1) or STREAM_CLOSED (5.1)",
+        (null, { Stream: 0 }) when step.Name is "idle stream" or "field te=gzip" or "self-dependency" =>
+            "like grpc-go, this server ignores some frames and fields (see the deviations in ConformanceTests)",
         // In the remaining cases Kestrel departs from the RFCs.
-        ({ Stream: > 0, Code: Http2Error.Protocol }, null) when step.Name is "field keep-alive=1" or "field x y=1" =>
+        ({ Stream: > 0, Code: Http2Error.Protocol }, null) when step.Name is "field x y=1" =>
             "Kestrel accepts fields that RFC 9113, 8.2 forbids",
         ({ Stream: 0, Code: Http2Error.Compression }, { Stream: 0, Code: Http2Error.Internal })
             when step.Frames is [{ Payload: [.., 0x80] }] =>

@@ -15,7 +15,7 @@ public sealed class StreamStateTests
         await client.ExchangeAsync(Request(1));
         await client.ReadResponseAsync(1);
         Assert.Equal(new Rejection(1, Http2Error.StreamClosed), await client.ExchangeAsync(Data(1, 1)));
-        Assert.Equal(new Rejection(0, Http2Error.StreamClosed), await client.ExchangeAsync(Request(1)));
+        Assert.Equal(new Rejection(0, Http2Error.Protocol), await client.ExchangeAsync(Request(1)));
     }
 
     [Theory]

@@ -11,7 +11,7 @@ using Microsoft.Net.Http.Headers;
 
 namespace EtcdNet.Grpc.Transport.Epoll;
 
-/// <summary>The socket loop and HTTP/2 server of EtcdNet.Http2. No other file refers to that project.</summary>
+/// <summary>The socket loop and HTTP/2 server of EtcdNet.Http2.</summary>
 internal sealed class EpollTransport() : GrpcTransport("epoll")
 {
     public override bool IsSupported => OperatingSystem.IsLinux();
@@ -39,10 +39,13 @@ internal sealed class EpollTransport() : GrpcTransport("epoll")
             _sockets = new SocketBuffers(host.Buffers.SocketInput, host.Buffers.SocketOutput);
             _options = new Http2ServerOptions
             {
-                MaxConcurrentStreams = Math.Min(_grpc.MaxConcurrentStreams, host.Buffers.Streams),
+                MaxConcurrentStreams = host.StreamsMax,
                 StreamWindowBytes = host.Buffers.StreamWindow,
+                ConnectionWindowBytes = host.Buffers.ConnectionWindow,
                 SpareStreams = host.Buffers.SpareStreams,
                 OnLimit = _grpc.Http2LimitReached,
+                OnProtocolError = (client, reason, closesConnection) =>
+                    _grpc.ProtocolErrorOccurred?.Invoke(new ProtocolError(client, reason, closesConnection)),
                 KeepaliveInterval = _grpc.KeepaliveInterval,
                 KeepaliveTimeout = _grpc.KeepaliveTimeout,
                 TimeProvider = _grpc.TimeProvider,

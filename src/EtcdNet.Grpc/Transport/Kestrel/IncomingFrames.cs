@@ -1,35 +1,44 @@
 using System.Buffers;
 using System.IO.Pipelines;
 using System.Runtime.CompilerServices;
+using EtcdNet.Http2.Protocol;
 
 namespace EtcdNet.Grpc.Transport.Kestrel;
 
 /// <summary>
-/// Inspects the client's HTTP/2 frames before Kestrel reads them. It counts the client's pings, for which Kestrel has
-/// no hook, and holds back header frames until <see cref="AuthorityRewriter"/> and <see cref="HeaderBacklog"/> have
-/// seen them. Validating the frames is left to Kestrel.
+/// Splits a client's bytes into frames, and gives Kestrel what the <see cref="FrameFilter"/> makes of them. Kestrel
+/// reads again only after it has processed a batch, so the filter never runs far ahead of it.
 /// </summary>
-internal sealed class IncomingFrames(
-    PipeReader inner, PingPolicy pings, HeaderBacklog backlog, OutgoingFrames output, TimeProvider time) : PipeReader
+internal sealed class IncomingFrames : PipeReader
 {
-    /// <summary>The <c>:authority</c> field comes first, so only the first frames of a block are rewritten.</summary>
-    private const int HeldFramesMax = 4;
+    private readonly PipeReader _inner;
+    private readonly KestrelStreams _streams;
+    private readonly ConnectionArrays _memory;
+    private readonly FrameBatch _batch;
+    private readonly FrameFilter _filter;
+    private readonly int _batchBytesMax;
+    private PrefaceVerdict _preface;
+    private long _incompleteBytes;
+    private bool _hasFailed;
+    private volatile bool _isCancelled;
 
-    /// <summary>
-    /// How long an incomplete header block may be held back. Kestrel's own header timeout does not start until Kestrel
-    /// sees the block.
-    /// </summary>
-    private static readonly TimeSpan s_headersTimeout = TimeSpan.FromSeconds(30);
+    public IncomingFrames(
+        PipeReader inner, HostState host, ConnectionState connection, KestrelStreams streams, OutgoingFrames output)
+    {
+        (_inner, _streams) = (inner, streams);
+        _memory = new ConnectionArrays(connection.Pool is null ? null : connection.Account.AddBuffered);
+        _batch = new FrameBatch(_memory);
+        _filter = new FrameFilter(host, connection, streams, output, _batch);
+        // Kestrel copies at most one block of its pool at a time.
+        _batchBytesMax = Math.Min(host.Buffers.SocketInput, ConnectionMemory.LargeBlockBytes);
+    }
 
-    /// <summary>A backlog that stays full for this long consists of blocks that will never leave it.</summary>
-    private static readonly TimeSpan s_backlogTimeout = TimeSpan.FromSeconds(5);
-
-    private ReadOnlySequence<byte> _buffer;
-    private long _released;
-    private long _payloadLeft = Http2Preface.Length;
-    private long? _heldSince;
-    private bool _isReading;
-    private bool _waitsForRoom;
+    /// <summary>Wakes the reader if a header block is overdue. Any thread may call this.</summary>
+    public void OnHeartbeat()
+    {
+        if (_filter.Block.IsOverdue)
+            _inner.CancelPendingRead();
+    }
 
     public override bool TryRead(out ReadResult result)
     {
@@ -40,138 +49,100 @@ internal sealed class IncomingFrames(
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     public override async ValueTask<ReadResult> ReadAsync(CancellationToken cancellationToken = default)
     {
-        while (!output.IsClosed)
+        while (_batch.Length == 0 && !_hasFailed)
         {
-            ReadResult read = _heldSince is { } since
-                ? await ReadRestOfHeadersAsync(since, cancellationToken).ConfigureAwait(false)
-                : await inner.ReadAsync(cancellationToken).ConfigureAwait(false);
-            _buffer = read.Buffer;
-            Scan();
-            if (_waitsForRoom && _released == 0 && !read.IsCanceled)
-            {
-                await WaitForRoomAsync(cancellationToken).ConfigureAwait(false);
-                Scan();
-            }
-            _isReading = _released > 0 || read.IsCompleted || read.IsCanceled;
-            if (_isReading)
-                return new ReadResult(_buffer.Slice(0, _released), read.IsCanceled, read.IsCompleted);
-            inner.AdvanceTo(_buffer.Start, _buffer.End);
+            if (_streams.IsFull)
+                await _streams.WaitForRoomAsync().WaitAsync(cancellationToken).ConfigureAwait(false);
+            ReadResult read = await _inner.ReadAsync(cancellationToken).ConfigureAwait(false);
+            bool needsMore = Filter(read.Buffer);
+            if (_isCancelled || (read.IsCompleted && needsMore))
+                return new ReadResult(_batch.Bytes, _isCancelled, read.IsCompleted && needsMore);
         }
-        return new ReadResult(default, isCanceled: false, isCompleted: true);
+        return new ReadResult(_batch.Bytes, isCanceled: false, isCompleted: _hasFailed);
     }
 
-    public override void AdvanceTo(SequencePosition consumed) => AdvanceTo(consumed, consumed);
+    public override void AdvanceTo(SequencePosition consumed) =>
+        _batch.Consume((int)_batch.Bytes.Slice(0, consumed).Length);
 
-    public override void AdvanceTo(SequencePosition consumed, SequencePosition examined)
+    public override void AdvanceTo(SequencePosition consumed, SequencePosition examined) => AdvanceTo(consumed);
+
+    /// <summary>Kestrel calls this when it ends the connection.</summary>
+    public override void CancelPendingRead()
     {
-        if (!_isReading)
-            return;
-        _isReading = false;
-        // If Kestrel has examined all bytes released to it, mark the held-back bytes as examined too, so that the next
-        // read waits for new bytes instead of returning at once.
-        bool waits = !_waitsForRoom && _buffer.Slice(_buffer.Start, examined).Length == _released;
-        _released -= _buffer.Slice(_buffer.Start, consumed).Length;
-        SequencePosition end = waits ? _buffer.End : examined;
-        _buffer = default;
-        inner.AdvanceTo(consumed, end);
+        _isCancelled = true;
+        _inner.CancelPendingRead();
+        _streams.Close();
     }
 
-    public override void CancelPendingRead() => inner.CancelPendingRead();
-
-    public override void Complete(Exception? exception = null) => inner.Complete(exception);
-
-    private async ValueTask<ReadResult> ReadRestOfHeadersAsync(long since, CancellationToken cancellationToken)
+    public override void Complete(Exception? exception = null)
     {
-        TimeSpan left = s_headersTimeout - time.GetElapsedTime(since);
-        using var timeout = new CancellationTokenSource(left > TimeSpan.Zero ? left : TimeSpan.Zero, time);
-        using var either = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, cancellationToken);
+        _batch.Clear();
+        _filter.Block.StopTimeout();
+        _inner.Complete(exception);
+    }
+
+    /// <summary>Fills the batch and advances the inner reader. Returns whether no complete frame is left.</summary>
+    private bool Filter(ReadOnlySequence<byte> input)
+    {
+        bool needsMore = true;
         try
         {
-            return await inner.ReadAsync(either.Token).ConfigureAwait(false);
+            _batch.Reserve((int)Math.Min(input.Length, _batchBytesMax));
+            needsMore = !TakePreface(ref input) || TakeFrames(ref input);
         }
-        catch (OperationCanceledException error) when (timeout.IsCancellationRequested)
+        catch (Http2ConnectionException error)
         {
-            throw new IOException("the client did not finish its request headers in time", error);
+            _hasFailed = true;
+            _filter.Fail(error);
         }
+        if (_batch.Length == 0)
+            _batch.Clear();
+        // Without TLS, the socket's pipe is not part of the connection's account.
+        long incompleteBytes = needsMore ? input.Length : 0;
+        _memory.Count(incompleteBytes - _incompleteBytes);
+        _incompleteBytes = incompleteBytes;
+        _inner.AdvanceTo(input.Start, needsMore ? input.End : input.Start);
+        return needsMore;
     }
 
-    private async Task WaitForRoomAsync(CancellationToken cancellationToken)
+    /// <summary>Returns whether frames follow. Kestrel answers any other protocol and closes the connection.</summary>
+    private bool TakePreface(ref ReadOnlySequence<byte> input)
     {
-        try
+        if (_preface == PrefaceVerdict.Http2)
+            return true;
+        if (_preface == PrefaceVerdict.Undecided)
+            _preface = Http2Preface.Judge(input);
+        long length = _preface switch
         {
-            await backlog.WaitForRoomAsync().WaitAsync(s_backlogTimeout, time, cancellationToken).ConfigureAwait(false);
-        }
-        catch (TimeoutException error)
-        {
-            throw new IOException("the client sent too many large trailers or invalid requests", error);
-        }
+            PrefaceVerdict.Undecided => 0,
+            PrefaceVerdict.Http2 => Http2Preface.Length,
+            _ => input.Length,
+        };
+        _batch.Add(input.Slice(0, length));
+        input = input.Slice(length);
+        return _preface == PrefaceVerdict.Http2;
     }
 
-    /// <summary>
-    /// Scans newly arrived frames and releases them to Kestrel, up to the first incomplete frame header or header
-    /// block.
-    /// </summary>
-    private void Scan()
+    /// <summary>Returns false if it stopped because the batch or Kestrel is full.</summary>
+    private bool TakeFrames(ref ReadOnlySequence<byte> input)
     {
-        var reader = new SequenceReader<byte>(_buffer);
-        reader.Advance(_released);
-        while (true)
+        _streams.TakeLingering()?.ForEach(_batch.AddReset);
+        FrameHeader header;
+        for (bool isFirst = true; FrameHeader.TryPeek(input, out header); isFirst = false)
         {
-            long skipped = Math.Min(_payloadLeft, reader.Remaining);
-            reader.Advance(skipped);
-            _payloadLeft -= skipped;
-            if (!TryPeek(ref reader, out FramePrefix frame))
+            int size = FrameHeader.Size + header.Length;
+            if (input.Length < size)
                 break;
-            _waitsForRoom = frame.Type == FramePrefix.Headers && backlog.IsFull;
-            if (_waitsForRoom)
-                break;
-            if (frame is { Type: FramePrefix.Headers or FramePrefix.Continuation, Length: <= FramePrefix.LengthMax })
-            {
-                int size = FramePrefix.Size + frame.Length;
-                if (reader.Remaining < size || (frame.Type == FramePrefix.Headers && !TryRewrite(reader)))
-                {
-                    _heldSince ??= time.GetTimestamp();
-                    break;
-                }
-                _heldSince = null;
-                backlog.Add(frame, HeaderFrames.FragmentOf(reader.UnreadSequence.Slice(0, size)));
-            }
-            else if (frame.Type == FramePrefix.Ping && !frame.Has(FramePrefix.Ack) && pings.PingArrived())
-            {
-                output.CloseAfterNextFlush();
-            }
-            _payloadLeft = FramePrefix.Size + frame.Length;
-        }
-        _released = reader.Consumed;
-    }
-
-    /// <summary>
-    /// Rewrites the header block at the position of the reader. False if too little of it has arrived.
-    /// </summary>
-    private static bool TryRewrite(SequenceReader<byte> reader)
-    {
-        SequencePosition start = reader.Position;
-        for (int count = 0; count < HeldFramesMax; count++)
-        {
-            if (!TryPeek(ref reader, out FramePrefix frame))
+            if (!isFirst && !_filter.Block.IsOpen && (_batch.Length + size > _batchBytesMax || _streams.IsFull))
                 return false;
-            if (count > 0 && frame is not { Type: FramePrefix.Continuation, Length: <= FramePrefix.LengthMax })
-                break;
-            if (reader.Remaining < FramePrefix.Size + frame.Length)
-                return false;
-            reader.Advance(FramePrefix.Size + frame.Length);
-            if (frame.Has(FramePrefix.EndHeaders))
-                break;
+            ReadOnlySequence<byte> frame = input.Slice(0, size);
+            _filter.Take(header, frame);
+            input = input.Slice(frame.End);
         }
-        HeaderFrames.RewriteAuthority(reader.Sequence.Slice(start, reader.Position));
+        if (_filter.Block.IsOverdue)
+            throw new Http2ConnectionException(Http2Error.EnhanceYourCalm, HeaderBlockBuffer.TimedOut);
+        if (_filter.Block.IsOpen || header.Type == FrameType.Headers)
+            _filter.Block.StartTimeout();
         return true;
-    }
-
-    private static bool TryPeek(ref SequenceReader<byte> reader, out FramePrefix frame)
-    {
-        Span<byte> bytes = stackalloc byte[FramePrefix.Size];
-        bool isComplete = reader.TryCopyTo(bytes);
-        frame = FramePrefix.Read(bytes);
-        return isComplete;
     }
 }

@@ -2,12 +2,14 @@ using System.Collections.Immutable;
 using System.IO.Pipelines;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Connections.Features;
+using Microsoft.AspNetCore.Http.Features;
+using Microsoft.AspNetCore.Server.Kestrel.Core.Features;
 
 namespace EtcdNet.Grpc.Transport.Kestrel;
 
 /// <summary>
-/// Runs Kestrel's HTTP/2 server on one connection, and adds what gRPC clients need: the ping policy, <c>:authority</c>
-/// rewriting and an ordered shutdown.
+/// Runs Kestrel's HTTP/2 server on one connection, and adds what gRPC clients need: a <see cref="FrameFilter"/> and an
+/// ordered shutdown.
 /// </summary>
 internal sealed class KestrelConnection : IDuplexPipe, IConnectionHeartbeatFeature
 {
@@ -19,6 +21,8 @@ internal sealed class KestrelConnection : IDuplexPipe, IConnectionHeartbeatFeatu
     private readonly IDuplexPipe _transport;
     private readonly IConnectionHeartbeatFeature? _heartbeat;
     private readonly IConnectionLifetimeNotificationFeature? _lifetime;
+    private readonly KestrelStreams _streams;
+    private readonly IncomingFrames _input;
     private readonly OutgoingFrames _output;
     private readonly TaskCompletionSource _ended = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private ImmutableArray<(Action<object> Callback, object State)> _heartbeatCallbacks = [];
@@ -28,17 +32,15 @@ internal sealed class KestrelConnection : IDuplexPipe, IConnectionHeartbeatFeatu
         (_connection, _state, _host, _transport) = (connection, state, host, connection.Transport);
         _heartbeat = connection.Features.Get<IConnectionHeartbeatFeature>();
         _lifetime = connection.Features.Get<IConnectionLifetimeNotificationFeature>();
-        _output = new OutgoingFrames(_transport, state);
-        var backlog = new HeaderBacklog(state, host.Options.Http2LimitReached);
-        _heartbeat?.OnHeartbeat(static backlog => ((HeaderBacklog)backlog).DrainIfStuck(), backlog);
-        Input = new IncomingFrames(
-            _transport.Input, new PingPolicy(host.Options, state), backlog, _output, host.Options.TimeProvider);
-        state.HeaderBudget = new HeaderBudget(backlog.Remove);
-        if (_output.Lingering is { } lingering)
-            _heartbeat?.OnHeartbeat(static streams => ((LingeringStreams)streams).Expire(), lingering);
+        _streams = new KestrelStreams(host.StreamsMax, host.Buffers.StreamWindow, state.Account);
+        _output = new OutgoingFrames(_transport.Output, host, state, _streams);
+        _input = new IncomingFrames(_transport.Input, host, state, _streams, _output);
+        state.HeaderBudget = new HeaderBudget(OnHandlerStarted);
+        state.HandlerEnded = request => _streams.OnHandlerEnded(StreamOf(request));
+        OnHeartbeat(static self => ((KestrelConnection)self).Beat(), this);
     }
 
-    public PipeReader Input { get; }
+    public PipeReader Input => _input;
 
     public PipeWriter Output => _output;
 
@@ -86,6 +88,22 @@ internal sealed class KestrelConnection : IDuplexPipe, IConnectionHeartbeatFeatu
     {
         ImmutableInterlocked.Update(ref _heartbeatCallbacks, static (all, one) => all.Add(one), (action, state));
         _heartbeat?.OnHeartbeat(action, state);
+    }
+
+    // In the native build, the indexer is much cheaper than the generic virtual method Get.
+    private static int StreamOf(IFeatureCollection request) =>
+        ((IHttp2StreamIdFeature)request[typeof(IHttp2StreamIdFeature)]!).StreamId;
+
+    private void OnHandlerStarted(IFeatureCollection request)
+    {
+        if (_streams.HasHeaderBacklog)
+            _streams.OnHandlerStarted(StreamOf(request));
+    }
+
+    private void Beat()
+    {
+        _streams.OnHeartbeat();
+        _input.OnHeartbeat();
     }
 
     /// <summary>

@@ -37,15 +37,10 @@ internal sealed class KestrelTransport() : GrpcTransport("kestrel")
     private sealed class Server(HostState host) : ITransportServer
     {
         /// <summary>
-        /// The flow-control window of a stream: the bytes that a client may send before the handler reads any.
+        /// How far Kestrel's stream limit exceeds the one that <see cref="FrameFilter"/> enforces. Kestrel closes a
+        /// connection that has twice its limit, including the ended streams that it has not removed yet.
         /// </summary>
-        private const int StreamWindowBytes = 256 << 10;
-
-        /// <summary>
-        /// The flow-control window of a connection, shared by all its streams. Kestrel replenishes it only for data
-        /// that was read, so unread streams stall the connection once they hold half of the window.
-        /// </summary>
-        private const int ConnectionWindowBytes = 64 << 20;
+        private const int SpareStreams = 500;
 
         /// <summary>
         /// How long a shutdown waits for GOAWAY to be sent, so that a client that does not read cannot delay the
@@ -78,9 +73,9 @@ internal sealed class KestrelTransport() : GrpcTransport("kestrel")
         {
             GrpcServerOptions options = host.Options;
             limits.Http2.MaxRequestHeaderFieldSize = limits.MaxRequestLineSize = KestrelLimits.HeaderBytesMax;
-            limits.Http2.MaxStreamsPerConnection = Math.Min(options.MaxConcurrentStreams, host.Buffers.Streams);
-            limits.Http2.InitialStreamWindowSize = Math.Min(StreamWindowBytes, host.Buffers.StreamWindow);
-            limits.Http2.InitialConnectionWindowSize = ConnectionWindowBytes;
+            limits.Http2.MaxStreamsPerConnection = Math.Min(host.StreamsMax, int.MaxValue / 8) + SpareStreams;
+            limits.Http2.InitialStreamWindowSize = host.Buffers.StreamWindow;
+            limits.Http2.InitialConnectionWindowSize = host.Buffers.ConnectionWindow;
             limits.Http2.KeepAlivePingDelay = options.KeepaliveInterval == TimeSpan.Zero
                 ? TimeSpan.MaxValue
                 : AtLeastOneSecond(options.KeepaliveInterval);

@@ -1,103 +1,183 @@
 using System.Buffers;
+using System.Buffers.Binary;
 using System.IO.Pipelines;
-using System.Text;
+using System.Security.Cryptography;
+using EtcdNet.Http2.Protocol;
 
 namespace EtcdNet.Grpc.Transport.Kestrel;
 
 /// <summary>
-/// Inspects the frames that Kestrel writes, so that the ping policy knows when headers or data were sent and the
-/// shutdown can wait for the GOAWAY frame. It also writes the GOAWAY frame for a client that pings too often, because
-/// Kestrel cannot send one with debug data.
+/// Follows the frames that Kestrel writes, to learn when its streams end and why it rejects something. It also adds
+/// the frames of the <see cref="FrameFilter"/> to Kestrel's output.
 /// </summary>
-internal sealed class OutgoingFrames(IDuplexPipe transport, ConnectionState connection) : PipeWriter
+internal sealed class OutgoingFrames(
+    PipeWriter inner, HostState host, ConnectionState connection, KestrelStreams streams) : PipeWriter
 {
-    /// <summary>
-    /// The GOAWAY frame (ENHANCE_YOUR_CALM) for a client that pings too often. Its last-stream ID is the maximum, which
-    /// means that any stream may have been processed.
-    /// </summary>
-    private static readonly byte[] s_tooManyPings =
-    [
-        0, 0, (byte)(8 + PingPolicy.TooManyPings.Length), FramePrefix.GoAway, 0, 0, 0, 0, 0,
-        0x7f, 0xff, 0xff, 0xff, 0, 0, 0, 0xb, .. Encoding.ASCII.GetBytes(PingPolicy.TooManyPings),
-    ];
+    /// <summary>The bytes that are read of a control frame's payload. Kestrel's SETTINGS frame fits.</summary>
+    private const int InspectedBytesMax = 48;
 
-    private readonly PipeWriter _inner = transport.Output;
-    private readonly byte[] _prefix = new byte[FramePrefix.Size];
+    private const int SettingBytes = 6;
+    private const int MaxConcurrentStreamsSetting = 3;
+
+    /// <summary>The payload of the PING frames that make Kestrel flush. The client never sees them.</summary>
+    private static readonly byte[] s_flushPing = RandomNumberGenerator.GetBytes(8);
+
+    private readonly Lock _gate = new();
     private readonly TaskCompletionSource _goAwaySent = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+    // The start of a frame that is too short to be inspected. It is written again in front of the next bytes.
+    private readonly byte[] _held = new byte[FrameHeader.Size + InspectedBytesMax];
+    private volatile ArrayBufferWriter<byte>? _added;
     private Memory<byte> _buffer;
-    private int _prefixLength;
-    private int _payloadLeft;
-    private volatile bool _mustClose;
-    private volatile bool _isClosed;
+    private int _heldBytes;
+    private int _frameBytesLeft;
+    private bool _addedGoAway;
+    private bool _isClosed;
 
-    public override bool CanGetUnflushedBytes => _inner.CanGetUnflushedBytes;
+    public override bool CanGetUnflushedBytes => inner.CanGetUnflushedBytes;
 
-    public override long UnflushedBytes => _inner.UnflushedBytes;
-
-    /// <summary>The streams that were reset; null without a memory budget.</summary>
-    public LingeringStreams? Lingering { get; } = connection.Pool is null ? null : new(connection.Account);
+    public override long UnflushedBytes => inner.UnflushedBytes;
 
     /// <summary>Completes when Kestrel has written a GOAWAY frame.</summary>
     public Task GoAwaySent => _goAwaySent.Task;
 
-    /// <summary>Whether the client was told that it pings too often. Later output is discarded.</summary>
-    public bool IsClosed => _isClosed;
+    /// <summary>
+    /// Adds a frame to Kestrel's next flush. After a GOAWAY frame, Kestrel's output is discarded. Only Kestrel may use
+    /// the connection's writer, so a PING in <paramref name="input"/> causes that flush. Kestrel reads nothing more
+    /// until the flush has completed, which bounds the frames for a client that does not read.
+    /// </summary>
+    public void Send(FrameType type, int stream, ReadOnlySpan<byte> payload, FrameBatch input)
+    {
+        lock (_gate)
+        {
+            ArrayBufferWriter<byte> added = _added ??= new ArrayBufferWriter<byte>();
+            new FrameHeader(payload.Length, type, 0, stream).Write(added.GetSpan(FrameHeader.Size));
+            added.Advance(FrameHeader.Size);
+            added.Write(payload);
+            _addedGoAway |= type == FrameType.GoAway;
+        }
+        input.Add(FrameType.Ping, 0, 0, s_flushPing);
+    }
 
-    /// <summary>Adds the GOAWAY frame to the next flush, which Kestrel starts when it acknowledges the ping.</summary>
-    public void CloseAfterNextFlush() => _mustClose = true;
-
-    public override Memory<byte> GetMemory(int sizeHint = 0) => _buffer = _inner.GetMemory(sizeHint);
+    public override Memory<byte> GetMemory(int sizeHint = 0)
+    {
+        _buffer = inner.GetMemory(_heldBytes == 0 ? sizeHint : _heldBytes + Math.Max(sizeHint, 1));
+        return _buffer[_heldBytes..];
+    }
 
     public override Span<byte> GetSpan(int sizeHint = 0) => GetMemory(sizeHint).Span;
 
     public override void Advance(int bytes)
     {
-        if (_isClosed)
+        if (_isClosed || bytes == 0)
             return;
-        Follow(_buffer.Span[..bytes]);
-        _buffer = _buffer[bytes..];
-        _inner.Advance(bytes);
+        Span<byte> written = _buffer.Span[..(_heldBytes + bytes)];
+        _held.AsSpan(0, _heldBytes).CopyTo(written);
+        _buffer = default;
+        inner.Advance(Follow(written));
     }
 
     public override ValueTask<FlushResult> FlushAsync(CancellationToken cancellationToken = default)
     {
         if (_isClosed)
             return ValueTask.FromResult(new FlushResult(isCanceled: false, isCompleted: true));
-        if (!_mustClose || _payloadLeft > 0 || _prefixLength > 0)
-            return _inner.FlushAsync(cancellationToken);
-        _inner.Write(s_tooManyPings);
-        ValueTask<FlushResult> flushing = _inner.FlushAsync(cancellationToken);
-        _isClosed = true;
-        transport.Input.CancelPendingRead();
-        return flushing;
+        // Kestrel flushes only between frames, and never within a header block.
+        if (_added is { } added && _frameBytesLeft == 0 && _heldBytes == 0)
+        {
+            lock (_gate)
+                (_added, _isClosed) = (null, _addedGoAway);
+            inner.Write(added.WrittenSpan);
+        }
+        return inner.FlushAsync(cancellationToken);
     }
 
-    public override void CancelPendingFlush() => _inner.CancelPendingFlush();
+    public override void CancelPendingFlush() => inner.CancelPendingFlush();
 
-    public override void Complete(Exception? exception = null) => _inner.Complete(exception);
+    public override void Complete(Exception? exception = null) => inner.Complete(exception);
 
-    public override ValueTask CompleteAsync(Exception? exception = null) => _inner.CompleteAsync(exception);
+    public override ValueTask CompleteAsync(Exception? exception = null) => inner.CompleteAsync(exception);
 
-    private void Follow(ReadOnlySpan<byte> written)
+    /// <summary>Inspects and edits Kestrel's next bytes in place, and returns how many of them can be sent.</summary>
+    private int Follow(Span<byte> written)
     {
+        int at = 0;
         while (true)
         {
-            int skipped = Math.Min(_payloadLeft, written.Length);
-            int copied = Math.Min(FramePrefix.Size - _prefixLength, written.Length - skipped);
-            written.Slice(skipped, copied).CopyTo(_prefix.AsSpan(_prefixLength));
-            written = written[(skipped + copied)..];
-            _payloadLeft -= skipped;
-            _prefixLength += copied;
-            if (_prefixLength < FramePrefix.Size)
-                return;
-            FramePrefix frame = FramePrefix.Read(_prefix);
-            (_prefixLength, _payloadLeft) = (0, frame.Length);
-            if (frame.Type is FramePrefix.Data or FramePrefix.Headers)
-                connection.ServerSent();
-            else if (frame.Type == FramePrefix.Reset)
-                Lingering?.Add();
-            else if (frame.Type == FramePrefix.GoAway)
-                _goAwaySent.TrySetResult();
+            int skipped = Math.Min(_frameBytesLeft, written.Length - at);
+            at += skipped;
+            _frameBytesLeft -= skipped;
+            Span<byte> rest = written[at..];
+            if (rest.Length < FrameHeader.Size)
+                break;
+            FrameHeader header = FrameHeader.Read(rest);
+            bool isResponse = header.Type is FrameType.Data or FrameType.Headers or FrameType.Continuation;
+            int end = FrameHeader.Size + (isResponse ? 0 : Math.Min(header.Length, InspectedBytesMax));
+            if (rest.Length < end)
+                break;
+            if (header.Type == FrameType.Ping && rest[FrameHeader.Size..end].SequenceEqual(s_flushPing))
+            {
+                rest[end..].CopyTo(rest);
+                written = written[..^end];
+                continue;
+            }
+            Inspect(header, rest[FrameHeader.Size..end]);
+            _frameBytesLeft = FrameHeader.Size + header.Length;
         }
+        _heldBytes = written.Length - at;
+        written[at..].CopyTo(_held);
+        return at;
+    }
+
+    private void Inspect(in FrameHeader header, Span<byte> payload)
+    {
+        switch (header.Type)
+        {
+            case FrameType.Data or FrameType.Headers:
+                connection.ServerSent();
+                if (header.Has(FrameFlags.EndStream))
+                    streams.OnResponseEnded(header.Stream);
+                break;
+            case FrameType.WindowUpdate:
+                streams.OnWindowUpdate(header.Stream, BinaryPrimitives.ReadInt32BigEndian(payload));
+                break;
+            case FrameType.Reset:
+                streams.OnReset(header.Stream);
+                Report(payload, closesConnection: false);
+                break;
+            case FrameType.GoAway:
+                _goAwaySent.TrySetResult();
+                Report(payload[sizeof(int)..], closesConnection: true);
+                break;
+            case FrameType.Settings:
+                AnnounceStreamLimit(payload);
+                break;
+        }
+    }
+
+    /// <summary>Replaces Kestrel's limit, which is higher than the one that the filter enforces.</summary>
+    private void AnnounceStreamLimit(Span<byte> settings)
+    {
+        for (; settings.Length >= SettingBytes; settings = settings[SettingBytes..])
+        {
+            if (BinaryPrimitives.ReadUInt16BigEndian(settings) == MaxConcurrentStreamsSetting)
+                BinaryPrimitives.WriteInt32BigEndian(settings[sizeof(ushort)..], host.StreamsMax);
+        }
+    }
+
+    /// <summary>Logs the error codes that blame the client. Kestrel sends no further explanation.</summary>
+    private void Report(ReadOnlySpan<byte> code, bool closesConnection)
+    {
+        string? reason = (Http2Error)BinaryPrimitives.ReadInt32BigEndian(code) switch
+        {
+            Http2Error.None or Http2Error.Cancel or Http2Error.Internal => null,
+            Http2Error.Protocol when closesConnection => "the preface, a frame or a setting is invalid",
+            Http2Error.Protocol => "the path is invalid, or the body does not match content-length",
+            Http2Error.FlowControl => "a flow-control window was exceeded or is too large",
+            Http2Error.FrameSize => "a frame has the wrong size",
+            Http2Error.EnhanceYourCalm => "the unfinished requests are too many or their headers are too large",
+            var other => $"HTTP/2 error code {(int)other}",
+        };
+        if (reason is not null)
+            host.ReportProtocolError(connection, reason, closesConnection);
     }
 }

@@ -41,7 +41,8 @@ public static partial class FlagTable
         new("max-learners", FlagKind.Int, "1", FlagGroup.Member, FlagStatus.Built,
             "Maximum number of learners in the cluster. Must be the same on all members; do not lower it while there are learners.") { Versions = "3.6–3.8" },
         new("grpc-keepalive-min-time", FlagKind.Duration, "5s", FlagGroup.Member, FlagStatus.Built,
-            "Minimum interval between client pings; connections that ping more often are closed."),
+            "Minimum interval between client pings; connections that ping more often are closed. As in etcd, it does "
+            + "not apply to TLS ports that also serve HTTP."),
         new("grpc-keepalive-interval", FlagKind.Duration, "2h", FlagGroup.Member, FlagStatus.Built,
             "Interval between pings from the server to an idle client (0: disabled)."),
         new("grpc-keepalive-timeout", FlagKind.Duration, "20s", FlagGroup.Member, FlagStatus.Built,
