@@ -1,4 +1,3 @@
-using EtcdNet.Grpc.Transport;
 using EtcdNet.Memory;
 using Grpc.Core;
 using Microsoft.Extensions.Logging;
@@ -37,8 +36,8 @@ public sealed record GrpcServerOptions
 
     /// <summary>
     /// The shortest interval at which a client may ping (etcd: <c>--grpc-keepalive-min-time</c>, 5 s). After three
-    /// violations, the client gets GOAWAY with ENHANCE_YOUR_CALM and "too_many_pings". See <see cref="PingPolicy"/> for the
-    /// endpoints to which this applies.
+    /// violations, the client gets GOAWAY with ENHANCE_YOUR_CALM and "too_many_pings". As in etcd, this does not apply
+    /// to a TLS endpoint that also serves HTTP.
     /// </summary>
     public TimeSpan KeepaliveMinTime { get; init; } = TimeSpan.FromSeconds(5);
 

@@ -244,7 +244,7 @@ internal sealed class Listeners : IAsyncDisposable
             LoggerFactory = new FrameworkLog(log.Logger),
         };
 
-    /// <summary>Logs the protocol errors of one server. Rejected requests cannot crowd out closed connections.</summary>
+    /// <summary>Logs a server's protocol errors. Rejected requests cannot crowd out closed connections.</summary>
     private static Action<ProtocolError> ProtocolErrorLog(ServerLog serverLog)
     {
         ILogger log = serverLog.Logger.ForContext<Listeners>();

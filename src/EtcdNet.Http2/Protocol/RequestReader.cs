@@ -48,7 +48,7 @@ internal sealed class RequestReader(
     /// </summary>
     public bool CanOpenStream => _arrived.Count < BatchMax && !streams.IsFull;
 
-    /// <summary>The error for a request whose identifier is not new. The client has lost track of its streams.</summary>
+    /// <summary>The error for a request with an old identifier. The client has lost track of its streams.</summary>
     public static Http2ConnectionException ReusedStream(int id) =>
         new(Http2Error.Protocol, $"a request on closed stream {id}");
 

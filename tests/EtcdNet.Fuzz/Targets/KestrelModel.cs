@@ -22,14 +22,18 @@ internal sealed class KestrelModel(KestrelStreams streams, OutgoingFrames output
         }
         foreach (int stream in _running)
         {
-            streams.OnHandlerStarted(stream);
-            streams.OnHandlerEnded(stream);
+            // Kestrel answers some requests without a handler.
+            if (stream % 3 != 0)
+            {
+                streams.OnHandlerStarted(stream);
+                streams.OnHandlerEnded(stream);
+            }
             Write(FrameType.Data, FrameFlags.EndStream, stream, []);
             if (_receiving.Remove(stream))
                 Write(FrameType.Reset, 0, stream, new byte[4]);
         }
         _running.Clear();
-        Check.That(streams is { Available: 3, HasHeaderBacklog: false }, "ended streams count for nothing");
+        Check.That(streams is { Available: 3, IsFull: false }, "ended streams count for nothing");
     }
 
     private void Take(FrameHeader header, ReadOnlySpan<byte> payload)

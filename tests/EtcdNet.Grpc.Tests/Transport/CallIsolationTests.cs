@@ -148,6 +148,30 @@ public sealed class CallIsolationTests
         Assert.Contains("too large", Assert.Single(connection.Errors).Reason, StringComparison.Ordinal);
     }
 
+    /// <summary>The filter adds a scheme to these requests, so Kestrel rejects them and runs no handler.</summary>
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Requests_that_never_reach_a_handler_leave_nothing_behind(bool isCancelled)
+    {
+        await using WatchedConnection connection = await OpenAsync(maxStreams: 10);
+        byte[] block =
+        [
+            0x83, .. Field(":path", EchoHost.Range), .. Field("content-type", "application/grpc"),
+            .. Enumerable.Repeat(Field("x", "1"), 997).SelectMany(static field => field),
+        ];
+        for (int i = 0; i < 80; i++)
+        {
+            int stream = connection.NextStream();
+            Frame request = Trailers(stream) with { Payload = block };
+            await connection.Client.SendAsync(isCancelled ? [request, Cancel(stream)] : [request]);
+            if (!isCancelled)
+                Assert.NotEqual(Ok, await connection.ResultAsync(stream));
+        }
+
+        await connection.CheckAsync();
+    }
+
     [Theory]
     [InlineData("data after the end", "reset StreamClosed")]
     [InlineData("trailers after the end", "reset StreamClosed")]

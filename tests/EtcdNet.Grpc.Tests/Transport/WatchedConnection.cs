@@ -91,7 +91,7 @@ internal sealed class WatchedConnection : IAsyncDisposable
         return await ResultAsync(stream);
     }
 
-    /// <summary>Returns how a stream has ended: its gRPC status, or else its reset.</summary>
+    /// <summary>Returns how a stream has ended: its gRPC status, an HTTP error or its reset.</summary>
     public async Task<string> ResultAsync(int stream)
     {
         Assert.True(await ReadUntilAsync(() => _results.ContainsKey(stream)), $"the connection ended: {GoAway}");
@@ -140,6 +140,8 @@ internal sealed class WatchedConnection : IAsyncDisposable
                 _decoder.Decode(frame.Payload, fields);
                 if (fields.TryGetValue("grpc-status", out string? status))
                     _results.TryAdd(frame.Stream, $"status {status}");
+                else if (fields.TryGetValue(":status", out status) && status != "200")
+                    _results.TryAdd(frame.Stream, $"HTTP {status}");
                 break;
             case { Type: Frame.Reset }:
                 Assert.InRange(frame.Stream, 3, _lastStream);

@@ -107,5 +107,5 @@ public sealed class RepeatedHeaderTests
     }
 
     private static string Show(Http2Request request) =>
-        $"{request.Problem is null} {request.Method} {request.Scheme} {request.Path} {string.Join(' ', request.Headers)}";
+        $"{request.Problem} {request.Method} {request.Scheme} {request.Path} {string.Join(' ', request.Headers)}";
 }

@@ -35,7 +35,7 @@ internal sealed class KestrelConnection : IDuplexPipe, IConnectionHeartbeatFeatu
         _streams = new KestrelStreams(host.StreamsMax, host.Buffers.StreamWindow, state.Account);
         _output = new OutgoingFrames(_transport.Output, host, state, _streams);
         _input = new IncomingFrames(_transport.Input, host, state, _streams, _output);
-        state.HeaderBudget = new HeaderBudget(OnHandlerStarted);
+        state.HeaderBudget = new HeaderBudget(request => _streams.OnHandlerStarted(StreamOf(request)));
         state.HandlerEnded = request => _streams.OnHandlerEnded(StreamOf(request));
         OnHeartbeat(static self => ((KestrelConnection)self).Beat(), this);
     }
@@ -93,12 +93,6 @@ internal sealed class KestrelConnection : IDuplexPipe, IConnectionHeartbeatFeatu
     // In the native build, the indexer is much cheaper than the generic virtual method Get.
     private static int StreamOf(IFeatureCollection request) =>
         ((IHttp2StreamIdFeature)request[typeof(IHttp2StreamIdFeature)]!).StreamId;
-
-    private void OnHandlerStarted(IFeatureCollection request)
-    {
-        if (_streams.HasHeaderBacklog)
-            _streams.OnHandlerStarted(StreamOf(request));
-    }
 
     private void Beat()
     {

@@ -42,6 +42,7 @@ internal sealed class KestrelStreams(int openMax, int windowBytes, MemoryAccount
         ResponseEnded = 2,
         HandlerEnded = 4,
         Cancelled = 8,
+        HandlerStarted = 16,
         Gone = Cancelled | HandlerEnded,
     }
 
@@ -50,9 +51,6 @@ internal sealed class KestrelStreams(int openMax, int windowBytes, MemoryAccount
 
     /// <summary>The number of further streams that the client may open.</summary>
     public int Available => openMax - Volatile.Read(ref _open);
-
-    /// <summary>Whether <see cref="OnHandlerStarted"/> has anything to release.</summary>
-    public bool HasHeaderBacklog => Volatile.Read(ref _headerBacklogBytes) > 0;
 
     /// <summary>Adds a stream before Kestrel reads its headers.</summary>
     public void Open(int id, bool hasBody, int headerBytes)
@@ -120,7 +118,11 @@ internal sealed class KestrelStreams(int openMax, int windowBytes, MemoryAccount
     public void OnResponseEnded(int id)
     {
         lock (_gate)
-            Add(id, State.ResponseEnded);
+        {
+            // Kestrel answers some requests itself, such as those that exceed its limits after transcoding.
+            bool hasHandler = _entries.TryGetValue(id, out Entry entry) && Has(entry.State, State.HandlerStarted);
+            Add(id, hasHandler ? State.ResponseEnded : State.ResponseEnded | State.HandlerEnded);
+        }
     }
 
     /// <summary>Records that Kestrel has reset a stream. Its handler may never run.</summary>
@@ -141,10 +143,11 @@ internal sealed class KestrelStreams(int openMax, int windowBytes, MemoryAccount
     {
         lock (_gate)
         {
-            if (!_entries.TryGetValue(id, out Entry entry))
+            ref Entry entry = ref CollectionsMarshal.GetValueRefOrNullRef(_entries, id);
+            if (Unsafe.IsNullRef(ref entry))
                 return;
-            _entries[id] = entry with { HeaderBytes = 0 };
             CountHeaders(-entry.HeaderBytes);
+            (entry.State, entry.HeaderBytes) = (entry.State | State.HandlerStarted, 0);
             UpdateRoom();
         }
     }
@@ -172,8 +175,8 @@ internal sealed class KestrelStreams(int openMax, int windowBytes, MemoryAccount
     }
 
     /// <summary>
-    /// Runs once per second. It also forgets the cancelled streams, because Kestrel never starts the handler of one
-    /// that fails its own checks.
+    /// Runs once per second. It also forgets the cancelled streams whose handlers have not started, because Kestrel
+    /// never starts the handler of a request that fails its own checks.
     /// </summary>
     public void OnHeartbeat()
     {
@@ -185,7 +188,7 @@ internal sealed class KestrelStreams(int openMax, int windowBytes, MemoryAccount
                 return;
             foreach ((int id, Entry entry) in _entries)
             {
-                if (Has(entry.State, State.Cancelled))
+                if (Has(entry.State, State.Cancelled) && !Has(entry.State, State.HandlerStarted))
                     Add(id, State.Gone);
             }
         }
