@@ -4,8 +4,8 @@ using EtcdNet.Hosting.Configuration.Flags;
 namespace EtcdNet.Hosting.Configuration;
 
 /// <summary>
-/// Defaults that a container image sets in <c>ETCDNET_DEFAULT_*</c> variables. Unlike <c>ETCD_*</c> variables they
-/// never conflict with a flag, so command lines written for etcd's image work unchanged.
+/// Defaults that a container image or a Compose file sets in <c>ETCDNET_DEFAULT_*</c> variables. Unlike <c>ETCD_*</c>
+/// variables they never conflict with a flag, so command lines written for etcd's image work unchanged.
 /// </summary>
 internal static class ImageDefaults
 {
@@ -18,6 +18,7 @@ internal static class ImageDefaults
         (DataDirFlag, DataDirVariable),
         ("listen-client-urls", "ETCDNET_DEFAULT_LISTEN_CLIENT_URLS"),
         ("advertise-client-urls", "ETCDNET_DEFAULT_ADVERTISE_CLIENT_URLS"),
+        ("etcdnet-transport", "ETCDNET_DEFAULT_TRANSPORT"),
     ];
 
     /// <summary>

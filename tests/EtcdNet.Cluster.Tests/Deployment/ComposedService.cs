@@ -20,6 +20,9 @@ internal sealed class ComposedService(string file, ServerPlace place, string dat
     private string[] _check = [];
     private Command? _program;
 
+    /// <summary>Variables that an override file adds to the service's environment.</summary>
+    public Dictionary<string, string> Overrides { get; } = [];
+
     /// <summary>Starts or restarts the service with the given variables, like <c>docker compose up -d</c>.</summary>
     public async Task UpAsync(IReadOnlyDictionary<string, string> variables)
     {
@@ -31,6 +34,8 @@ internal sealed class ComposedService(string file, ServerPlace place, string dat
             _environment[name] = Here(value);
         foreach (var (name, value) in ((YamlMappingNode)service.Under("environment")).Merged())
             _environment[name] = Here(value.ToString());
+        foreach (var (name, value) in Overrides)
+            _environment[name] = value;
         _check = [.. ((YamlSequenceNode)service.Under("healthcheck", "test")).Skip(1).Select(word => Here(word.ToString()))];
         _program = Start(Program);
     }
@@ -62,6 +67,13 @@ internal sealed class ComposedService(string file, ServerPlace place, string dat
     {
         await using Command run = Start(command);
         return await run.FinishAsync(_limit);
+    }
+
+    /// <summary>Stops the service and returns its log, like <c>docker compose stop</c> and <c>logs</c>.</summary>
+    public async Task<string> StopAsync()
+    {
+        await Command.RunAsync("kill", [$"{_program!.Id}"]);
+        return (await _program.FinishAsync(_limit)).Error;
     }
 
     /// <inheritdoc/>

@@ -37,6 +37,20 @@ public sealed class TransportFlagTests
         Assert.Equal(expected, ProcessTransport.Select(run.Options, heapMebibytes << 20).Name);
     }
 
+    [Theory]
+    [InlineData("kestrel", null)]
+    [InlineData("epoll", null, "--etcdnet-transport=epoll")]
+    [InlineData("epoll", "epoll")]
+    [InlineData("epoll", "")]
+    public void The_default_of_a_container_applies_to_a_small_member_and_can_be_overridden(
+        string expected, string? variable, params string[] flags)
+    {
+        var environment = new Dictionary<string, string> { ["ETCDNET_DEFAULT_TRANSPORT"] = "kestrel" };
+        if (variable is not null)
+            environment["ETCD_ETCDNET_TRANSPORT"] = variable;
+        Assert.Equal(expected, ProcessTransport.Select(Starter.RunWith(environment, flags).Options, 768 << 20).Name);
+    }
+
     [Fact]
     public void An_unknown_transport_is_rejected_with_the_valid_names()
     {
