@@ -9,8 +9,13 @@ using Prometheus;
 
 namespace EtcdNet.Hosting.Http;
 
-/// <summary>Serves <c>/metrics</c> in etcd's format, and maintains the promhttp_* scrape counters.</summary>
+/// <summary>
+/// Serves <c>/metrics</c> through the middleware of prometheus-net, in etcd's format, and maintains the promhttp_*
+/// scrape counters.
+/// </summary>
 /// <remarks>
+/// The middleware writes its response to a buffer, called a rendering, because it has no limit on concurrent scrapes,
+/// does not compress, and orders and spells the metrics differently from etcd.
 /// Scrapes never wait for the memory budget, so that an overload can be observed. Instead, only a few renderings exist
 /// at a time, and further scrapes share the newest. When that is too old, the readers of the oldest are aborted.
 /// </remarks>
@@ -24,6 +29,7 @@ internal sealed class MetricsEndpoint
     private readonly List<Rendering> _renderings = [];
     private readonly TimeProvider _time;
     private readonly RegistryReader _reader;
+    private readonly MetricServerMiddleware _middleware;
     private readonly Gauge _inFlight;
     private readonly Counter.Child _ok;
 
@@ -34,6 +40,9 @@ internal sealed class MetricsEndpoint
     {
         _time = time;
         _reader = new RegistryReader(registry);
+        // As in etcd, there is no OpenMetrics, which would rename counters.
+        _middleware = new MetricServerMiddleware(
+            static _ => Task.CompletedTask, new() { Registry = registry, EnableOpenMetrics = false });
         IMetricFactory factory = registry.Factory();
         _inFlight = factory.CreateGauge(
             "promhttp_metric_handler_requests_in_flight", "Current number of scrapes being served.");
@@ -51,9 +60,9 @@ internal sealed class MetricsEndpoint
         try
         {
             await using CancellationTokenRegistration abort = rendering.Evicted.Token.Register(context.Abort);
-            await rendering.Done.Value;
-            HttpResponse response = context.Response;
-            response.ContentType = "text/plain; version=0.0.4; charset=utf-8";
+            HttpResponse rendered = await rendering.Done.Value, response = context.Response;
+            response.StatusCode = rendered.StatusCode;
+            response.ContentType = rendered.ContentType;
             bool compresses = AcceptsGzip(context.Request);
             if (compresses)
                 response.Headers.ContentEncoding = "gzip";
@@ -73,6 +82,23 @@ internal sealed class MetricsEndpoint
         && codings.Any(static coding =>
             coding.Quality is not 0 && coding.Value.Equals("gzip", StringComparison.OrdinalIgnoreCase));
 
+    /// <summary>
+    /// Runs the middleware with a context of its own. Scrapes share the result, so it must not depend on the headers
+    /// or the connection of one of them.
+    /// </summary>
+    private async Task<HttpResponse> RenderAsync(ArrayBufferWriter<byte> text)
+    {
+        var shared = new DefaultHttpContext();
+        await _reader.ReadAsync(
+            body =>
+            {
+                shared.Response.Body = body;
+                return _middleware.Invoke(shared);
+            },
+            family => family.WriteTo(text));
+        return shared.Response;
+    }
+
     private Rendering Join(MemoryBudget budget)
     {
         lock (_lock)
@@ -86,7 +112,7 @@ internal sealed class MetricsEndpoint
             {
                 ArrayBufferWriter<byte> text = _spare ?? new(RegistryReader.InitialBytes);
                 _spare = null;
-                _renderings.Add(new Rendering(_reader, text, budget) { Started = _time.GetTimestamp() });
+                _renderings.Add(new Rendering(RenderAsync, text, budget) { Started = _time.GetTimestamp() });
             }
             _renderings[^1].Readers++;
             return _renderings[^1];
@@ -110,15 +136,17 @@ internal sealed class MetricsEndpoint
     {
         private readonly MemoryReservation _memory;
 
-        public Rendering(RegistryReader reader, ArrayBufferWriter<byte> text, MemoryBudget budget)
+        public Rendering(
+            Func<ArrayBufferWriter<byte>, Task<HttpResponse>> render, ArrayBufferWriter<byte> text, MemoryBudget budget)
         {
             _memory = new MemoryReservation(budget.Internal);
             Text = text;
             Gzip = new Lazy<byte[]>(Compress);
-            Done = new Lazy<Task>(async () =>
+            Done = new Lazy<Task<HttpResponse>>(async () =>
             {
-                await reader.ReadAsync(family => family.WriteTo(text));
+                HttpResponse response = await render(text);
                 _memory.Charge(text.Capacity);
+                return response;
             });
         }
 
@@ -128,8 +156,8 @@ internal sealed class MetricsEndpoint
 
         public CancellationTokenSource Evicted { get; } = new();
 
-        /// <summary>Fills <see cref="Text"/>.</summary>
-        public Lazy<Task> Done { get; }
+        /// <summary>Fills <see cref="Text"/>, and returns the status and headers that belong to it.</summary>
+        public Lazy<Task<HttpResponse>> Done { get; }
 
         public ArrayBufferWriter<byte> Text { get; }
 

@@ -15,10 +15,14 @@ internal sealed class RegistryReader(CollectorRegistry registry)
     private MemoryStream? _spare;
 
     /// <summary>Passes each family to the callback. A family is valid only during that call. Thread-safe.</summary>
-    public async Task ReadAsync(Action<MetricFamily> show)
+    public Task ReadAsync(Action<MetricFamily> show) =>
+        ReadAsync(text => registry.CollectAndExportAsTextAsync(text), show);
+
+    /// <summary>Reads the families from the text that <c>export</c> writes for the registry. Thread-safe.</summary>
+    public async Task ReadAsync(Func<Stream, Task> export, Action<MetricFamily> show)
     {
         MemoryStream text = Interlocked.Exchange(ref _spare, null) ?? new MemoryStream(InitialBytes);
-        await registry.CollectAndExportAsTextAsync(text).ConfigureAwait(false);
+        await export(text).ConfigureAwait(false);
         foreach (ReadOnlyMemory<byte> family in Split(text.GetBuffer().AsMemory(0, (int)text.Length)))
             show(new MetricFamily(family));
         text.SetLength(0);

@@ -1,4 +1,6 @@
+using System.Diagnostics;
 using System.IO.Compression;
+using System.Text;
 using EtcdNet.Hosting.Http;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
@@ -11,14 +13,14 @@ public sealed class MetricsEndpointTests
     private const string InFlight = "promhttp_metric_handler_requests_in_flight";
 
     private readonly TestBudget _memory = new();
+    private readonly CollectorRegistry _registry = new();
     private readonly MetricsEndpoint _endpoint;
     private int _renderings;
 
     public MetricsEndpointTests()
     {
-        var registry = new CollectorRegistry();
-        registry.AddBeforeCollectCallback(() => Interlocked.Increment(ref _renderings));
-        _endpoint = new MetricsEndpoint(registry, _memory.Time);
+        _registry.AddBeforeCollectCallback(() => Interlocked.Increment(ref _renderings));
+        _endpoint = new MetricsEndpoint(_registry, _memory.Time);
     }
 
     [Theory]
@@ -48,6 +50,34 @@ public sealed class MetricsEndpointTests
         await Task.WhenAll(scrapes);
         _memory.Free();
         Assert.Equal(0, _memory.Budget.Reserved);
+    }
+
+    [Fact]
+    public async Task The_middleware_collects_the_metrics()
+    {
+        string callers = "";
+        _registry.AddBeforeCollectCallback(() => callers = new StackTrace().ToString());
+        await ScrapeAsync(null, isCompressed: false);
+        Assert.Contains(nameof(MetricServerMiddleware), callers, StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData("GET", "application/openmetrics-text;version=1.0.0", "")]
+    [InlineData("GET", "*/*;q=;;", "?accept=application/openmetrics-text")]
+    [InlineData("POST", "application/vnd.google.protobuf", "")]
+    public async Task Every_request_gets_the_text_format(string method, string accept, string query)
+    {
+        using var body = new MemoryStream();
+        var context = new DefaultHttpContext
+        {
+            Request = { Method = method, QueryString = new(query), Headers = { Accept = accept } },
+            Response = { Body = body },
+        };
+        await _memory.RunAsync(context, () => _endpoint.HandleAsync(context).AsTask());
+        Assert.Equal(
+            (200, "text/plain; version=0.0.4; charset=utf-8"),
+            (context.Response.StatusCode, context.Response.ContentType));
+        Assert.EndsWith("{code=\"503\"} 0\n", Encoding.UTF8.GetString(body.ToArray()), StringComparison.Ordinal);
     }
 
     private Task StallAsync(StalledClient client)
