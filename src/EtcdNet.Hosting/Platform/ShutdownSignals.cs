@@ -1,26 +1,36 @@
+using System.Collections.Concurrent;
 using System.Runtime.InteropServices;
 
 namespace EtcdNet.Hosting.Platform;
 
 /// <summary>
-/// Turns SIGTERM and SIGINT into a cancellation token. The first signal requests a graceful shutdown, and the second
-/// terminates the process. A child process of the <c>local-cluster</c> command leaves Ctrl+C to its parent. It also
-/// stops when its standard input closes, which happens when the parent exits.
+/// Turns SIGTERM and SIGINT into a cancellation token. The first signal requests a graceful shutdown. Repeated signals
+/// are ignored, except for a later Ctrl+C, which terminates the process. A child process of the <c>local-cluster</c>
+/// command leaves Ctrl+C to its parent. It also stops when its standard input closes, which happens when the parent
+/// exits.
 /// </summary>
 public sealed class ShutdownSignals : IDisposable
 {
     /// <summary>The environment variable that makes a child process stop when its standard input closes.</summary>
     public const string ParentVariable = "ETCDNET_STOP_WITH_INPUT";
 
+    // The garbage collector would remove a registration that nothing refers to.
+    private static readonly ConcurrentQueue<PosixSignalRegistration[]> keptUntilExit = new();
+
+    // The source is not disposed, because a signal can arrive at any time.
     private readonly CancellationTokenSource source = new();
+    private readonly StopRequest request = new(TimeProvider.System);
     private readonly PosixSignalRegistration[] registrations;
     private readonly bool hasParent;
+    private readonly bool allowsAbort;
 
     /// <summary>Registers the signal handlers.</summary>
     /// <param name="parent">The stream that the parent process holds open; null if there is no such parent.</param>
-    public ShutdownSignals(Stream? parent = null)
+    /// <param name="allowsAbort">Whether a later Ctrl+C terminates the process.</param>
+    public ShutdownSignals(Stream? parent = null, bool allowsAbort = true)
     {
         hasParent = parent is not null;
+        this.allowsAbort = allowsAbort;
         registrations =
         [
             PosixSignalRegistration.Create(PosixSignal.SIGTERM, Handle),
@@ -33,28 +43,39 @@ public sealed class ShutdownSignals : IDisposable
     /// <summary>Cancelled by the first signal.</summary>
     public CancellationToken Token => source.Token;
 
-    /// <summary>Name of the first signal, for the log.</summary>
-    public string? Received { get; private set; }
+    /// <summary>The first signal; null if there has been none.</summary>
+    public PosixSignal? First => request.First;
 
-    /// <inheritdoc/>
+    /// <summary>Name of the first signal, for the log.</summary>
+    public string? Received => First switch
+    {
+        null => null,
+        PosixSignal.SIGINT => "interrupt",
+        _ => "terminated",
+    };
+
+    /// <summary>
+    /// Removes the handlers, unless a stop was requested. The process then still has to flush its log and return its
+    /// exit code, which a repeated signal must not prevent.
+    /// </summary>
     public void Dispose()
     {
-        foreach (var registration in registrations) registration.Dispose();
-        source.Dispose();
+        if (First is not null)
+            keptUntilExit.Enqueue(registrations);
+        else
+            Array.ForEach(registrations, static registration => registration.Dispose());
     }
 
     private void Handle(PosixSignalContext context)
     {
-        if (hasParent && context.Signal == PosixSignal.SIGINT)
-        {
-            context.Cancel = true;
-            return;
-        }
-        // Leave a second signal to the runtime's default handling, which terminates the process immediately.
-        if (Received is not null) return;
-        Received = context.Signal == PosixSignal.SIGTERM ? "terminated" : "interrupt";
         context.Cancel = true;
-        source.Cancel();
+        if (hasParent && context.Signal == PosixSignal.SIGINT)
+            return;
+        // The runtime's default handling terminates the process immediately.
+        if (request.Add(context.Signal) && allowsAbort)
+            context.Cancel = false;
+        else
+            source.Cancel();
     }
 
     private void StopAtEnd(Stream parent)
@@ -62,15 +83,7 @@ public sealed class ShutdownSignals : IDisposable
         while (parent.ReadByte() >= 0)
         {
         }
-        if (Received is not null) return;
-        Received = "terminated";
-        try
-        {
-            source.Cancel();
-        }
-        catch (ObjectDisposedException)
-        {
-            // The process is already exiting.
-        }
+        request.Add(PosixSignal.SIGTERM);
+        source.Cancel();
     }
 }

@@ -5,6 +5,7 @@ namespace EtcdNet.Server.Migration;
 /// <summary>Removes a command's temporary files when it is disposed, or when a signal ends the process.</summary>
 public sealed class ExitCleanup : IDisposable
 {
+    private readonly Lock _lock = new();
     private readonly Action _remove;
     private readonly PosixSignalRegistration[] _signals;
 
@@ -28,11 +29,13 @@ public sealed class ExitCleanup : IDisposable
     {
         try
         {
-            _remove();
+            // Each signal has its own thread, and the process ends when the first of them returns.
+            lock (_lock)
+                _remove();
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
-            // A signal raced with the command or with Dispose. Anything that remains is private to the user.
+            // The files are gone, or a signal raced with the command. Anything that remains is private to the user.
         }
     }
 }

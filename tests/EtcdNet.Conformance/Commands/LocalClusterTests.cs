@@ -43,6 +43,23 @@ public sealed class LocalClusterTests : IDisposable
         }
     }
 
+    /// <summary><c>timeout</c> signals its child, and then the whole process group.</summary>
+    [Fact]
+    public async Task Repeated_signals_do_not_abort_the_shutdown()
+    {
+        ServerTarget.RequireEtcdNet();
+        await using Command cluster = Start();
+        string[] members = [.. (await ReadScreenAsync(cluster)).Processes.Select(static id => $"{id}")];
+        // The frozen member keeps the parent waiting after the others have stopped.
+        await Command.RunAsync("kill", ["-STOP", members[0]]);
+        await Command.RunAsync("kill", [$"{cluster.Id}"]);
+        await Deadline.UntilAsync(() => Task.FromResult(!Directory.Exists($"/proc/{members[1]}")), s_limit);
+        await Command.RunAsync("kill", [$"{cluster.Id}", members[0]]);
+        await Command.RunAsync("kill", ["-CONT", members[0]]);
+        CommandResult end = await cluster.FinishAsync(s_limit);
+        Assert.Equal((0, ""), (end.ExitCode, end.Error));
+    }
+
     [Fact]
     public async Task A_member_that_asks_for_a_user_is_healthy_without_one()
     {

@@ -1,7 +1,7 @@
-using System.Runtime.InteropServices;
 using EtcdNet.Host.Client;
 using EtcdNet.Hosting.Client;
 using EtcdNet.Hosting.Configuration.Flags;
+using EtcdNet.Hosting.Platform;
 using EtcdNet.Protocol.Etcdserverpb;
 using Google.Protobuf;
 
@@ -29,16 +29,14 @@ internal static class LockCommands
 
     private static async Task WithSignalsAsync(AdminCall call, Func<AdminCall, CancellationToken, Task> run)
     {
-        // The source is not disposed, because a signal can arrive at any time.
-        var stop = new CancellationTokenSource();
-        using var interrupt = PosixSignalRegistration.Create(PosixSignal.SIGINT, Stop);
-        using var terminate = PosixSignalRegistration.Create(PosixSignal.SIGTERM, Stop);
+        // No signal ends the process, because its lock would expire while its command still runs.
+        using var signals = new ShutdownSignals(allowsAbort: false);
         call.Client.WaitForLimits = ClusterClient.BulkWait;
         try
         {
-            await run(call, stop.Token).ConfigureAwait(false);
+            await run(call, signals.Token).ConfigureAwait(false);
         }
-        catch (OperationCanceledException) when (!stop.IsCancellationRequested)
+        catch (OperationCanceledException) when (!signals.Token.IsCancellationRequested)
         {
             throw Expired(call);
         }
@@ -46,12 +44,6 @@ internal static class LockCommands
         {
             if (call.Call.Name == "lock" || !call.Flags.Bool("listen"))
                 throw new IOException(call.Call.IsLink ? "context canceled" : "interrupted while waiting");
-        }
-
-        void Stop(PosixSignalContext signal)
-        {
-            signal.Cancel = true;
-            _ = stop.CancelAsync();
         }
     }
 
