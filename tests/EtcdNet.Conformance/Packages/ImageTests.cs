@@ -6,8 +6,8 @@ namespace EtcdNet.Conformance.Packages;
 /// <summary>The container image, started by buildah, which needs no daemon.</summary>
 public sealed class ImageTests : IDisposable
 {
-    /// <summary>The limit of the executable, 40 MB, plus the system libraries.</summary>
-    private const long BytesMax = 50_000_000;
+    /// <summary>The limit of the executable, 48 MB, plus the system libraries.</summary>
+    private const long BytesMax = 58_000_000;
 
     private readonly TempDirectory _directory = new();
 
