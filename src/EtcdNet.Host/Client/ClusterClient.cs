@@ -61,13 +61,18 @@ internal sealed class ClusterClient(ClientOptions options) : IDisposable
         known => message.EndsWith(known.Message, StringComparison.Ordinal));
 
     /// <summary>Creates a client with the same settings for concurrent use, optionally for one endpoint.</summary>
-    public ClusterClient Fork(EtcdUrl? only = null) =>
-        new(options with { Endpoints = only is null ? [.. _endpoints] : [only] })
-        {
-            _tls = _tls ?? LoadTls(),
-            WaitForLimits = WaitForLimits,
-            WaitForMembers = WaitForMembers,
-        };
+    public ClusterClient Fork(EtcdUrl? only = null, TimeSpan? requestTimeout = null) => ForkWith(options with
+    {
+        Endpoints = only is null ? [.. _endpoints] : [only],
+        RequestTimeout = requestTimeout ?? options.RequestTimeout,
+    });
+
+    /// <summary>Creates one of many clients. Consecutive numbers prefer consecutive endpoints.</summary>
+    public ClusterClient ForkFrom(int number)
+    {
+        int first = number % _endpoints.Count;
+        return ForkWith(options with { Endpoints = [.. _endpoints[first..], .. _endpoints[..first]] });
+    }
 
     /// <summary>Reads the TLS files, which may have been renewed since the last connection.</summary>
     /// <exception cref="ConfigurationException">A file has never been usable.</exception>
@@ -121,6 +126,13 @@ internal sealed class ClusterClient(ClientOptions options) : IDisposable
         _connection?.Dispose();
         _connection = null;
     }
+
+    private ClusterClient ForkWith(ClientOptions changed) => new(changed)
+    {
+        _tls = _tls ?? LoadTls(),
+        WaitForLimits = WaitForLimits,
+        WaitForMembers = WaitForMembers,
+    };
 
     private void Demote(EtcdUrl endpoint)
     {

@@ -62,6 +62,17 @@ internal sealed class HttpProbe
         }
     }
 
+    /// <summary>Returns the value of one of an endpoint's metrics; null if it lacks that one.</summary>
+    /// <exception cref="HttpRequestException">The endpoint does not serve metrics.</exception>
+    public static async Task<double?> ReadMetricAsync(
+        string name, EtcdUrl endpoint, SslClientAuthenticationOptions tls, CancellationToken cancellation)
+    {
+        using HttpClient http = NewClient(endpoint, tls, Timeout.InfiniteTimeSpan);
+        byte[] text =
+            await http.GetByteArrayAsync(new Uri("/metrics", UriKind.Relative), cancellation).ConfigureAwait(false);
+        return MetricSet.Find(Encoding.UTF8.GetString(text), name);
+    }
+
     /// <summary>If a call failed because the member waits to join, describes what for; otherwise null.</summary>
     public static async Task<string?> ReadWaitAsync(
         RpcException? failure, EtcdUrl endpoint, SslClientAuthenticationOptions tls, CancellationToken cancellation)

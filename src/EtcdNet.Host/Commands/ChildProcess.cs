@@ -16,8 +16,8 @@ internal static class ChildProcess
     /// <summary>Sets the signal dispositions that a command needs. This must precede any use of the console.</summary>
     public static void PrepareSignals(string command)
     {
-        // A script's background job ignores SIGINT, but scripts release a lock with it.
-        if (command is "lock" or "elect")
+        // A script's background job ignores SIGINT, but scripts release a lock or end a check with it.
+        if (command is "lock" or "elect" or "check" or "check perf" or "check datascale")
             IgnoredSignals.Restore(PosixSignal.SIGINT);
         if (command is not ("lock" or "watch") || OperatingSystem.IsWindows())
             return;

@@ -15,11 +15,8 @@ internal static class CommandSuggestion
             return StartServer;
         if (word is "grpc-proxy" or "gateway")
             return $". EtcdNet has no {word}; run that command of etcd's own executable in front of EtcdNet.";
-        if (word is "check" or "make-mirror")
-        {
-            return $". EtcdNet has no {word}; that command of etcd's own etcdctl works with EtcdNet."
-                + (word == "check" ? " To validate a configuration, run 'etcdnet config check'." : "");
-        }
+        if (word is "make-mirror")
+            return $". EtcdNet has no {word}; that command of etcd's own etcdctl works with EtcdNet.";
         string? name = word switch
         {
             "set" => "put",

@@ -30,7 +30,7 @@ internal static class CommandTable
         new("Members", MemberCommands.All),
         new("Users and roles", [.. UserCommands.All, .. RoleCommands.All]),
         new("Leases and locks", [.. LeaseCommands.All, .. LockCommands.All]),
-        new("Maintenance", [.. EndpointCommands.All, .. MaintenanceCommands.All]),
+        new("Maintenance", [.. EndpointCommands.All, .. MaintenanceCommands.All, .. CheckCommands.All]),
         new("Setup",
         [
             .. SetupCommands.All,

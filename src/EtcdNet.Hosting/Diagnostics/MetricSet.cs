@@ -42,11 +42,16 @@ internal sealed class MetricSet
         using var reader = new StringReader(prometheusText);
         while (reader.ReadLine() is { } line)
         {
-            if (ParseLine(line.AsSpan().Trim()) is { } sample)
+            if (ParseLine(line.AsSpan().Trim(), static name => IsUsed(name) || IsHistogramPart(name)) is { } sample)
                 metrics._samples.Add(sample);
         }
         return metrics;
     }
+
+    /// <summary>Returns the first value of any metric in the Prometheus text format; null if it has none.</summary>
+    public static double? Find(string prometheusText, string name) => prometheusText.Split('\n')
+        .Select(line => ParseLine(line.AsSpan().Trim(), other => other == name)?.Value)
+        .FirstOrDefault(static value => value is not null);
 
     /// <summary>Returns the samples with a name, in the order of the text.</summary>
     public List<MetricValue> All(string name) => _samples.FindAll(sample => sample.Name == name);
@@ -75,13 +80,13 @@ internal sealed class MetricSet
         return (total - within, total);
     }
 
-    private static MetricValue? ParseLine(ReadOnlySpan<char> line)
+    private static MetricValue? ParseLine(ReadOnlySpan<char> line, Func<string, bool> isWanted)
     {
         int end = line.IndexOfAny('{', ' ', '\t');
         if (end <= 0 || line[0] == '#')
             return null;
         string name = line[..end].ToString();
-        if (!IsUsed(name) && !IsHistogramPart(name))
+        if (!isWanted(name))
             return null;
         line = line[end..].TrimStart();
         var labels = new Dictionary<string, string>();

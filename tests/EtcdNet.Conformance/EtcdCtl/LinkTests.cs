@@ -64,6 +64,7 @@ public sealed partial class LinkTests
         IEnumerable<string> missing = help.Output.Split("COMMANDS:\n")[1].Split("\n\n")[0].Split('\n')
             .Select(static line => line.Trim('\t').Split('\t')[0].Trim())
             .Where(name => !table.Any(line => line.Contains($"etcdctl $FORMAT {name}", StringComparison.Ordinal)));
+        // The check commands have no formats. LinkCheckTests compares them.
         Assert.Equal(["check", "completion", "help", "make-mirror"], missing.Select(n => n.Split(' ')[0]).Distinct());
     }
 

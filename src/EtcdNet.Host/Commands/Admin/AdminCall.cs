@@ -53,6 +53,16 @@ internal sealed record AdminCall(CommandCall Call, ClusterClient Client)
         }
     }
 
+    /// <summary>Returns the endpoints with their names as they were typed.</summary>
+    public List<(string Name, EtcdUrl Url)> NamedEndpoints()
+    {
+        IReadOnlyList<string> typed = Flags.List("endpoints");
+        if (Call.IsLink && Flags.Text("discovery-srv").Length == 0)
+            return [.. typed.Distinct().Zip(Options.Endpoints)];
+        return [.. Options.Endpoints.Select(url =>
+            (typed.FirstOrDefault(text => url.Text == $"{url.Scheme}://{text}", url.Text), url))];
+    }
+
     /// <summary>Makes a call that is safe to repeat, and prints the response.</summary>
     public Task ReadAsync<TRequest, TResponse>(
         UnaryMethod<TRequest, TResponse> method, TRequest request, Func<TResponse, IEnumerable<string>> lines)

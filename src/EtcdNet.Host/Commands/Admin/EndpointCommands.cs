@@ -184,13 +184,7 @@ internal sealed class EndpointCommands(AdminCall call)
     private async Task<List<(string Name, EtcdUrl Url)>> EndpointsAsync()
     {
         if (!call.Flags.Bool(s_cluster.Name))
-        {
-            IReadOnlyList<string> typed = call.Flags.List("endpoints");
-            if (_isLink && call.Flags.Text("discovery-srv").Length == 0)
-                return [.. typed.Distinct().Zip(call.Options.Endpoints)];
-            return [.. call.Options.Endpoints.Select(url =>
-                (typed.FirstOrDefault(text => url.Text == $"{url.Scheme}://{text}", url.Text), url))];
-        }
+            return call.NamedEndpoints();
         // Credentials for a TLS endpoint must not go to a plaintext URL that a member advertises.
         bool needsTls = call.Options.Endpoints.Any(static url => url.IsTls) && (!_isLink || call.Options.LogsIn);
         MemberListResponse list = await ListMembersAsync().ConfigureAwait(false);

@@ -55,7 +55,7 @@ internal static class EtcdctlErrors
     public static IReadOnlyList<string> CheckCount(Command command, List<string> words)
     {
         bool ignoresRest = command.Name.Split(' ') is ["get" or "put" or "defrag" or "endpoint" or "version", ..]
-            or ["member" or "lease", "list"] or [_, "grant-permission" or "revoke-permission"];
+            or ["check", _] or ["member" or "lease", "list"] or [_, "grant-permission" or "revoke-permission"];
         return words.Count >= command.WordCount && (ignoresRest || words.Count <= command.WordCountMax)
             ? [.. words.Take(command.WordCountMax)]
             : throw new ExitException(ExitException.BadArguments, CountText(command.Name, words.Count));

@@ -19,8 +19,8 @@ internal static class ToolLink
 
     private static readonly string[] s_online =
     [
-        "alarm", "auth", "compaction", "defrag", "del", "elect", "endpoint", "get", "lease", "lock", "member",
-        "move-leader", "put", "role", "snapshot save", "txn", "user", "watch",
+        "alarm", "auth", "check", "compaction", "defrag", "del", "elect", "endpoint", "get", "lease", "lock",
+        "member", "move-leader", "put", "role", "snapshot save", "txn", "user", "watch",
     ];
 
     /// <summary>Returns <c>etcdctl</c> or <c>etcdutl</c> if this process was started by that name, or null.</summary>
@@ -71,7 +71,8 @@ internal static class ToolLink
     {
         _ when options.LogsIn => options.DialTimeout > TimeSpan.Zero ? options.DialTimeout : TimeSpan.MaxValue,
         ["elect" or "lock" or "role" or "txn" or "user" or "watch", ..] => TimeSpan.MaxValue,
-        ["lease", "list" or "timetolive"] => TimeSpan.MaxValue,
+        ["lease", "list" or "timetolive"] or ["check", "datascale"] => TimeSpan.MaxValue,
+        ["check", "perf"] => TimeSpan.FromMinutes(1),
         ["lease", "keep-alive"] when call.Flags.Bool("once") => TimeSpan.MaxValue,
         ["snapshot", _] when !call.Flags.IsGiven("command-timeout") => TimeSpan.MaxValue,
         _ => options.RequestTimeout,
@@ -133,8 +134,11 @@ internal static class ToolLink
 
         static string WordOf(Command command, int depth) => command.Name.Split(' ')[depth];
 
-        static bool TakesValue(Command[] commands, string flag) => commands.Append(GetCommand.Definition)
-            .Any(each => each.FlagsByName.GetValueOrDefault(flag) is { IsSwitch: false });
+        // --prefix is a switch, except in the check commands.
+        static bool TakesValue(Command[] commands, string flag) => flag == "prefix"
+            ? Array.TrueForAll(commands, static each => WordOf(each, 0) == "check")
+            : commands.Append(GetCommand.Definition)
+                .Any(each => each.FlagsByName.GetValueOrDefault(flag) is { IsSwitch: false });
     }
 
     /// <summary>Throws for what the link does not offer. The flags are those of a line without a command.</summary>
@@ -144,7 +148,7 @@ internal static class ToolLink
         string? api = tool == "etcdctl" ? terminal.Environment.GetValueOrDefault("ETCDCTL_API") : null;
         if (api is not (null or "" or "3"))
             throw new ExitException(1, $"unsupported API version: {api}{(api == "2" ? $". {original}" : "")}");
-        if ((tool, unknown) is (_, "check" or "completion") or ("etcdctl", "make-mirror"))
+        if ((tool, unknown) is (_, "completion") or ("etcdutl", "check") or ("etcdctl", "make-mirror"))
             throw new ExitException(1, $"{unknown} is not supported. {original}");
         if ((tool, unknown) is ("etcdutl", "defrag" or "backup" or "save"))
         {
