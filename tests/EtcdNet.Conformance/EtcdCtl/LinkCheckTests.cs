@@ -73,14 +73,15 @@ public sealed partial class LinkCheckTests
             await using ServerProcess server = await ServerProcess.StartAsync(target, null, flags);
             using var shell = new ToolShell(usesEtcdNet, server.Endpoint);
             CommandResult result = await shell.RunAsync(Functions + script);
-            string output = Progress().Replace(result.Output, "PROGRESS\n").Replace(server.Endpoint, "ENDPOINT");
+            string output = $"has progress: {Progress().IsMatch(result.Output)}\n"
+                + Progress().Replace(result.Output, "").Replace(server.Endpoint, "ENDPOINT");
             IEnumerable<string> errors =
                 result.Error.Split('\n').Where(static line => line.StartsWith("Error:", StringComparison.Ordinal));
             return (result.ExitCode, Measured().Replace(output, "#") + string.Join('\n', errors));
         }
     }
 
-    // After an interrupt, etcdctl does not end this line.
+    // After an interrupt, etcdctl does not end this line, and keeps redrawing it between the others.
     [GeneratedRegex(@"(\r +\d+ / \d+ +[\d.]+%[ \dms]*)+\n?")]
     private static partial Regex Progress();
 
