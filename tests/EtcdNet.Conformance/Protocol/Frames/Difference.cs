@@ -23,8 +23,8 @@ internal sealed record Difference(Sequence Sequence, string Server, int Index, s
                 yield return new(sequence, server, i, "etcd keeps the connection and the watch working", loss);
             else if (failure is not null)
                 yield return new(sequence, server, i, "the call succeeds on etcd", failure);
-            else if (ours[i].Stalls > etcd[i].Stalls)
-                yield return new(sequence, server, i, "etcd stalls less", $"{ours[i].Stalls} to {etcd[i].Stalls}");
+            else if (ours[i].Stalls - etcd[i].Stalls is > 0 and int more)
+                yield return new(sequence, server, i, "etcd needs fewer round trips", $"{more} more window stalls");
         }
     }
 }

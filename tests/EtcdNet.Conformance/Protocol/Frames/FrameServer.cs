@@ -51,7 +51,10 @@ internal sealed class FrameServer(string name, ServerTarget target, TestCertific
             connection.Trace = traces ? [] : null;
             caller.BeginStep(step.Seed);
             string? loss = await LossOfAsync(() => step.Step.RunAsync(caller)) ?? await LossOfAsync(caller.CheckAsync);
-            outcomes.Add(new Outcome(caller.Results, caller.Stalls, loss, connection.Trace ?? []));
+            // grpc-go's windows grow with the measured latency until a put needs no wait. That limit is the reference,
+            // because its count on a new connection depends on timing.
+            int stalls = !target.IsEtcdNet && sequence.Port == Ports.Cleartext ? 0 : caller.Stalls;
+            outcomes.Add(new Outcome(caller.Results, stalls, loss, connection.Trace ?? []));
             if (loss is not null)
                 break;
         }

@@ -25,8 +25,11 @@ internal static class FramingSteps
         Styled("headers with a priority", static caller => new() { HasPriority = true, Padding = caller.Pick(0, 7) }),
         new("padded DATA", PadAsync),
         new("PRIORITY and WINDOW_UPDATE within a call", InterruptAsync),
-        new("trailers on a watch", EndWatchWithTrailersAsync, Ports.Tls),
-        new("no message", static caller => caller.JudgeAsync(caller.Open(caller.Headers(Request.Range), null, true))),
+        Trailer(new("checksum", "0"), Ports.Tls),
+        Trailer(new("connection", "close"), Ports.Tls),
+        Trailer(new(":path", "/"), Ports.Tls),
+        Trailer(new("token", "abc\n"), Ports.Both),
+        new("no message", OmitMessageAsync),
         new("CONTINUATION after an invalid field", ContinueInvalidAsync, Ports.None),
         Lone("unknown setting", Frame.Setting(0xfe03, 1)),
         Lone("window setting", Frame.Setting(Frame.WindowSetting, 1 << 20)),
@@ -53,6 +56,15 @@ internal static class FramingSteps
         caller.Connection.Queue(frame);
         return Task.CompletedTask;
     });
+
+    private static Step Trailer(Field field, Ports harmless) => new($"trailer on a watch, {field}", async caller =>
+    {
+        Call call = await caller.StartWatchAsync();
+        bool isLast = caller.Pick(true, true, false);
+        caller.Connection.QueueHeaders(call, [field], isLast, HeaderStyle.Usual, caller.Random);
+        await caller.MaybePauseAsync();
+        caller.Connection.Queue(Frame.Reset(call.Id));
+    }, harmless);
 
     private static async Task EvictAsync(Caller caller)
     {
@@ -82,14 +94,11 @@ internal static class FramingSteps
         await caller.JudgeAsync(call);
     }
 
-    private static async Task EndWatchWithTrailersAsync(Caller caller)
+    /// <summary>grpc-go never answers such a call, so the client gives up.</summary>
+    private static async Task OmitMessageAsync(Caller caller)
     {
-        Call call = await caller.StartWatchAsync();
-        Field trailer = caller.Pick<Field>(
-            new("checksum", "0"), new("connection", "close"), new("token", "abc\n"), new(":path", "/"));
-        bool isLast = caller.Pick(true, true, false);
-        caller.Connection.QueueHeaders(call, [trailer], isLast, HeaderStyle.Usual, caller.Random);
-        await caller.MaybePauseAsync();
+        Call call = caller.Open(caller.Headers(Request.Range), isLast: true);
+        await caller.RoundTripAsync();
         caller.Connection.Queue(Frame.Reset(call.Id));
     }
 

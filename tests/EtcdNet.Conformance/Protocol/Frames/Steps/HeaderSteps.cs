@@ -87,10 +87,12 @@ internal static class HeaderSteps
         .. Replace(":method", "GET", "PUT", "HEAD", "OPTIONS", "CONNECT", "post", "PO ST", ""),
         .. Replace(":scheme", "http", "https", "HTTP", "grpc", "unix", "1 2", ""),
         .. Replace(
-            ":path", "", "/", "*", "etcdserverpb.KV/Range", "//etcdserverpb.KV/Range", "/etcdserverpb.KV/Range/",
+            ":path", "", "/", "etcdserverpb.KV/Range", "//etcdserverpb.KV/Range", "/etcdserverpb.KV/Range/",
             "/etcdserverpb.KV/Range?a=1", "/etcdserverpb.KV/Range#a", "/etcdserverpb.KV%2FRange", "/%00", "/%zz",
             "/a/../etcdserverpb.KV/Range", "http://localhost/etcdserverpb.KV/Range", "/etcdserverpb.KV/Range ",
             "/etcdserverpb.KV/Range\n", $"/{NonAscii}", $"/{NotUtf8}", "/" + new string('a', 10_000)),
+        // net/http answers this path with "Connection: close".
+        Replace(":path", "*").Single() with { Harmless = Ports.Cleartext },
     ]);
 
     private static IEnumerable<Step> Add(string name, params string[] values) =>
