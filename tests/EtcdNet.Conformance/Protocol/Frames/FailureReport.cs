@@ -1,9 +1,10 @@
 using System.Text;
+using System.Text.RegularExpressions;
 
 namespace EtcdNet.Conformance.Protocol.Frames;
 
 /// <summary>Groups differences by step and problem, and shrinks and traces examples.</summary>
-internal sealed class FailureReport(FrameServer etcd, IReadOnlyList<FrameServer> servers)
+internal sealed partial class FailureReport(FrameServer etcd, IReadOnlyList<FrameServer> servers)
 {
     private const int ExamplesMax = 12;
     private const int TraceLinesMax = 24;
@@ -21,7 +22,7 @@ internal sealed class FailureReport(FrameServer etcd, IReadOnlyList<FrameServer>
         foreach (Difference[] group in groups)
         {
             text.AppendLine($"{group[0].Step} -- {group[0].Problem}");
-            foreach (var same in group.GroupBy(static one => $"{one.Server}, {one.Sequence.Setting}: {one.Detail}"))
+            foreach (var same in group.GroupBy(Symptom))
                 text.AppendLine($"    {same.Key} ({same.Count()} times, seed {same.First().Sequence.Seed})");
         }
 
@@ -31,6 +32,12 @@ internal sealed class FailureReport(FrameServer etcd, IReadOnlyList<FrameServer>
             .OrderBy(static ranked => ranked.Index).Select(static ranked => ranked.Item).Take(ExamplesMax);
         return text.AppendJoin("", await Task.WhenAll(examples.Select(ExplainAsync))).ToString();
     }
+
+    private static string Symptom(Difference difference) =>
+        $"{difference.Server}, {difference.Sequence.Setting}: {StreamId().Replace(difference.Detail, "stream N")}";
+
+    [GeneratedRegex(@"stream (ID )?\d+")]
+    private static partial Regex StreamId();
 
     private static string Excerpt(IReadOnlyList<string> trace)
     {

@@ -21,11 +21,14 @@ internal static class FramingSteps
     [
         Styled("CONTINUATION", static caller => new() { Continuations = caller.Pick(1, 2, 5, 30) }),
         Styled("empty first fragment", static _ => new() { Continuations = 1, LastCut = 0 }),
+        Styled("empty last fragment", static _ => new() { HasEmptyEnd = true }),
+        Styled("padded headers with CONTINUATION", static _ => new() { Padding = 20, Continuations = 2 }),
         Styled("padded headers", static caller => new() { Padding = caller.Pick(0, 1, 255) }),
         Styled("headers with a priority", static caller => new() { HasPriority = true, Padding = caller.Pick(0, 7) }),
         new("padded DATA", PadAsync),
         new("PRIORITY and WINDOW_UPDATE within a call", InterruptAsync),
         Trailer(new("checksum", "0"), Ports.Tls),
+        Trailer(new("checksum", "0"), Ports.Tls, isLast: false),
         Trailer(new("connection", "close"), Ports.Tls),
         Trailer(new(":path", "/"), Ports.Tls),
         Trailer(new("token", "abc\n"), Ports.Both),
@@ -57,14 +60,16 @@ internal static class FramingSteps
         return Task.CompletedTask;
     });
 
-    private static Step Trailer(Field field, Ports harmless) => new($"trailer on a watch, {field}", async caller =>
-    {
-        Call call = await caller.StartWatchAsync();
-        bool isLast = caller.Pick(true, true, false);
-        caller.Connection.QueueHeaders(call, [field], isLast, HeaderStyle.Usual, caller.Random);
-        await caller.MaybePauseAsync();
-        caller.Connection.Queue(Frame.Reset(call.Id));
-    }, harmless);
+    private static Step Trailer(Field field, Ports harmless, bool isLast = true) => new(
+        $"trailer on a watch{(isLast ? "" : " without END_STREAM")}, {field}",
+        async caller =>
+        {
+            Call call = await caller.StartWatchAsync();
+            caller.Connection.QueueHeaders(call, [field], isLast, HeaderStyle.Usual, caller.Random);
+            await caller.MaybePauseAsync();
+            caller.Connection.Queue(Frame.Reset(call.Id));
+        },
+        harmless);
 
     private static async Task EvictAsync(Caller caller)
     {

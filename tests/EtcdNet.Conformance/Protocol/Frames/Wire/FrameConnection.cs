@@ -84,8 +84,8 @@ internal sealed class FrameConnection : IDisposable
         const int FragmentBytesMax = Frame.PayloadBytesMax - 261;
         List<string>? notes = Trace is null ? null : [];
         byte[] block = _encoder.Encode(fields, style, random, notes);
-        int lastCut = Math.Min(block.Length, style.LastCut);
-        List<int> ends = [block.Length];
+        int lastCut = Math.Clamp(block.Length - 1, 0, style.LastCut);
+        List<int> ends = style.HasEmptyEnd ? [block.Length, block.Length] : [block.Length];
         ends.AddRange(Enumerable.Range(0, style.Continuations).Select(_ => random.Next(lastCut + 1)));
         ends.AddRange(Enumerable.Range(1, block.Length / FragmentBytesMax).Select(static n => n * FragmentBytesMax));
         ends.Sort();

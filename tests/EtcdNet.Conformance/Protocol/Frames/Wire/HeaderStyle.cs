@@ -39,6 +39,9 @@ internal sealed record HeaderStyle
     /// <summary>The last offset in the block at which these CONTINUATION frames may begin.</summary>
     public int LastCut { get; init; } = int.MaxValue;
 
+    /// <summary>Whether an empty CONTINUATION frame ends the block.</summary>
+    public bool HasEmptyEnd { get; init; }
+
     public int? Padding { get; init; }
 
     public bool HasPriority { get; init; }
