@@ -1,3 +1,4 @@
+using EtcdNet.Grpc.Transport;
 using Grpc.Core;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
@@ -13,7 +14,8 @@ internal sealed class Calls(HostState host, MethodTable methods)
     {
         if (Refusal(http, request, out TimeSpan? timeout) is { } refusal)
             return Refuse(http, refusal);
-        if (!methods.TryFind(request.RawTarget, out GrpcMethod? method, out RequestDelegate? endpoint))
+        bool isShared = connection is ConnectionState { IsCleartext: false, ServesHttp: true };
+        if (!methods.TryFind(request.RawTarget, allowsUrl: isShared, out GrpcMethod? method, out RequestDelegate? endpoint))
             return Refuse(http, methods.UnimplementedStatus(request.RawTarget));
         // During shutdown, reject only long-lived calls. Unary calls that the client sent before it saw the GOAWAY are
         // served, because clients do not retry a write or a login that was rejected.
@@ -79,8 +81,12 @@ internal sealed class Calls(HostState host, MethodTable methods)
     /// </summary>
     private static Status? TakeTimeout(HttpContext http, IHeaderDictionary headers, out TimeSpan? timeout)
     {
-        string text = headers.GrpcTimeout.ToString();
+        // grpc-go takes the last of several values. On its shared TLS port, etcd ignores an empty one.
+        string text = headers.GrpcTimeout[^1] ?? "";
         timeout = null;
+        headers.Remove("grpc-timeout");
+        if (text.Length == 0)
+            return null;
         if (!GrpcTimeout.TryParse(text, out TimeSpan given))
         {
             http.Response.StatusCode = StatusCodes.Status400BadRequest;
@@ -89,7 +95,6 @@ internal sealed class Calls(HostState host, MethodTable methods)
         if (given == TimeSpan.Zero)
             return new Status(StatusCode.DeadlineExceeded, GrpcErrorMessages.DeadlineExceeded);
         timeout = given;
-        headers.Remove("grpc-timeout");
         return null;
     }
 

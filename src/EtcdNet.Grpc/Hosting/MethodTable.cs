@@ -34,9 +34,12 @@ internal sealed class MethodTable
 
     /// <summary>Finds a method and its endpoint.</summary>
     public bool TryFind(
-        string path, [NotNullWhen(true)] out GrpcMethod? method, [NotNullWhen(true)] out RequestDelegate? endpoint)
+        string path, bool allowsUrl, [NotNullWhen(true)] out GrpcMethod? method,
+        [NotNullWhen(true)] out RequestDelegate? endpoint)
     {
-        bool found = _methods.TryGetValue(path, out (GrpcMethod Method, RequestDelegate Endpoint) row);
+        // On its shared TLS port, etcd reads the path as a URL.
+        bool found = _methods.TryGetValue(path, out (GrpcMethod Method, RequestDelegate Endpoint) row)
+            || (allowsUrl && _methods.TryGetValue(Uri.UnescapeDataString(path.Split('?', 2)[0]), out row));
         (method, endpoint) = row;
         return found;
     }

@@ -94,6 +94,8 @@ internal sealed class Http2Request(RequestBody body) : IHeaderReceiver, IHttpReq
         _head.Complete(isValid ? null : decoder.LastInvalidName, hasBody, allowsProtocol: false);
         (Protocol, Scheme, Method, RawTarget, PathBase, _path, _query) =
             (HttpProtocol.Http2, _head.Scheme ?? "", _head.Method ?? "", _head.Target ?? "", "", null, null);
+        if (_head.ContentType is { } contentType)
+            _headers.Append(HeaderNames.ContentType, contentType);
         if (_head.Host is { } host)
             _headers.Append(HeaderNames.Host, host);
         if (_head.ContentLength is { } length)

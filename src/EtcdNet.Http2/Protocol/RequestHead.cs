@@ -12,12 +12,14 @@ internal struct RequestHead
     /// <summary>How much of a field's name appears in <see cref="Problem"/>.</summary>
     public const int QuotedCharactersMax = 64;
 
+    /// <summary>Longer than the path of any method. Kestrel would keep a long text for the whole connection.</summary>
+    private const int CallFieldLengthMax = 2048;
+
     private string? _authority;
     private string? _host;
     private string? _lengthText;
     private bool _hasRegularField;
     private bool _hasTwoLengths;
-    private bool _isGrpc;
 
     public string? Method { get; private set; }
 
@@ -30,6 +32,9 @@ internal struct RequestHead
 
     /// <summary>The authority, or else the host field. Clients also send URLs and socket paths here.</summary>
     public readonly string? Host => string.IsNullOrEmpty(_authority) ? _host ?? _authority : _authority;
+
+    /// <summary>The first content type, unless only a later one is that of gRPC.</summary>
+    public string? ContentType { get; private set; }
 
     /// <summary>The length that the body must have. Valid after <see cref="Complete"/>.</summary>
     public long? ContentLength { get; private set; }
@@ -49,11 +54,8 @@ internal struct RequestHead
         }
         _hasRegularField = true;
         if (FieldRules.Is(name, "content-type"))
-        {
-            _isGrpc = value.StartsWith("application/grpc", StringComparison.Ordinal);
-            return true;
-        }
-        if (FieldRules.Is(name, "host"))
+            ContentType = ContentType is null || (IsGrpc(value) && !IsGrpc(ContentType)) ? value : ContentType;
+        else if (FieldRules.Is(name, "host"))
             _host ??= value;
         else if (FieldRules.Is(name, "content-length"))
             (_hasTwoLengths, _lengthText) = (_lengthText is not null, value);
@@ -72,10 +74,9 @@ internal struct RequestHead
     {
         if (invalidName is not null)
             Problem = $"the name or value of the field {Quote(invalidName)} has an invalid character";
-        if (_isGrpc && !IsScheme(Scheme))
-            Scheme = "http";
-        // gRPC messages carry their own lengths.
-        if (_lengthText is not null && !_isGrpc)
+        if (IsGrpc(ContentType))
+            SimplifyCall();
+        if (_lengthText is not null)
         {
             bool isNumber = long.TryParse(_lengthText, NumberStyles.None, CultureInfo.InvariantCulture, out long bytes);
             ContentLength = bytes;
@@ -85,11 +86,24 @@ internal struct RequestHead
         Problem ??= FindTargetProblem(allowsProtocol);
     }
 
+    private static bool IsGrpc(string? contentType) =>
+        contentType is not null && contentType.StartsWith("application/grpc", StringComparison.Ordinal);
+
+    private static string? Shorten(string? text) =>
+        text?.Length > CallFieldLengthMax ? text[..CallFieldLengthMax] : text;
+
     private static bool IsScheme(string? text) => text is "http" or "https" || Uri.CheckSchemeName(text);
 
     /// <summary>Shortens a client's text for a log, and replaces everything but printable ASCII.</summary>
     private static string Quote(string text) =>
         $"\"{string.Concat(text.Take(QuotedCharactersMax).Select(static c => c is >= ' ' and <= '~' ? c : '?'))}\"";
+
+    /// <summary>Drops what a gRPC call does not need. Its messages carry their own lengths.</summary>
+    private void SimplifyCall()
+    {
+        (Method, Target, Protocol, _lengthText) = (Shorten(Method), Shorten(Target), null, null);
+        Scheme = Scheme == "https" ? Scheme : "http";
+    }
 
     private readonly string? FindTargetProblem(bool allowsProtocol)
     {

@@ -88,6 +88,8 @@ public sealed class CallIsolationTests
     [InlineData("content-length", "many", Ok)]
     [InlineData("content-length", "1", Ok)]
     [InlineData("host", "a/b", Ok)]
+    [InlineData("content-type", "text/plain", Ok)]
+    [InlineData("grpc-timeout", "", Ok)]
     [InlineData("token", " secret\t", Ok)]
     public async Task An_odd_field_affects_only_its_call_and_a_rejection_is_reported(
         string name, string value, string expected)

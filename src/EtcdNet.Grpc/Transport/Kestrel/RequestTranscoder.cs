@@ -119,6 +119,7 @@ internal sealed class RequestTranscoder : IHeaderReceiver
         WriteField(block, ref at, PathName, "", _head.Target);
         WriteField(block, ref at, AuthorityName, "", IsAccepted(_head.Host) ? _head.Host : InvalidHost);
         WriteField(block, ref at, NewName, ":protocol", _head.Protocol);
+        WriteField(block, ref at, NewName, "content-type", _head.ContentType);
         string? length = _head.ContentLength?.ToString(CultureInfo.InvariantCulture);
         WriteField(block, ref at, NewName, "content-length", length);
         foreach ((string name, string value) in _fields)
