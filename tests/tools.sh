@@ -5,6 +5,10 @@ source tests/sid.sh
 # The reference etcd. Later minor versions lack the v2 API, and patch releases change responses that tests compare.
 etcd_version=3.5.30
 
+# The Kubernetes versions. ApiServer.cs names the same ones.
+newest_kubernetes=1.34
+oldest_kubernetes=1.23
+
 # The releases that the upgrade tests start. The tests name the same commits.
 previous_release=0351769a
 # Rollback tests need 0.2.0 even after later releases, because it knows neither saved indexes nor recycled WAL segments.
@@ -54,6 +58,12 @@ install_packages() {
     /usr/bin/python3 -c 'import etcd' 2>/dev/null || missing+=(python3-etcd)
     /usr/bin/python3 -c 'import etcd3' 2>/dev/null || missing+=(python3-etcd3)
     /usr/bin/python3 -c 'import etcd3gw' 2>/dev/null || missing+=(python3-etcd3gw)
+    need javac default-jdk-headless
+    # Debian's grpc-java does not depend on the libraries that it needs.
+    local jar
+    for jar in grpc-api:grpc guava:guava netty-codec-http2:netty perfmark-api:perfmark protobuf:protobuf; do
+      [ -e "/usr/share/java/${jar%:*}.jar" ] || missing+=("lib${jar#*:}-java")
+    done
     need /usr/bin/patroni patroni
     compgen -G '/usr/lib/postgresql/*/bin/postgres' >/dev/null || missing+=(postgresql)
   fi
@@ -106,15 +116,27 @@ unpack_etcd() {
   rm -rf "$work"
 }
 
-# Installs Kubernetes' control plane, kubeadm, kubectl and helm.
+# Installs Kubernetes' control plane, kubeadm, kubectl and helm, and an old API server for the client tests.
 install_kubernetes() {
-  local target=$PWD/artifacts/kubernetes packages=(kubernetes-{server,client,helm})
-  [ -x "$target/bin/kube-apiserver" ] && [ -x "$target/bin/kubectl" ] && [ -x "$target/bin/helm" ] && return
+  local new=artifacts/kubernetes old=artifacts/kubernetes-$oldest_kubernetes
+  if ! has_api_server $new $newest_kubernetes || [ ! -x $new/bin/kubectl ] || [ ! -x $new/bin/helm ]; then
+    conda_install $new kubernetes-{server,client}=$newest_kubernetes kubernetes-helm
+  fi
+  if runs Conformance && ! has_api_server $old $oldest_kubernetes; then
+    # The program is linked statically.
+    conda_install $old --no-deps kubernetes-server=$oldest_kubernetes
+  fi
+}
+
+has_api_server() { [ -x "$1/bin/kube-apiserver" ] && compgen -G "$1/conda-meta/kubernetes-server-$2.*" >/dev/null; }
+
+# Replaces a folder with packages from conda-forge.
+conda_install() {
+  local target=$PWD/$1
   command -v micromamba >/dev/null || return 0
-  echo "installing from conda-forge into $target: ${packages[*]}"
+  echo "installing from conda-forge into $target: ${*:2}"
   rm -rf "$target"
-  micromamba create -y -q -p "$target" --override-channels -c conda-forge "${packages[@]}" >/dev/null 2>&1 ||
-    rm -rf "$target"
+  micromamba create -y -q -p "$target" --override-channels -c conda-forge "${@:2}" >/dev/null 2>&1 || rm -rf "$target"
 }
 
 install_npm_client() {

@@ -2,7 +2,7 @@ using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Conformance;
 
-/// <summary>Locates the Python and Node.js clients, and skips the test if they are not installed.</summary>
+/// <summary>Locates the Python, Java and Node.js clients, and skips the test if they are not installed.</summary>
 internal static class ClientLibraries
 {
     /// <summary>Returns the Python interpreter that has a module.</summary>
@@ -11,6 +11,22 @@ internal static class ClientLibraries
         const string Interpreter = "/usr/bin/python3";
         Require.Probe($"needs the Python module {module}", $"{Interpreter} -c 'import {module}'");
         return Interpreter;
+    }
+
+    /// <summary>Returns the class path of Debian's grpc-java.</summary>
+    public static string JavaClassPath()
+    {
+        string[] names =
+        [
+            "grpc-api", "grpc-context", "grpc-core", "grpc-netty", "guava", "perfmark-api", "protobuf", "netty-buffer",
+            "netty-codec", "netty-codec-http", "netty-codec-http2", "netty-common", "netty-handler", "netty-resolver",
+            "netty-transport",
+        ];
+        string[] jars = [.. names.Select(static name => $"/usr/share/java/{name}.jar")];
+        Skip.IfNot(jars.All(File.Exists), "needs grpc-java and its libraries, which tests/run installs");
+        // Running a source file needs the compiler.
+        Require.Program("javac");
+        return string.Join(':', jars);
     }
 
     /// <summary>Returns the value of NODE_PATH.</summary>

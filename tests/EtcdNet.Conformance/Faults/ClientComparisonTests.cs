@@ -13,9 +13,13 @@ namespace EtcdNet.Conformance.Faults;
 public sealed class ClientComparisonTests(ITestOutputHelper output)
 {
     private const string Pause = "pause-";
+    private const string Cancellations = "cancellations";
 
     private static readonly string[] s_scenarios =
-        ["pause-1", "pause-4", "pause-13", "pause-20", "lossy-link", "slow-link", "rolling-restart", "large-deletion"];
+    [
+        "pause-1", "pause-4", "pause-13", "pause-20", "lossy-link", "slow-link", "rolling-restart", "large-deletion",
+        Cancellations,
+    ];
 
     /// <summary>Every scenario on every route. Clients log in on half of the rows.</summary>
     public static TheoryData<string, Route, bool> AllRows()
@@ -34,6 +38,10 @@ public sealed class ClientComparisonTests(ITestOutputHelper output)
     [InlineData("pause-13", Route.One, false)]
     public Task No_client_does_worse_than_on_etcd(string scenario, Route route, bool hasLogin) =>
         CompareAsync(scenario, route, hasLogin, hasKubernetes: false);
+
+    [Fact]
+    public Task Cancellations_and_short_deadlines_end_only_their_own_calls() =>
+        CompareAsync(Cancellations, Route.One, hasLogin: false, hasKubernetes: true);
 
     [Theory]
     [Trait("tier", "release")]
@@ -65,6 +73,7 @@ public sealed class ClientComparisonTests(ITestOutputHelper output)
         "slow-link" => BreakLinkAsync(side, () => side.Cluster.Network.SlowAsync(side.Faulty.Number)),
         "rolling-restart" => RestartAsync(side),
         "large-deletion" => DeleteAsync(side),
+        Cancellations => AbandonAsync(side),
         _ => PauseAsync(side, int.Parse(scenario[Pause.Length..], CultureInfo.InvariantCulture)),
     };
 
@@ -115,6 +124,16 @@ public sealed class ClientComparisonTests(ITestOutputHelper output)
         await Task.WhenAll(
             side.Leader.CallAsync<DeleteRangeResponse>("KV/DeleteRange", all), side.CallAsync("during the deletion"));
     }
+
+    /// <summary>
+    /// The waits double from 25 µs to 26 ms, so that calls end before they are sent, during the upload, in the server
+    /// and during the response. Most of the races are at the start of a call, so half of the waits are zero.
+    /// </summary>
+    private static Task AbandonAsync(ComparedCluster side) => side.AbandonAsync(
+    [
+        .. Enumerable.Range(0, 44).SelectMany(static i => (int[])[25 << (i % 11), 0])
+            .Select(static microseconds => TimeSpan.FromMicroseconds(microseconds)),
+    ]);
 
     private async Task CompareAsync(Func<ServerTarget, Task<List<string>>> run)
     {

@@ -1,4 +1,6 @@
+using System.Globalization;
 using System.Text.Json.Nodes;
+using EtcdNet.Conformance.Kubernetes;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Testing.Clusters;
 using EtcdNet.Testing.Load;
@@ -51,13 +53,14 @@ internal sealed class ComparedCluster(ProcessCluster cluster, ClusterMember lead
         _clients.Add(new SteadyEtcdCtl(access, isEtcd: !leader.Target.IsEtcdNet));
         _clients.Add(new SteadyDotNet(access));
         _clients.Add(SteadyScript.Node(access));
+        _clients.Add(SteadyScript.Java(access));
         foreach (string module in (string[])["etcd3", "etcd3gw", "patroni"])
             _clients.Add(SteadyScript.Python(module, access));
         Assert.Empty(await AskAsync(static client => client.CallAsync()));
         await Task.WhenAll(_clients.Select(static client => client.WatchingAsync()));
-        if (hasKubernetes)
+        foreach (string version in hasKubernetes ? [ApiServer.Newest, ApiServer.Oldest] : Array.Empty<string>())
         {
-            var kubernetes = new SteadyKubernetes();
+            var kubernetes = new SteadyKubernetes(version);
             _clients.Add(kubernetes);
             await kubernetes.StartAsync(access);
             Assert.Empty(await kubernetes.CallAsync());
@@ -87,6 +90,22 @@ internal sealed class ComparedCluster(ProcessCluster cluster, ClusterMember lead
             Failures.AddRange(failures.Select(failure => $"{failure} {moment}"));
     }
 
+    /// <summary>
+    /// Lets one client after the other give up on calls, and records those during whose turn a watch stream ends. The
+    /// members count these streams, because some clients hide a lost connection by resuming their watches.
+    /// </summary>
+    public async Task AbandonAsync(IReadOnlyList<TimeSpan> waits)
+    {
+        foreach (SteadyClient client in _clients)
+        {
+            double before = await CountEndedWatchesAsync();
+            Assert.True(await client.AbandonAsync(waits) > 0, $"{client.Name} did not give up on any call");
+            Failures.AddRange((await client.CallAsync()).Select(call => $"{client.Name} {call} after giving up"));
+            if (await CountEndedWatchesAsync() > before)
+                Failures.Add($"{client.Name} ended a watch stream");
+        }
+    }
+
     /// <summary>Writes the watched key, and records the watches that do not receive it.</summary>
     public async Task FinishAsync()
     {
@@ -107,6 +126,21 @@ internal sealed class ComparedCluster(ProcessCluster cluster, ClusterMember lead
     {
         IEnumerable<string>[] failures = await Task.WhenAll(_clients.Select(action));
         return [.. _clients.SelectMany((client, i) => failures[i].Select(call => $"{client.Name} {call}"))];
+    }
+
+    private async Task<double> CountEndedWatchesAsync()
+    {
+        using var http = new HttpClient();
+        string[] pages = await Task.WhenAll(
+            cluster.Select(member => http.GetStringAsync(new Uri(member.ClientUrl, "/metrics"))));
+        string[] counters =
+        [
+            .. pages.SelectMany(static page => page.Split('\n')).Where(static line =>
+                line.StartsWith("grpc_server_handled_total{", StringComparison.Ordinal)
+                && line.Contains("grpc_service=\"etcdserverpb.Watch\"", StringComparison.Ordinal)),
+        ];
+        Assert.NotEmpty(counters);
+        return counters.Sum(static line => double.Parse(line.Split(' ')[^1], CultureInfo.InvariantCulture));
     }
 
     // The leader raises the version up to four seconds after all members run. If Patroni starts before that, it chooses

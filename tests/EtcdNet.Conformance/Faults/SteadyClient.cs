@@ -22,6 +22,12 @@ internal abstract class SteadyClient(string name) : IAsyncDisposable
     /// <summary>Writes, reads and renews its lease, if any. Returns the names of the calls that failed.</summary>
     public abstract Task<IEnumerable<string>> CallAsync();
 
+    /// <summary>
+    /// Starts calls and gives up on them after each of the waits, both by a deadline and by a cancellation. If the
+    /// client can, it uses the connection of its watch. Returns the number of calls that did not succeed.
+    /// </summary>
+    public abstract Task<int> AbandonAsync(IReadOnlyList<TimeSpan> waits);
+
     /// <summary>Waits for an event. Returns <c>watch</c> if the watch is lost instead.</summary>
     public abstract Task<IEnumerable<string>> WatchAsync();
 

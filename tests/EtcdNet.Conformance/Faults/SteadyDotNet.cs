@@ -38,7 +38,7 @@ internal sealed class SteadyDotNet : SteadyClient
         {
             try
             {
-                await UnaryAsync("KV", method, request, await login);
+                await UnaryAsync("KV", method, request, Patient(await login));
                 return "";
             }
             catch (RpcException)
@@ -46,6 +46,35 @@ internal sealed class SteadyDotNet : SteadyClient
                 return method;
             }
         }
+    }
+
+    public override async Task<int> AbandonAsync(IReadOnlyList<TimeSpan> waits)
+    {
+        ByteString key = ByteString.CopyFromUtf8(Name);
+        (string Method, IMessage Request)[] requests =
+        [
+            ("Put", new PutRequest { Key = key }),
+            ("Range", new RangeRequest { Key = key }),
+            ("Range", new RangeRequest { Key = ByteString.CopyFrom(new byte[100_000]) }),
+        ];
+        Metadata login = await LoginAsync();
+        int abandoned = 0;
+        foreach (TimeSpan wait in waits)
+        {
+            foreach ((string method, IMessage request) in requests)
+            {
+                using var cancellation = new CancellationTokenSource();
+                Task[] calls =
+                [
+                    UnaryAsync("KV", method, request, new CallOptions(login, DateTime.UtcNow + wait)),
+                    UnaryAsync("KV", method, request, Patient(login).WithCancellationToken(cancellation.Token)),
+                ];
+                cancellation.CancelAfter(wait);
+                await Task.WhenAll(calls).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                abandoned += calls.Count(static call => !call.IsCompletedSuccessfully);
+            }
+        }
+        return abandoned;
     }
 
     public override async Task<IEnumerable<string>> WatchAsync()
@@ -69,6 +98,8 @@ internal sealed class SteadyDotNet : SteadyClient
     private static Method<byte[], byte[]> MethodOf(MethodType type, string service, string name) =>
         new(type, $"etcdserverpb.{service}", name, s_bytes, s_bytes);
 
+    private static CallOptions Patient(Metadata headers) => new(headers, DateTime.UtcNow.AddSeconds(60));
+
     private async Task<bool> FollowAsync()
     {
         using AsyncDuplexStreamingCall<byte[], byte[]> call = _channel.CreateCallInvoker().AsyncDuplexStreamingCall(
@@ -90,12 +121,11 @@ internal sealed class SteadyDotNet : SteadyClient
         if (_password is null)
             return [];
         var request = new AuthenticateRequest { Name = "root", Password = _password };
-        byte[] response = await UnaryAsync("Auth", "Authenticate", request, []);
+        byte[] response = await UnaryAsync("Auth", "Authenticate", request, Patient([]));
         return new() { { "token", AuthenticateResponse.Parser.ParseFrom(response).Token } };
     }
 
-    private async Task<byte[]> UnaryAsync(string service, string method, IMessage request, Metadata headers) =>
+    private async Task<byte[]> UnaryAsync(string service, string method, IMessage request, CallOptions options) =>
         await _channel.CreateCallInvoker().AsyncUnaryCall(
-            MethodOf(MethodType.Unary, service, method), host: null,
-            new CallOptions(headers, DateTime.UtcNow.AddSeconds(60)), request.ToByteArray());
+            MethodOf(MethodType.Unary, service, method), host: null, options, request.ToByteArray());
 }

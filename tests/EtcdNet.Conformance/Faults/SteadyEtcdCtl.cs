@@ -44,6 +44,18 @@ internal sealed class SteadyEtcdCtl : SteadyClient
         return calls.Where((_, i) => results[i].ExitCode != 0).Select(static call => call[0]);
     }
 
+    /// <summary>Each call has its own process and connection, and only a deadline can end it.</summary>
+    public override async Task<int> AbandonAsync(IReadOnlyList<TimeSpan> waits)
+    {
+        int abandoned = 0;
+        foreach (TimeSpan wait in waits.Distinct())
+        {
+            string[] put = [.. _flags, $"--command-timeout={(long)wait.TotalMicroseconds}us", "put", "etcdctl", "v"];
+            abandoned += (await Command.RunAsync(_program, put, limit: RoundLimit)).ExitCode == 0 ? 0 : 1;
+        }
+        return abandoned;
+    }
+
     public override async Task<IEnumerable<string>> WatchAsync()
     {
         try

@@ -1,5 +1,7 @@
+using System.Net;
 using System.Net.Http.Headers;
 using System.Security.Cryptography.X509Certificates;
+using System.Text;
 using System.Text.Json;
 using EtcdNet.Testing.Certificates;
 using EtcdNet.Testing.Processes;
@@ -12,40 +14,53 @@ namespace EtcdNet.Conformance.Kubernetes;
 /// </summary>
 internal sealed class ApiServer : IAsyncDisposable
 {
+    /// <summary>The version of kubectl, and of the API server unless a test chooses one.</summary>
+    public const string Newest = "1.34";
+
+    /// <summary>The version that has etcd's Go client 3.5.0, which lists its endpoints in :authority.</summary>
+    public const string Oldest = "1.23";
+
     private const string Token = "administrator";
     private static readonly TimeSpan _startLimit = TimeSpan.FromSeconds(120);
-    private readonly string _program = PathOf("kube-apiserver");
     private readonly TempDirectory _directory = new();
     private readonly TestCertificates _authority;
     private readonly string _url = $"https://127.0.0.1:{FreePorts.Take(1)[0]}";
     private readonly HttpClient _http;
     private readonly Command _process;
 
-    private ApiServer(TestCertificates authority, string etcdServers, string[] arguments)
+    private ApiServer(string program, TestCertificates authority, string etcdServers, string[] arguments)
     {
         _authority = authority;
         _http = MakeClient();
-        _process = Command.Start(_program, [.. Arguments(etcdServers), .. arguments]);
+        _process = Command.Start(program, [.. Arguments(etcdServers), .. arguments]);
     }
 
+    /// <summary>Starts the newest API server and waits until it is ready.</summary>
+    public static Task<ApiServer> StartAsync(
+        TestCertificates authority, string etcdServers, params string[] arguments) =>
+        StartAsync(Newest, authority, etcdServers, arguments);
+
     /// <summary>Starts an API server and waits until it is ready.</summary>
+    /// <param name="version"><see cref="Newest"/> or <see cref="Oldest"/>.</param>
     /// <param name="authority">The CA for its serving certificate and its etcd client certificate.</param>
     /// <param name="etcdServers">The value of --etcd-servers.</param>
     /// <param name="arguments">Additional flags.</param>
-    public static async Task<ApiServer> StartAsync(TestCertificates authority, string etcdServers, params string[] arguments)
+    public static async Task<ApiServer> StartAsync(
+        string version, TestCertificates authority, string etcdServers, params string[] arguments)
     {
-        var server = new ApiServer(authority, etcdServers, arguments);
+        var server = new ApiServer(PathOf("kube-apiserver", version), authority, etcdServers, arguments);
         try
         {
             await Deadline.UntilAsync(server.IsReadyAsync, _startLimit);
             return server;
         }
-        catch (TimeoutException e)
+        catch (Exception e) when (e is TimeoutException or InvalidOperationException)
         {
             server._process.Kill();
             CommandResult result = await server._process.FinishAsync(TimeSpan.FromSeconds(20));
             await server.DisposeAsync();
-            throw new TimeoutException($"{e.Message}; the last lines of kube-apiserver:\n{string.Join('\n', result.Error.Split('\n').TakeLast(40))}", e);
+            string log = string.Join('\n', result.Error.Split('\n').TakeLast(40));
+            throw new InvalidOperationException($"{e.Message}; the last lines of kube-apiserver {version}:\n{log}", e);
         }
     }
 
@@ -69,7 +84,7 @@ internal sealed class ApiServer : IAsyncDisposable
 
     /// <summary>Starts a kubectl command in the background.</summary>
     public Command Start(params string[] arguments) => Command.Start(
-        PathOf("kubectl"),
+        PathOf("kubectl", Newest),
         ["--server", _url, "--certificate-authority", _authority.Authority, "--token", Token, "--cache-dir", _directory.At("cache"), .. arguments],
         new Dictionary<string, string> { ["KUBECONFIG"] = "/dev/null" });
 
@@ -85,6 +100,22 @@ internal sealed class ApiServer : IAsyncDisposable
     /// <summary>Sends a GET request and returns the body as a string.</summary>
     public Task<string> GetTextAsync(string path) => _http.GetStringAsync(new Uri(_url + path));
 
+    /// <summary>Sends a request with an optional JSON body, and returns the status of the response.</summary>
+    public async Task<HttpStatusCode> SendAsync(
+        HttpMethod method, string path, string? json = null, CancellationToken cancellation = default)
+    {
+        using var request = new HttpRequestMessage(method, _url + path)
+        {
+            Content = json is null ? null : new StringContent(json, Encoding.UTF8, "application/json"),
+        };
+        using HttpResponseMessage response = await _http.SendAsync(request, cancellation);
+        return response.StatusCode;
+    }
+
+    /// <summary>Sends a GET request and returns the body as it arrives.</summary>
+    public Task<Stream> OpenAsync(string path, CancellationToken cancellation) =>
+        _http.GetStreamAsync(new Uri(_url + path), cancellation);
+
     /// <inheritdoc/>
     public async ValueTask DisposeAsync()
     {
@@ -93,10 +124,11 @@ internal sealed class ApiServer : IAsyncDisposable
         _directory.Dispose();
     }
 
-    private static string PathOf(string program)
+    private static string PathOf(string program, string version)
     {
-        string path = Path.Combine(ServerTarget.Artifacts(), "kubernetes", "bin", program);
-        Skip.IfNot(File.Exists(path), "needs Kubernetes, which tests/run installs with micromamba");
+        string folder = version == Newest ? "kubernetes" : $"kubernetes-{version}";
+        string path = Path.Combine(ServerTarget.Artifacts(), folder, "bin", program);
+        Skip.IfNot(File.Exists(path), $"needs Kubernetes {version}, which tests/run installs with micromamba");
         return path;
     }
 
@@ -129,6 +161,8 @@ internal sealed class ApiServer : IAsyncDisposable
 
     private async Task<bool> IsReadyAsync()
     {
+        if (_process.HasExited)
+            throw new InvalidOperationException("the API server exited before it was ready");
         try
         {
             using HttpResponseMessage response = await _http.GetAsync(new Uri($"{_url}/readyz"));

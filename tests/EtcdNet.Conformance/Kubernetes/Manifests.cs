@@ -40,6 +40,9 @@ internal static class Manifests
             spec: {containers: [{name: web, image: nginx}]}
         """;
 
+    /// <summary>Returns the JSON of an object that has only a name. The path of the request gives its kind.</summary>
+    public static string Named(string name) => $$$"""{"metadata": {"name": "{{{name}}}"}}""";
+
     /// <summary>Returns a multi-document manifest of objects that have only a name.</summary>
     public static string Plain(string kind, IEnumerable<string> names) =>
         string.Concat(names.Select(name => $"---\n{{apiVersion: v1, kind: {kind}, metadata: {{name: {name}}}}}\n"));

@@ -45,6 +45,9 @@ public sealed class ClusterSecurity : IDisposable
         };
     }
 
+    /// <summary>The CA that the members trust.</summary>
+    public TestCertificates Authority => _authority;
+
     /// <summary>The settings of a client whose certificate names no user, so that it needs a token.</summary>
     public SslClientAuthenticationOptions Nameless { get; }
 
