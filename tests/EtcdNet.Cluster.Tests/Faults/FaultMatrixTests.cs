@@ -10,24 +10,31 @@ namespace EtcdNet.Cluster.Tests.Faults;
 /// <c>all</c>, or parts of their names, separated by commas.
 /// </summary>
 [Collection(nameof(RunsAlone))]
-[Trait("tier", "default")]
 public sealed class FaultMatrixTests(ITestOutputHelper output)
 {
-    private const string Selection = "frozen-wal-leader,partition-follower,wrong-mtu-leader,all-paused";
-
     /// <summary>Outlasts the time after which a member counts as stalled.</summary>
     private static readonly TimeSpan s_duration = TimeSpan.FromSeconds(6);
 
     [Fact]
-    public async Task Clients_keep_working_and_health_checks_agree_with_them()
+    [Trait("tier", "default")]
+    public Task Clients_keep_working_and_health_checks_agree_with_them() =>
+        RunAsync("frozen-wal-leader,partition-follower,wrong-mtu-leader,all-paused", redirectsEarly: true);
+
+    [Fact]
+    public Task Clients_keep_working_with_the_default_settings() =>
+        RunAsync("frozen-wal-leader,partition-follower", redirectsEarly: false);
+
+    private async Task RunAsync(string selection, bool redirectsEarly)
     {
         ServerTarget.RequireEtcdNet();
         int seed = TestSeed.Next();
         string wanted = Environment.GetEnvironmentVariable("ETCDNET_MATRIX") ?? "";
-        string[] words = wanted switch { "" => Selection.Split(','), "all" => [], _ => wanted.Split(',') };
+        string[] words = wanted switch { "" => selection.Split(','), "all" => [], _ => wanted.Split(',') };
         await using var matrix = new FaultMatrix(ServerTarget.UnderTest, seed)
         {
-            DuringFault = DuringFaultAsync, AfterFault = AfterFaultAsync, RedirectsEarly = true,
+            DuringFault = (run, elapsed) => DuringFaultAsync(run, elapsed, redirectsEarly),
+            AfterFault = AfterFaultAsync,
+            RedirectsEarly = redirectsEarly,
         };
         var failures = new List<string>();
         foreach (MatrixRow row in MatrixRow.Matching(words))
@@ -37,7 +44,7 @@ public sealed class FaultMatrixTests(ITestOutputHelper output)
                 MatrixResult result =
                     await matrix.RunAsync(row, row.Scope == FaultScope.All ? FaultMatrix.FullDuration : s_duration);
                 Tell($"{row.Name}: {result}");
-                if (Violation(row, result) is { } violation)
+                if (Violation(row, result, redirectsEarly) is { } violation)
                     failures.Add($"{row.Name}: {violation}: {result}\nlogs: {matrix.LogsOf(row)}");
             }
             catch (InvalidOperationException error)
@@ -50,14 +57,18 @@ public sealed class FaultMatrixTests(ITestOutputHelper output)
         Assert.True(failures.Count == 0, $"seed {seed}\n{string.Join('\n', failures)}");
     }
 
-    /// <summary>When all members pause, they lose their leader, and etcd also ends the watches that need one.</summary>
-    private static string? Violation(MatrixRow row, MatrixResult result)
+    /// <summary>
+    /// When all members pause, they lose their leader, and etcd also ends the watches that need one. By default, the
+    /// same holds on an isolated member.
+    /// </summary>
+    private static string? Violation(MatrixRow row, MatrixResult result, bool redirectsEarly)
     {
+        bool mayEndWatches = row.IsPause || (!redirectsEarly && row.CanIsolate && result.LostWithLeader == 0);
         bool isHarmless = row is { Scope: FaultScope.All, IsPause: false };
         return result switch
         {
             { LostLeases: > 0 } => "leases were lost",
-            { LostWatches: > 0 } when !row.IsPause => "watches were lost",
+            { LostWatches: > 0 } when !mayEndWatches => "watches were lost",
             { LostEarlier: > 0 } => "leases or watches were lost without a fault",
             { Terms: > 0 } when isHarmless => "the leader changed",
             { Rejections: > 0 } when isHarmless => "calls were rejected",
@@ -65,7 +76,7 @@ public sealed class FaultMatrixTests(ITestOutputHelper output)
         };
     }
 
-    private static async Task DuringFaultAsync(MatrixRun run, Task elapsed)
+    private static async Task DuringFaultAsync(MatrixRun run, Task elapsed, bool redirectsEarly)
     {
         using var probe = new HealthProbe(run.Cluster);
         Task settled = run.Row.IsPause ? elapsed : SettleAsync();
@@ -75,7 +86,10 @@ public sealed class FaultMatrixTests(ITestOutputHelper output)
         async Task SettleAsync()
         {
             await elapsed;
-            await run.Load.WorksAsync();
+            // By default, a member that is behind keeps its watches, which are silent until it recovers.
+            IEnumerable<ServerProcess> behind = run.Cluster.Where((_, member) =>
+                !redirectsEarly && run.VerdictOf(member) is not (Verdict.Works or Verdict.Silent));
+            await run.Load.WorksAsync([.. behind.Select(static member => member.ClientUrl.Host)]);
             await probe.AgreeAsync(run.VerdictOf, hasFault: true);
         }
     }

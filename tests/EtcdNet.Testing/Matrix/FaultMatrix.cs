@@ -41,7 +41,7 @@ public sealed class FaultMatrix(ServerTarget target, int seed) : IAsyncDisposabl
     public string LogsOf(MatrixRow row) =>
         Path.Combine(
             ServerTarget.Artifacts(), "cluster-logs", $"matrix-{target.Name.Split(' ')[0]}", target.Transport ?? "",
-            row.Name);
+            RedirectsEarly ? $"{row.Name}-early-redirect" : row.Name);
 
     /// <summary>Runs a row, with a fault that lasts for at least the given time.</summary>
     /// <exception cref="InvalidOperationException">The row failed. The message names the logs.</exception>
@@ -120,6 +120,7 @@ public sealed class FaultMatrix(ServerTarget target, int seed) : IAsyncDisposabl
             log.Outage(start, end),
             load.LostLeases,
             load.LostWatches,
+            load.WatchesLostWithLeader,
             lostEarlier,
             rejections,
             (int)(termAfter - term));

@@ -51,11 +51,15 @@ public sealed class MatrixLoad : IAsyncDisposable
 
     internal int LostWatches => _watches.Count(static watch => watch.WasLost);
 
+    internal int WatchesLostWithLeader => _watches.Count(static watch => watch.WasLostWithLeader);
+
     /// <summary>
     /// Waits until, since now and since the last failed call, every client has completed two rounds over the members,
     /// every watch has received an event and every remaining lease has been renewed.
     /// </summary>
-    public Task WorksAsync() => WorksAsync(CallsToProve, Stopwatch.GetTimestamp());
+    /// <param name="silentHosts">The hosts of members whose watches need not receive events.</param>
+    public Task WorksAsync(params string[] silentHosts) =>
+        WorksAsync(CallsToProve, Stopwatch.GetTimestamp(), silentHosts);
 
     /// <inheritdoc/>
     public async ValueTask DisposeAsync()
@@ -94,14 +98,14 @@ public sealed class MatrixLoad : IAsyncDisposable
         _calls.AddRange(_registers.Select(client => client.RunAsync(_stopCalls.Token)));
         _callers.Add("large");
         _calls.Add(PutAsync(Connect("large", 0), "large", LargeBytes, s_pace, _stopCalls.Token));
-        await WorksAsync(CallsToWarmUp, start);
+        await WorksAsync(CallsToWarmUp, start, []);
     }
 
     /// <summary>Returns the number of leases and watches that were lost so far, and stops counting them.</summary>
     internal int TakeLosses()
     {
         int watches = LostWatches;
-        _watches.ForEach(static watch => watch.WasLost = false);
+        _watches.ForEach(static watch => watch.ForgetLosses());
         return watches + _leases.RemoveAll(static lease => lease.HasEnded);
     }
 
@@ -197,13 +201,15 @@ public sealed class MatrixLoad : IAsyncDisposable
         return _clients[^1];
     }
 
-    private Task WorksAsync(int calls, long start) => UntilAsync(() =>
+    private Task WorksAsync(int calls, long start, string[] silentHosts) => UntilAsync(() =>
     {
         long since = Math.Max(start, _log.LastFailure);
         return
         [
             .. _callers.Where(caller => _log.SuccessesSince(caller, since) < calls),
-            .. _watches.Where(watch => watch.LastArrival < since).Select(static watch => watch.Name),
+            .. _watches.Where(watch => watch.LastArrival < since)
+                .Where(watch => !silentHosts.Any(host => watch.Host is null || watch.Host == host))
+                .Select(static watch => watch.Name),
             .. _leases.Where(lease => !lease.HasEnded && lease.LastRenewal < since).Select(static lease => lease.Name),
         ];
     });

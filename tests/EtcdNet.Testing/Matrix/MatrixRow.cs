@@ -56,16 +56,17 @@ public sealed record MatrixRow(
         .. Both("vanished-host", "Vanished host", Verdict.Silent,
             static run => run.Cluster.Network.PlugAsync(run.Victim, isIn: false)),
         .. Both("one-way", "No packets from its peers", Verdict.Fails,
-            static run => run.Cluster.Network.CutAsync([.. run.Links.Where(way => way.To == run.Victim)])),
+            static run => run.Cluster.Network.CutAsync([.. run.Links.Where(way => way.To == run.Victim)]))
+            .Select(Isolating),
         .. Both("one-link", "No link to one follower", Verdict.Either,
             static run => run.Cluster.Network.CutAsync((run.Victim, run.Neighbor), (run.Neighbor, run.Victim)))
-            .Select(static row => row with { AffectsNeighbor = true }),
+            .Select(static row => Isolating(row) with { AffectsNeighbor = true }),
         .. Both("partition", "No link to any peer", Verdict.Fails,
-            static run => run.Cluster.Network.CutAsync(run.Links)),
+            static run => run.Cluster.Network.CutAsync(run.Links)).Select(Isolating),
         .. Both("packet-loss", "20% packet loss", Verdict.Unstable,
-            static run => run.Cluster.Network.LoseAsync(20, run.Links)),
+            static run => run.Cluster.Network.LoseAsync(20, run.Links)).Select(Isolating),
         .. Both("wrong-mtu", "Wrong MTU", Verdict.Fails,
-            static run => run.Cluster.Network.DropLargeAsync(1400, run.Links)),
+            static run => run.Cluster.Network.DropLargeAsync(1400, run.Links)).Select(Isolating),
         new("all-paused", "All members are paused", FaultScope.All, Verdict.Silent,
             static run => Task.WhenAll(run.Cluster.Select(static member => member.FreezeAsync()))),
         new("all-slow", "All syncs take 1.5 s", FaultScope.All, Verdict.Works,
@@ -76,6 +77,9 @@ public sealed record MatrixRow(
 
     /// <summary>Whether the fault also affects the follower at the other end of a link.</summary>
     public bool AffectsNeighbor { get; init; }
+
+    /// <summary>Whether the fault can cut a running member off from the leader.</summary>
+    public bool CanIsolate { get; init; }
 
     /// <summary>Whether no member runs during the fault.</summary>
     public bool IsPause => this is { Scope: FaultScope.All, Verdict: Verdict.Silent };
@@ -88,6 +92,8 @@ public sealed record MatrixRow(
             throw new ArgumentException($"{unknown} matches none of: {string.Join(' ', All.Select(row => row.Name))}");
         return [.. All.Where(row => words.Count == 0 || words.Any(row.Name.Contains))];
     }
+
+    private static MatrixRow Isolating(MatrixRow row) => row with { CanIsolate = true };
 
     private static MatrixRow[] Both(string name, string title, Verdict verdict, Func<MatrixRun, Task> inject) =>
     [

@@ -36,6 +36,7 @@ public sealed record MatrixRun(MatrixRow Row, ProcessCluster Cluster, MatrixLoad
 /// <param name="Outage">See <see cref="Testing.Load.CallLog.Outage"/>.</param>
 /// <param name="LostLeases">Leases that expired, or that their clients gave up.</param>
 /// <param name="LostWatches">Watches that a client library would not have resumed.</param>
+/// <param name="LostWithLeader">Those lost watches that ended with another error than <c>no leader</c>.</param>
 /// <param name="LostEarlier">Leases and watches that were lost before the fault, and are not counted above.</param>
 /// <param name="Rejections">Attempts and streams that members rejected during the fault.</param>
 /// <param name="Terms">The number of new Raft terms, including those after the fault.</param>
@@ -44,6 +45,7 @@ public sealed record MatrixResult(
     (TimeSpan Length, bool IsUnfinished) Outage,
     int LostLeases,
     int LostWatches,
+    int LostWithLeader,
     int LostEarlier,
     int Rejections,
     int Terms);

@@ -18,6 +18,7 @@ namespace EtcdNet.Testing.Matrix;
 /// </summary>
 public sealed class MatrixWatch(string name, long firstRevision, CallLog log)
 {
+    private const string NoLeader = "etcdserver: no leader";
     private static readonly TimeSpan s_resumeDelay = TimeSpan.FromMilliseconds(25);
     private static readonly TimeSpan s_recreateDelay = TimeSpan.FromMilliseconds(500);
     private readonly ConcurrentDictionary<long, long> _arrivals = new();
@@ -27,12 +28,21 @@ public sealed class MatrixWatch(string name, long firstRevision, CallLog log)
 
     public EventSequence Events { get; } = new(name);
 
-    public bool WasLost { get; set; }
+    public bool WasLost { get; private set; }
+
+    /// <summary>Whether any loss had another reason than that the member had no leader.</summary>
+    public bool WasLostWithLeader { get; private set; }
+
+    /// <summary>The host of the latest stream, or null for etcdctl, which does not tell.</summary>
+    public string? Host { get; private set; }
 
     /// <summary>When the last event arrived, or 0.</summary>
     public long LastArrival => Interlocked.Read(ref _lastArrival);
 
     private long NextRevision => Math.Max(firstRevision, Events.Last + 1);
+
+    /// <summary>Resets <see cref="WasLost"/> and <see cref="WasLostWithLeader"/>.</summary>
+    public void ForgetLosses() => (WasLost, WasLostWithLeader) = (false, false);
 
     /// <summary>Watches like the Go client until canceled.</summary>
     public async Task FollowAsync(GoClient client, CancellationToken stop)
@@ -40,9 +50,10 @@ public sealed class MatrixWatch(string name, long firstRevision, CallLog log)
         while (true)
         {
             var (stream, host) = client.Open<WatchRequest, WatchResponse>("Watch/Watch");
+            Host = host;
             (GrpcStatus status, string message) = await ReadAsync(stream, stop);
             log.Rejected($"{name}: the stream at {host} ended with {status}: {message}");
-            if (status is GrpcStatus.Unavailable or GrpcStatus.Internal && message != "etcdserver: no leader")
+            if (status is GrpcStatus.Unavailable or GrpcStatus.Internal && message != NoLeader)
                 await SimulatedDelay.PassAsync(s_resumeDelay, stop);
             else
                 await LoseAsync(message, stop);
@@ -141,6 +152,8 @@ public sealed class MatrixWatch(string name, long firstRevision, CallLog log)
     private Task LoseAsync(string reason, CancellationToken stop)
     {
         WasLost = true;
+        // etcdctl's JSON lines are about attempts that it has repeated.
+        WasLostWithLeader |= !reason.Split('\n').Any(static line => !line.Contains('{') && line.Contains(NoLeader));
         log.Note($"{name}: LOST: {reason}");
         return SimulatedDelay.PassAsync(s_recreateDelay, stop);
     }
