@@ -9,11 +9,10 @@ namespace EtcdNet.Conformance.Budgets;
 /// <summary>
 /// A server pinned to one CPU with fsync disabled, so that its threads run in the same order under any machine load.
 /// </summary>
-public sealed class BudgetServer : IAsyncLifetime
+/// <param name="transport">The transport, or null for the default one. ETCDNET_TRANSPORT has no effect.</param>
+/// <param name="socketThread">The name of the thread that reads from all connections.</param>
+public abstract class BudgetServer(string? transport, string socketThread) : IAsyncLifetime
 {
-    /// <summary>The name of the thread that reads from all connections.</summary>
-    public const string SocketThread = "sockets";
-
     private const string PoolThread = ".NET TP Worker";
     private const int WarmingRequests = 3000;
     private const int ValueBytes = 256;
@@ -31,6 +30,9 @@ public sealed class BudgetServer : IAsyncLifetime
 
     private ServerProcess? _server;
 
+    /// <summary>The name of the thread that reads from all connections.</summary>
+    public string SocketThread => socketThread;
+
     private ServerProcess Server => _server ?? throw new InvalidOperationException("the server is not started yet");
 
     /// <inheritdoc/>
@@ -39,12 +41,9 @@ public sealed class BudgetServer : IAsyncLifetime
         ServerTarget.RequireNative(); // A Debug build allocates more.
         string allowed = File.ReadLines("/proc/self/status").First(static line => line.StartsWith("Cpus_allowed_list:", StringComparison.Ordinal));
         string processor = allowed.Split(':', ',', '-')[1].Trim();
-        ServerPlace place = ServerPlace.OnLoopback("default") with
-        {
-            Launcher = ["taskset", "-c", processor],
-            Environment = new Dictionary<string, string> { ["ETCD_ETCDNET_TRANSPORT"] = "epoll" },
-        };
-        _server = ServerProcess.Create(ServerTarget.EtcdNet, place, null, "--unsafe-no-fsync");
+        ServerPlace place = ServerPlace.OnLoopback("default") with { Launcher = ["taskset", "-c", processor] };
+        ServerTarget target = ServerTarget.EtcdNet with { Transport = transport };
+        _server = ServerProcess.Create(target, place, null, "--unsafe-no-fsync");
         await _server.StartAsync();
         foreach (string method in (string[])["Put", "Txn", "Range"])
             await SendAsync(method, WarmingRequests);
@@ -96,3 +95,9 @@ public sealed class BudgetServer : IAsyncLifetime
         return [.. ThreadSwitches.Of(Server.Id).Select(thread => thread.Value.Since(before.GetValueOrDefault(thread.Key))).Where(static thread => thread.Name != PoolThread)];
     }
 }
+
+/// <summary>A <see cref="BudgetServer"/> with the default transport.</summary>
+public sealed class DefaultBudgetServer() : BudgetServer(transport: null, socketThread: ".NET Sockets");
+
+/// <summary>A <see cref="BudgetServer"/> with the epoll transport.</summary>
+public sealed class EpollBudgetServer() : BudgetServer("epoll", socketThread: "sockets");

@@ -8,8 +8,12 @@ namespace EtcdNet.Conformance.Budgets;
 /// load. Lower a budget whenever a change reduces the cost.
 /// </summary>
 [Trait("tier", "default")]
-public sealed class RequestBudgetTests(BudgetServer server, ITestOutputHelper output) : IClassFixture<BudgetServer>
+public sealed class RequestBudgetTests(DefaultBudgetServer byDefault, EpollBudgetServer epoll, ITestOutputHelper output)
+    : IClassFixture<DefaultBudgetServer>, IClassFixture<EpollBudgetServer>
 {
+    private const string Default = "default";
+    private const string Epoll = "epoll";
+    private const string SocketThread = "the socket's thread";
     private const int Requests = 3000;
     // Enough requests to amortize occasional allocations, such as those for a new WAL segment.
     private const int RequestsThatAllocate = 9000;
@@ -22,22 +26,27 @@ public sealed class RequestBudgetTests(BudgetServer server, ITestOutputHelper ou
     /// </summary>
     private static readonly Dictionary<string, Dictionary<string, double>> _wakes = new()
     {
-        ["Range"] = new() { [BudgetServer.SocketThread] = 1.2, [OtherThreads] = 0.3 },
+        ["Range"] = new() { [SocketThread] = 1.2, [OtherThreads] = 0.3 },
         ["Put"] = new()
         {
             // The Raft loop wakes up if the WAL write finishes while the socket's thread is still running the loop.
-            [BudgetServer.SocketThread] = 2.5, ["log-writer"] = 1.5, ["applier"] = 1.5, ["raft-loop"] = 1.5,
+            [SocketThread] = 2.5, ["log-writer"] = 1.5, ["applier"] = 1.5, ["raft-loop"] = 1.5,
             [OtherThreads] = 0.3,
         },
     };
 
     [Theory]
-    [InlineData("Put", 5400)]
-    [InlineData("Txn", 6400)]
-    [InlineData("Update", 8500)]
-    [InlineData("Range", 1800)]
-    public async Task A_request_allocates_no_more_than_its_budget(string method, double budget)
+    [InlineData(Default, "Put", 5700)]
+    [InlineData(Default, "Txn", 7000)]
+    [InlineData(Default, "Update", 8900)]
+    [InlineData(Default, "Range", 2100)]
+    [InlineData(Epoll, "Put", 5400)]
+    [InlineData(Epoll, "Txn", 6400)]
+    [InlineData(Epoll, "Update", 8500)]
+    [InlineData(Epoll, "Range", 1800)]
+    public async Task A_request_allocates_no_more_than_its_budget(string transport, string method, double budget)
     {
+        BudgetServer server = ServerOf(transport);
         double first = await server.AllocatedAsync();
         double before = await server.AllocatedAsync();
         await (method == "Update"
@@ -53,12 +62,20 @@ public sealed class RequestBudgetTests(BudgetServer server, ITestOutputHelper ou
 
     // A Put costs four wakeups, and a fifth about half of the time for the Raft loop. One more exceeds the total.
     [Theory]
-    [InlineData("Put", 5.3)]
-    [InlineData("Range", 1.3)]
-    public async Task A_request_wakes_threads_no_more_often_than_its_budget(string method, double total)
+    [InlineData(Default, "Put", 5.3)]
+    [InlineData(Default, "Range", 1.3)]
+    [InlineData(Epoll, "Put", 5.3)]
+    [InlineData(Epoll, "Range", 1.3)]
+    public async Task A_request_wakes_threads_no_more_often_than_its_budget(
+        string transport, string method, double total)
     {
+        BudgetServer server = ServerOf(transport);
         Dictionary<string, double> budget = _wakes[method];
-        ThreadSwitches[] threads = await server.SwitchesAsync(method, Requests);
+        ThreadSwitches[] threads =
+        [
+            .. (await server.SwitchesAsync(method, Requests))
+                .Select(thread => thread.Name == server.SocketThread ? thread with { Name = SocketThread } : thread),
+        ];
         Dictionary<string, double> wakes = threads
             .GroupBy(thread => budget.ContainsKey(thread.Name) ? thread.Name : OtherThreads)
             .ToDictionary(static group => group.Key, static group => group.Sum(static thread => thread.Waits) / (double)Requests);
@@ -67,7 +84,10 @@ public sealed class RequestBudgetTests(BudgetServer server, ITestOutputHelper ou
         Assert.InRange(wakes.Values.Sum(), 0, total);
         Assert.Empty(wakes.Where(thread => thread.Value > budget[thread.Key]).Select(static thread => $"{thread.Key}: {thread.Value:0.00} times a request"));
         // A client on the same CPU preempts the server at each response, and sends again before the server blocks.
-        long turns = threads.Where(static thread => thread.Name == BudgetServer.SocketThread).Sum(static thread => thread.Waits + thread.Preemptions);
+        long turns = threads.Where(static thread => thread.Name == SocketThread)
+            .Sum(static thread => thread.Waits + thread.Preemptions);
         Assert.True(turns > Requests / 2, $"{Requests} requests did not reach the threads that were looked at: they ran {turns} times");
     }
+
+    private BudgetServer ServerOf(string transport) => transport == Epoll ? epoll : byDefault;
 }
