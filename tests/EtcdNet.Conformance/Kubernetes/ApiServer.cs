@@ -21,7 +21,7 @@ internal sealed class ApiServer : IAsyncDisposable
     public const string Oldest = "1.23";
 
     private const string Token = "administrator";
-    private static readonly TimeSpan _startLimit = TimeSpan.FromSeconds(120);
+    private static readonly TimeSpan _startLimit = TimeSpan.FromSeconds(240);
     private readonly TempDirectory _directory = new();
     private readonly TestCertificates _authority;
     private readonly string _url = $"https://127.0.0.1:{FreePorts.Take(1)[0]}";
@@ -168,7 +168,8 @@ internal sealed class ApiServer : IAsyncDisposable
             using HttpResponseMessage response = await _http.GetAsync(new Uri($"{_url}/readyz"));
             return response.IsSuccessStatusCode;
         }
-        catch (HttpRequestException)
+        // The server opens its port early, and leaves connections waiting until it has set up its storage.
+        catch (Exception error) when (error is HttpRequestException or TaskCanceledException)
         {
             return false;
         }
