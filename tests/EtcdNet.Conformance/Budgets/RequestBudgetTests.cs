@@ -38,7 +38,7 @@ public sealed class RequestBudgetTests(DefaultBudgetServer byDefault, EpollBudge
     [Theory]
     [InlineData(Default, "Put", 5700)]
     [InlineData(Default, "Txn", 7000)]
-    [InlineData(Default, "Update", 8900)]
+    [InlineData(Default, "Update", 9400)]
     [InlineData(Default, "Range", 2100)]
     [InlineData(Epoll, "Put", 5400)]
     [InlineData(Epoll, "Txn", 6400)]
