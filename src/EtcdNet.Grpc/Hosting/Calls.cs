@@ -14,8 +14,8 @@ internal sealed class Calls(HostState host, MethodTable methods)
     {
         if (Refusal(http, request, out TimeSpan? timeout) is { } refusal)
             return Refuse(http, refusal);
-        bool isShared = connection is ConnectionState { IsCleartext: false, ServesHttp: true };
-        if (!methods.TryFind(request.RawTarget, allowsUrl: isShared, out GrpcMethod? method, out RequestDelegate? endpoint))
+        bool allowsUrl = connection is ConnectionState { IsCleartext: false, ServesHttp: true };
+        if (!methods.TryFind(request.RawTarget, allowsUrl, out GrpcMethod? method, out RequestDelegate? endpoint))
             return Refuse(http, methods.UnimplementedStatus(request.RawTarget));
         // During shutdown, reject only long-lived calls. Unary calls that the client sent before it saw the GOAWAY are
         // served, because clients do not retry a write or a login that was rejected.
