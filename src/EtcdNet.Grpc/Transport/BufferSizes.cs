@@ -31,8 +31,9 @@ internal sealed class BufferSizes(MemoryBudget? budget, int callBytes)
     /// <summary>
     /// The most that a client can send on all streams of a connection before their handlers read. Kestrel stalls the
     /// connection once half of it is unread, so that half holds as many stream windows as can wait for the budget.
+    /// Without a budget nothing waits, and only this window bounds the memory.
     /// </summary>
-    public int ConnectionWindow => Math.Max(64 << 20, 256 * StreamWindow);
+    public int ConnectionWindow => Math.Max(64 << 20, budget is null ? 0 : 256 * StreamWindow);
 
     /// <summary>The received bytes at which a connection stops reading from its socket.</summary>
     public int SocketInput => Scale(4096, 16 << 10, budget is null ? 1 << 20 : 256 << 10);

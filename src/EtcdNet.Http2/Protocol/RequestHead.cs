@@ -89,8 +89,10 @@ internal struct RequestHead
     private static bool IsGrpc(string? contentType) =>
         contentType is not null && contentType.StartsWith("application/grpc", StringComparison.Ordinal);
 
-    private static string? Shorten(string? text) =>
-        text?.Length > CallFieldLengthMax ? text[..CallFieldLengthMax] : text;
+    /// <summary>Removes the middle of a long text, so that a path keeps the form of a service and a method.</summary>
+    private static string? Shorten(string? text) => text?.Length > CallFieldLengthMax
+        ? text.Remove(CallFieldLengthMax / 2, text.Length - CallFieldLengthMax)
+        : text;
 
     private static bool IsScheme(string? text) => text is "http" or "https" || Uri.CheckSchemeName(text);
 
