@@ -13,7 +13,10 @@ public sealed record Limit(string Name, string Remedy)
     public static readonly Limit ClientConnections = new("client-connections", MoreDescriptors);
     public static readonly Limit PeerConnections = new("peer-connections", MoreDescriptors);
     public static readonly Limit MetricsConnections = new("metrics-connections", MoreDescriptors);
-    public static readonly Limit Http2 = new("http2", "spread the calls over more connections, or correct the client");
+    public static readonly Limit Http2 = new(
+        "http2",
+        "spread the calls over more connections, or correct the client; after too_many_pings, make it ping only during "
+        + "calls and no more often than --grpc-keepalive-min-time");
     public static readonly Limit MemoryWait =
         new("memory-wait", $"if requests are too slow, {MoreBudget}");
     public static readonly Limit MemoryBudget =

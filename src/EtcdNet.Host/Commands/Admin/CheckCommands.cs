@@ -22,7 +22,8 @@ internal static class CheckCommands
             Checks whether the cluster sustains a rate of writes for a minute.
             The loads are 150, 1,000, 8,000 and 15,000 writes per second. It fails at 90% of that rate or less, after
             an error or a write slower than 0.5 s, or if the standard deviation exceeds 0.1 s. The keys are deleted
-            afterwards. Ctrl+C ends the check early and prints the result; SIGTERM exits with 143.
+            afterwards. With a password, all clients log in first, which can take many seconds. Once the writes have
+            begun, Ctrl+C ends the check early and prints the result; SIGTERM exits with 143.
             """, PerfAsync, Flags("perf")),
         AdminCall.Define("check datascale", "", """
             Measures the memory that the first endpoint needs for a number of keys.
