@@ -89,10 +89,15 @@ internal struct RequestHead
     private static bool IsGrpc(string? contentType) =>
         contentType is not null && contentType.StartsWith("application/grpc", StringComparison.Ordinal);
 
-    /// <summary>Removes the middle of a long text, so that a path keeps the form of a service and a method.</summary>
-    private static string? Shorten(string? text) => text?.Length > CallFieldLengthMax
-        ? text.Remove(CallFieldLengthMax / 2, text.Length - CallFieldLengthMax)
-        : text;
+    /// <summary>Shortens a long text. A path keeps the start of both its service and its method.</summary>
+    private static string? Shorten(string? text)
+    {
+        const int Half = CallFieldLengthMax / 2;
+        if (text is not { Length: > CallFieldLengthMax })
+            return text;
+        ReadOnlySpan<char> rest = text.AsSpan(Math.Max(Half, text.LastIndexOf('/')));
+        return string.Concat(text.AsSpan(0, Half), rest[..Math.Min(Half, rest.Length)]);
+    }
 
     private static bool IsScheme(string? text) => text is "http" or "https" || Uri.CheckSchemeName(text);
 
