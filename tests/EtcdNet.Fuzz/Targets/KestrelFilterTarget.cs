@@ -60,6 +60,8 @@ internal sealed class KestrelFilterTarget : IFuzzTarget
             byte[] batch = read.Buffer.ToArray();
             incoming.AdvanceTo(read.Buffer.End);
             kestrel.Read(batch.AsSpan(passed.WrittenCount == 0 ? FramesTarget.Preface.Length : 0));
+            // After a connection error, Kestrel's output is discarded and no longer ends streams.
+            Check.That(!isAccepted || streams is { Available: 3, IsFull: false }, "ended streams count for nothing");
             passed.Write(batch);
         }
         incoming.Complete();

@@ -33,7 +33,6 @@ internal sealed class KestrelModel(KestrelStreams streams, OutgoingFrames output
                 Write(FrameType.Reset, 0, stream, new byte[4]);
         }
         _running.Clear();
-        Check.That(streams is { Available: 3, IsFull: false }, "ended streams count for nothing");
     }
 
     private void Take(FrameHeader header, ReadOnlySpan<byte> payload)
