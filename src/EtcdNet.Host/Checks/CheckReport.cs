@@ -7,7 +7,7 @@ internal sealed record CheckReport(bool HasPassed, IReadOnlyList<string> Lines)
     private const double SlowestSecondsMax = 0.5;
     private const double DeviationSecondsMax = 0.1;
 
-    /// <summary>Judges the puts that were offered at a rate per second.</summary>
+    /// <summary>Checks the throughput and latencies of puts against their target rate per second.</summary>
     public static CheckReport OfPerformance(PutStatistics puts, TimeSpan elapsed, int rate)
     {
         double throughput = puts.Succeeded / elapsed.TotalSeconds;

@@ -40,7 +40,7 @@ internal sealed class MetricsEndpoint
     {
         _time = time;
         _reader = new RegistryReader(registry);
-        // As in etcd, there is no OpenMetrics, which would rename counters.
+        // As in etcd, OpenMetrics is disabled, because it would rename counters.
         _middleware = new MetricServerMiddleware(
             static _ => Task.CompletedTask, new() { Registry = registry, EnableOpenMetrics = false });
         IMetricFactory factory = registry.Factory();
