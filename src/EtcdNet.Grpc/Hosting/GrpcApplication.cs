@@ -1,5 +1,6 @@
 using System.Globalization;
 using EtcdNet.Grpc.Transport;
+using EtcdNet.Http2.Protocol;
 using EtcdNet.Memory;
 using Grpc.Core;
 using Microsoft.AspNetCore.Hosting.Server;
@@ -18,7 +19,6 @@ internal sealed class GrpcApplication(
     Calls calls, GrpcLoopback loopback, RequestDelegate? fallback, BufferSizes buffers, IServiceScopeFactory scopes)
     : IHttpApplication<GrpcApplication.Request>
 {
-    private const string ContentType = GrpcHost.ContentType;
     private const int EnhanceYourCalm = 0xb;
     private const int RequestLineBytesMax = 8 << 10;
 
@@ -106,7 +106,7 @@ internal sealed class GrpcApplication(
         if (connection is not { ServesGrpc: false })
         {
             string contentType = request.Headers.ContentType.ToString();
-            if (IsGrpc(contentType))
+            if (RequestHead.IsGrpc(contentType))
                 return calls.RunAsync(http, request, connection);
             if (connection is { IsCleartext: true } or { ServesHttp: false })
             {
@@ -140,10 +140,6 @@ internal sealed class GrpcApplication(
         connection.Account.AddBuffered(3L * sizeof(char) * length);
         connection.Drain();
     }
-
-    private static bool IsGrpc(string contentType) =>
-        contentType.StartsWith(ContentType, StringComparison.OrdinalIgnoreCase)
-        && (contentType.Length == ContentType.Length || contentType[ContentType.Length] is '+' or ';');
 
     /// <summary>Rejects a non-gRPC request on a gRPC-only connection, as grpc-go does.</summary>
     private static void RejectContentType(HttpResponse response, string contentType)

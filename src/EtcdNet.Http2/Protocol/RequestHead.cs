@@ -15,6 +15,8 @@ internal struct RequestHead
     /// <summary>Longer than the path of any method. Kestrel would keep a long text for the whole connection.</summary>
     private const int CallFieldLengthMax = 2048;
 
+    private const string GrpcContentType = "application/grpc";
+
     private string? _authority;
     private string? _host;
     private string? _lengthText;
@@ -86,8 +88,10 @@ internal struct RequestHead
         Problem ??= FindTargetProblem(allowsProtocol);
     }
 
-    private static bool IsGrpc(string? contentType) =>
-        contentType is not null && contentType.StartsWith("application/grpc", StringComparison.Ordinal);
+    /// <summary>Whether a content type is that of gRPC, with or without a subtype or parameters.</summary>
+    public static bool IsGrpc(ReadOnlySpan<char> contentType) =>
+        contentType.StartsWith(GrpcContentType, StringComparison.OrdinalIgnoreCase)
+        && contentType[GrpcContentType.Length..] is [] or ['+' or ';', ..];
 
     /// <summary>Shortens a long text. A path keeps the start of both its service and its method.</summary>
     private static string? Shorten(string? text)
