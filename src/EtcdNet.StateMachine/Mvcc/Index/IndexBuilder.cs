@@ -35,11 +35,9 @@ internal sealed class IndexBuilder
                 Count(newest);
             else
                 CountVersions(item);
+            // As in etcd, a key whose lease no longer exists is kept.
             if (newest.HasLease && leases.Contains(newest.Lease))
                 leases.Attach(newest.Lease, item.KeyToArray());
-            else if (newest.HasLease && imported is null)
-                throw new StateCorruptedException(
-                    $"a key is attached to lease {newest.Lease:x16}, which does not exist");
         }
     }
 
@@ -57,40 +55,18 @@ internal sealed class IndexBuilder
 
     private void Add(Revision revision, RecordInfo info, ReadOnlySpan<byte> keyValue)
     {
-        RecordFields fields = Read(revision, info, keyValue);
-        if (revision.Main > _state.Revision)
-            throw new StateCorruptedException(
-                $"record {revision} is newer than the checkpoint's revision {_state.Revision}");
-        var version = new KeyVersion { Main = revision.Main, Sub = revision.Sub, Crc = info.Crc };
-        (version.Address, version.Size) = (info.Address, keyValue.Length + info.OmittedBytes);
-        if (!info.Tombstone)
-            (version.Create, version.Version, version.Lease) = (fields.CreateRevision, fields.Version, fields.Lease);
-        if (!version.IsInRange)
-            throw new BackendCorruptedException(revision, "its revision, create revision or version is out of range");
+        KeyVersion version = StoredVersion.Parse(_state, revision, info, keyValue, out ReadOnlySpan<byte> key);
         // Most dead records are recognized here and never take memory. The final pass removes the others.
         long compacted = _state.FinishedCompactRevision;
-        KeyVersion newest = version.Main <= compacted ? Index.Newest(fields.Key) : default;
+        KeyVersion newest = version.Main <= compacted ? Index.Newest(key) : default;
         if (newest.Main == 0 || newest.Main > compacted || newest.Revision == revision)
         {
-            Index.Set(fields.Key, version);
+            Index.Set(key, version);
             return;
         }
         Discard(newest.Revision < revision ? newest : version);
         if (newest.Revision < revision)
-            Index.ReplaceNewest(fields.Key, version);
-    }
-
-    private static RecordFields Read(Revision revision, RecordInfo info, ReadOnlySpan<byte> keyValue)
-    {
-        // etcd's "snapshot restore --bump-revision" advances the revision with an empty record. Treat it as a put of
-        // the empty key, which no client can request.
-        if (keyValue.IsEmpty && !info.Tombstone)
-            return new RecordFields { CreateRevision = revision.Main, ModRevision = revision.Main, Version = 1 };
-        if (!KeyValueCodec.TryDecode(keyValue, out RecordFields fields) || fields.Key.IsEmpty)
-            throw new BackendCorruptedException(revision, "it is not a valid KeyValue");
-        return info.Tombstone || (fields.ModRevision == revision.Main && fields.Version > 0 && fields.CreateRevision > 0)
-            ? fields
-            : throw new BackendCorruptedException(revision, "its revision or version fields are inconsistent");
+            Index.ReplaceNewest(key, version);
     }
 
     private void Discard(in KeyVersion version) => _imported?.Release(version.Location);
