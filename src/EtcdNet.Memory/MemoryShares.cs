@@ -60,6 +60,7 @@ public static class MemoryShares
         public static readonly Share LiveOverdraft = new(1, 16);
         public static readonly Share AppliedEvents = new(1, 4);
         public static readonly Share HistoryReaders = new(1, 4);
+        public static readonly Share HistoryCursor = new(1, 12);
 
         /// <summary>Each queue, cache or other buffer of watches.</summary>
         public static readonly Share WatchBuffer = new(1, 8);

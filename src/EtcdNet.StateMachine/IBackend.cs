@@ -40,8 +40,11 @@ public interface IBackend
     /// <summary>The bytes used on disk or in memory, including dead records (etcd's "db size").</summary>
     long SizeInBytes { get; }
 
-    /// <summary>The bytes of records that have not been released (etcd's "db size in use").</summary>
-    long SizeInUseInBytes { get; }
+    /// <summary>The bytes of the live records (etcd's "db size in use"). Loading a state recounts them.</summary>
+    long SizeInUseInBytes { get; set; }
+
+    /// <summary>Returns what a record with a serialized KeyValue of this size adds to the bytes in use.</summary>
+    long StoredSizeOf(int keyValueBytes) => keyValueBytes;
 }
 
 /// <summary>Receives the records that IBackend.ReadMany reads, one at a time.</summary>

@@ -24,7 +24,14 @@ public sealed class SwappableBackend : IBackend
     public long SizeInBytes => Current.SizeInBytes;
 
     /// <inheritdoc/>
-    public long SizeInUseInBytes => Current.SizeInUseInBytes;
+    public long SizeInUseInBytes
+    {
+        get => Current.SizeInUseInBytes;
+        set => Current.SizeInUseInBytes = value;
+    }
+
+    /// <inheritdoc/>
+    public long StoredSizeOf(int keyValueBytes) => Current.StoredSizeOf(keyValueBytes);
 
     /// <inheritdoc/>
     public RecordInfo Put(Revision revision, bool tombstone, ReadOnlySpan<byte> keyValue) =>

@@ -34,7 +34,7 @@ internal sealed class CollectionPolicy(long deadBytesMin, long quotaBytes, Func<
     // rate, the tolerance is 3/4 instead, but at most a quarter of the free disk space.
     private const long BusyBytesPerSecond = 1 << 20;
 
-    // Dead records use memory during a recovery, which first indexes the deleted keys too. They may take up to 1/8 of
+    // Dead records use memory during a recovery, which has to remember the deleted keys. They may take up to 1/8 of
     // the memory quota.
     private const int DeadMemoryShare = 8;
 

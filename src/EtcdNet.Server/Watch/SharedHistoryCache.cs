@@ -13,8 +13,11 @@ namespace EtcdNet.Server.Watch;
 [SuppressMessage("Design", "CA1001", Justification = "A SemaphoreSlim whose wait handle is never asked for holds nothing.")]
 internal sealed class SharedHistoryCache(IHistory history, WatchOptions options, WatchMemory limits, TimeProvider time)
 {
-    /// <summary>The maximum number of idle cursors kept for reuse. Each can hold several megabytes.</summary>
-    public const int IdleCursorsMax = 4;
+    /// <summary>The number of idle cursors of full size that are kept for reuse.</summary>
+    public const int LargeIdleCursorsMax = 4;
+
+    // Smaller cursors share the same memory. A job that has lost its cursor must scan its range again.
+    private const int IdleCursorsMax = 256;
 
     private readonly Lock _gate = new();
     private readonly SemaphoreSlim _readers = new(options.HistoryReadersMax);
@@ -174,9 +177,10 @@ internal sealed class SharedHistoryCache(IHistory history, WatchOptions options,
 
     private WatchHistoryCursor TakeCursor(WatchRange range, long next, out int generation)
     {
+        int idleCursors;
         lock (_gate)
         {
-            generation = _generation;
+            (generation, idleCursors) = (_generation, _resting.Count);
             int place = _resting.FindIndex(cursor => cursor.Next == next && cursor.Range == range);
             if (place >= 0)
             {
@@ -185,16 +189,20 @@ internal sealed class SharedHistoryCache(IHistory history, WatchOptions options,
                 return found;
             }
         }
-        return new WatchHistoryCursor(history, range, next, limits.ReadBytesMax);
+        return new WatchHistoryCursor(
+            history, range, next, limits.ReadBytesMax, limits.BytesForCursor(history, idleCursors));
     }
 
     private void RestUnderLock(WatchHistoryCursor cursor)
     {
         _resting.Add(cursor);
-        if (_resting.Count <= IdleCursorsMax)
-            return;
-        _resting[0].Dispose();
-        _resting.RemoveAt(0);
+        long excess = _resting.Sum(static idle => idle.Bytes) - (LargeIdleCursorsMax * limits.CursorBytes);
+        while (_resting.Count > (excess > 0 ? LargeIdleCursorsMax : IdleCursorsMax))
+        {
+            excess -= _resting[0].Bytes;
+            _resting[0].Dispose();
+            _resting.RemoveAt(0);
+        }
     }
 
     private void KeepUnderLock(HistoryChunk piece)

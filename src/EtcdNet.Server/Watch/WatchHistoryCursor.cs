@@ -10,8 +10,6 @@ namespace EtcdNet.Server.Watch;
 /// </summary>
 internal sealed class WatchHistoryCursor : IDisposable
 {
-    private const long CursorBytesMax = 8 << 20;
-
     private readonly IHistory _history;
     private readonly IHistoryCursor _cursor;
     private readonly long _bytesMax;
@@ -20,13 +18,13 @@ internal sealed class WatchHistoryCursor : IDisposable
 
     /// <exception cref="InvalidOperationException">The revision is in the future.</exception>
     /// <exception cref="StateMachine.Errors.EtcdException">Compacted.</exception>
-    public WatchHistoryCursor(IHistory history, WatchRange range, long next, long bytesMax)
+    public WatchHistoryCursor(IHistory history, WatchRange range, long next, long bytesMax, long cursorBytes)
     {
         (_history, _bytesMax) = (history, bytesMax);
         (Range, Next, _end) = (range, next, history.CurrentRevision);
         if (_end < next)
             throw new InvalidOperationException($"revision {next} was reported but the history ends at {_end}");
-        _cursor = history.Open(range.Key, range.RangeEnd, next, _end, Math.Min(bytesMax, CursorBytesMax));
+        _cursor = history.Open(range.Key, range.RangeEnd, next, _end, cursorBytes);
     }
 
     /// <summary>The key range.</summary>
@@ -37,6 +35,9 @@ internal sealed class WatchHistoryCursor : IDisposable
 
     /// <summary>Whether the cursor has stopped between two revisions, before its end.</summary>
     public bool CanContinue { get; private set; }
+
+    /// <summary>The memory that the cursor holds between reads.</summary>
+    public long Bytes => _cursor.Bytes;
 
     /// <summary>Reads the events of one revision one at a time, again for each enumeration.</summary>
     /// <exception cref="StateMachine.Errors.EtcdException">Compacted.</exception>

@@ -1,5 +1,6 @@
 using System.Diagnostics.CodeAnalysis;
 using EtcdNet.Memory;
+using EtcdNet.StateMachine.Mvcc;
 
 namespace EtcdNet.Server.Watch;
 
@@ -48,13 +49,21 @@ internal sealed class WatchMemory(MemoryBudget budget, WatchOptions options, Tim
     /// <summary>The history that a stream collects before it sends a response.</summary>
     public long GatheredBytesMax => Math.Min(BufferShare, 64 << 20);
 
-    /// <summary>The limit on a history cursor, and on a revision that is read into memory as a whole.</summary>
+    /// <summary>The limit on a revision that is read into memory as a whole.</summary>
     public long ReadBytesMax => MemoryShares.Data.HistoryReaders.Of(budget.DataBytes)
-        / (options.HistoryReadersMax + SharedHistoryCache.IdleCursorsMax);
+        / (options.HistoryReadersMax + SharedHistoryCache.LargeIdleCursorsMax);
+
+    /// <summary>The size of a history cursor while few are in use and the store is small.</summary>
+    public long CursorBytes => Math.Min(ReadBytesMax, 8 << 20);
 
     private long BufferShare => MemoryShares.Data.WatchBuffer.Of(budget.DataBytes);
 
     private long Free => budget.DataBytes - budget.Reserved - budget.Buffered;
+
+    /// <summary>Returns the limit on a new history cursor. The more are idle, the smaller it is.</summary>
+    public long BytesForCursor(IHistory history, int idleCursors) => Math.Max(
+        2 * CursorBytes / (2 + idleCursors),
+        Math.Min(history.CursorBytesWanted, MemoryShares.Data.HistoryCursor.Of(budget.DataBytes)));
 
     /// <summary>Reserves memory for a stream's writer, which keeps its turn for as long as it waits.</summary>
     /// <exception cref="MemoryBudgetException">

@@ -20,7 +20,7 @@ internal sealed partial class WatchResponseWriter
     public async ValueTask<bool> TryWriteRevisionAsync(
         HubWatcher watcher, long revision, long headerRevision, CancellationToken cancellation)
     {
-        long cursorBytes = hub.Memory.ReadBytesMax;
+        long cursorBytes = hub.Memory.BytesForCursor(history, idleCursors: 0);
         IEnumerable<StoreEvent> events = WatchHistoryCursor.Enumerate(history, watcher.Range, revision, cursorBytes);
         try
         {

@@ -108,11 +108,10 @@ public sealed class Compactor
         return true;
     }
 
-    private void Release(in KeyVersion version)
+    private void Release(ReadOnlySpan<byte> key, in KeyVersion version)
     {
-        long bytesBefore = _backend.SizeInUseInBytes;
         _backend.Release(version.Location);
-        _passBytes += bytesBefore - _backend.SizeInUseInBytes;
+        _passBytes += _backend.StoredSizeOf(version.Size);
         _passCrcSum += version.Crc;
         _passPutCrcSum += version.IsTombstone ? 0 : version.Crc;
         _passCount++;

@@ -1,114 +1,101 @@
 using EtcdNet.Protocol.Mvccpb;
 using EtcdNet.StateMachine.Mvcc.Index;
-using EtcdNet.StateMachine.Slabs;
 using Google.Protobuf;
 
 namespace EtcdNet.StateMachine.Mvcc;
 
-/// <summary>
-/// Iterates over the events of a key range in revision order. It collects a window of the oldest unread changes from
-/// the index at a time, in about <paramref name="bytesMax"/> bytes.
-/// </summary>
-internal sealed class HistoryCursor(MvccStore store, KeyRange range, long from, long to, long bytesMax) : IHistoryCursor
+/// <summary>Iterates over the events of a key range in revision order, in a limited number of bytes.</summary>
+internal sealed class HistoryCursor : IHistoryCursor
 {
-    // An entry in a list that has just grown, and the header of the key's array.
-    private const int ChangeBytes = 56;
-    private const int ChangesMin = 32;
+    private const int RowsMin = 32;
+    private const int ScansMax = 64;
 
-    private List<Change> _window = [];
+    private readonly MvccStore _store;
+    private readonly long _to;
+    private readonly RevisionWindow _window;
+    private readonly RecordBuffer _record = new();
     private int _next;
-    private Revision _afterWindow = new(from, 0);
+
+    public HistoryCursor(MvccStore store, KeyRange range, long from, long to, long bytesMax)
+    {
+        (_store, _to) = (store, to);
+        int rows = (int)Math.Clamp(bytesMax / RevisionWindow.RowBytes, RowsMin, Array.MaxLength);
+        _window = new RevisionWindow(range, new Revision(to + 1, 0), rows);
+        _window.Reset(new Revision(from, 0));
+    }
 
     /// <inheritdoc/>
-    public long Bytes { get; private set; }
+    public long Bytes => _window.Bytes;
 
-    private long NextMain => _next < _window.Count ? _window[_next].Revision.Main : _afterWindow.Main;
+    private long NextMain => _next < _window.Count ? _window[_next].Revision.Main : _window.End.Main;
+
+    /// <summary>See <see cref="IHistory.CursorBytesWanted"/>.</summary>
+    public static long BytesWantedFor(long records) => 2 * records * RevisionWindow.RowBytes / ScansMax;
 
     /// <inheritdoc/>
     public long ReadNext(List<StoreEvent> events, int maxEvents, bool canSplit = false)
     {
+        // A cursor that waits for its next read must not keep the array of a large record.
+        using RecordBuffer record = _record;
         int start = events.Count;
         long main = NextMain - 1;
-        while (NextMain <= to)
+        while (NextMain <= _to)
         {
             if (events.Count - start >= maxEvents && (canSplit || NextMain > main))
                 return Math.Min(main, NextMain - 1);
             if (_next == _window.Count)
             {
-                FillWindow();
+                FillWindow(_window.End);
                 continue;
             }
             main = NextMain;
-            try
-            {
-                events.Add(Read(_window[_next]));
-            }
-            catch (RecordMissingException missing)
-            {
-                // At the compact revision itself, only the newest change of each key is retained. Pass main - 1, so
-                // that a record that is missing there counts as compacted rather than corrupted.
-                throw store.Explain(missing, main - 1);
-            }
+            events.Add(ReadEvent());
             _next++;
         }
-        return to;
+        return _to;
     }
 
     /// <inheritdoc/>
-    public void Dispose() => (_window, Bytes) = ([], 0);
+    public void Dispose() => _record.Dispose();
 
-    // The index shares the arrays of long keys.
-    private static int BytesOf(byte[] key) => ChangeBytes + (key.Length > Page.KeyBytesMax ? 0 : key.Length);
-
-    private StoreEvent Read(in Change change)
+    // The window has no keys, so they come from the records, even for a deletion.
+    private StoreEvent ReadEvent()
     {
-        if (!store.View.Index.TryGetChange(change.Key, change.Revision, out KeyVersion version, out var previous))
-            throw new RecordMissingException(change.Revision);
+        Revision revision = _window[_next].Revision;
+        while (!_store.Records.TryReadBytes(_window[_next], _window.IsTombstone(_next), _record))
+        {
+            // Collection or a snapshot may have moved the record since the window was filled.
+            RecordLocation tried = _window[_next];
+            FillWindow(revision);
+            if (_window.Count == 0 || _window[0].Revision != revision || _window[0] == tried)
+                throw Missing(revision);
+        }
+        if (!KeyValueCodec.TryDecode(_record.WrittenSpan, out RecordFields fields))
+            throw new BackendCorruptedException(revision, "it is not a valid KeyValue");
+        if (!_store.View.Index.TryGetChange(fields.Key, revision, out KeyVersion version, out var previous))
+            throw Missing(revision);
         // A compaction may have removed only the previous version.
-        store.ThrowIfCompacted(version.Main);
-        ByteString key = UnsafeByteOperations.UnsafeWrap(change.Key);
-        KeyValue pair = store.Records.Read(key, version, withValue: !version.IsTombstone);
-        Event.Types.EventType type = version.IsTombstone ? Event.Types.EventType.Delete : Event.Types.EventType.Put;
-        return new StoreEvent(version.Revision, type, pair, previous);
+        _store.ThrowIfCompacted(version.Main);
+        KeyValue pair = _store.Records.Read(ByteString.CopyFrom(fields.Key), version, withValue: false);
+        if (version.IsTombstone)
+            return new StoreEvent(revision, Event.Types.EventType.Delete, pair, previous);
+        pair.Value = ByteString.CopyFrom(fields.Value);
+        return new StoreEvent(revision, Event.Types.EventType.Put, pair, previous);
     }
 
-    /// <summary>Scans the index for the oldest unread changes and buffers them.</summary>
-    private void FillWindow()
+    // At the compact revision itself, only the newest change of each key is retained. Pass the revision before it, so
+    // that a record that is missing there counts as compacted rather than corrupted.
+    private Exception Missing(Revision revision) =>
+        _store.Explain(new RecordMissingException(revision), revision.Main - 1);
+
+    private void FillWindow(Revision start)
     {
-        _window.Clear();
-        Bytes = 0;
-        var end = new Revision(to + 1, 0);
-        foreach (KeyHistory item in store.View.Index.Keys(range))
-        {
-            bool isOnly = item.TryGetOnly(out KeyVersion newest);
-            if (newest.Revision >= _afterWindow && (!isOnly || newest.Revision < end))
-                AddChanges(item, ref end);
-        }
-        SortWindow();
-        _next = _window.Count; // after a compaction, the window is incomplete and must not be read
-        store.ThrowIfCompacted(_afterWindow.Main);
-        (_afterWindow, _next) = (end, 0);
+        _window.Fill(_store.View.Index, start);
+        _next = 0;
+        if (start.Main >= _store.View.CompactRevision)
+            return;
+        // After a compaction, the window is incomplete and must not be read.
+        _window.Reset(start);
+        _store.ThrowIfCompacted(start.Main);
     }
-
-    private void AddChanges(in KeyHistory item, ref Revision end)
-    {
-        byte[]? key = null;
-        VersionCursor versions = item.From(_afterWindow);
-        while (versions.TryRead(out KeyVersion version) && version.Revision < end)
-        {
-            if (_window.Count == _window.Capacity)
-                _window.Capacity = 4 + _window.Count + (_window.Count / 3);
-            _window.Add(new Change(key ??= item.KeyToArray(), version.Revision));
-            if ((Bytes += BytesOf(key)) < bytesMax || _window.Count < ChangesMin)
-                continue;
-            // Leave the newer half to a later window.
-            SortWindow();
-            for (int kept = _window.Count / 2; _window.Count > kept; _window.RemoveAt(_window.Count - 1))
-                (end, Bytes) = (_window[^1].Revision, Bytes - BytesOf(_window[^1].Key));
-        }
-    }
-
-    private void SortWindow() => _window.Sort(static (left, right) => left.Revision.CompareTo(right.Revision));
-
-    private readonly record struct Change(byte[] Key, Revision Revision);
 }

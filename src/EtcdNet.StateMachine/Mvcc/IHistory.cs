@@ -13,6 +13,9 @@ public interface IHistory
     /// </summary>
     long CompactRevision { get; }
 
+    /// <summary>The memory with which a cursor's work stays proportional to the size of the store.</summary>
+    long CursorBytesWanted => 0;
+
     /// <summary>
     /// Opens a cursor over the events for keys in [key, rangeEnd) with main revisions in [from, to], in revision order.
     /// An empty rangeEnd means the single key, and one zero byte means no upper bound. The cursor uses at most about

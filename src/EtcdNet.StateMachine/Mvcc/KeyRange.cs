@@ -38,6 +38,12 @@ public readonly struct KeyRange
     /// <summary>Returns the remainder of a multi-key range after one of its keys.</summary>
     internal KeyRange After(ReadOnlySpan<byte> key) => new((byte[])[.. key, 0], End, IsSingle, IsOpen);
 
+    /// <summary>Returns the remainder of the range from one of its keys on.</summary>
+    internal KeyRange From(ReadOnlyMemory<byte> key) => new(key, End, IsSingle, IsOpen);
+
+    /// <summary>Returns the keys from another start until before the start of this range.</summary>
+    internal KeyRange GapFrom(ReadOnlyMemory<byte> start) => new(start, Start, isSingle: false, isOpen: false);
+
     /// <summary>Creates a range from the key and range_end fields of a request.</summary>
     public static KeyRange Of(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> rangeEnd)
     {

@@ -66,7 +66,7 @@ public sealed partial class MvccStore
     /// <summary>Builds the index from a checkpoint's records, and verifies their count and checksum sum.</summary>
     internal void Load(StateImage image, long compactRevision, IRecordSource source)
     {
-        var builder = new IndexBuilder(image, source, Leases, imported: null, _keySource);
+        var builder = new IndexBuilder(image, source, Leases, _backend, _keySource);
         if (builder.RecordCount != image.RecordCount || builder.RecordCrcSum != image.RecordCrcSum)
         {
             throw new StateCorruptedException(
@@ -77,19 +77,20 @@ public sealed partial class MvccStore
     }
 
     /// <summary>
-    /// Builds the index from the records of an etcd database, which has no count or checksum to verify. As at etcd's
-    /// startup, keys whose lease no longer exists are kept, and records left over from a compaction are released.
+    /// Builds the index from the records of an etcd database, which has no count or checksum to verify.
     /// </summary>
     internal void Import(StateImage image, long compactRevision, IRecordSource source)
     {
         if (image.Revision > KeyVersion.MaxRevision)
             throw new StateCorruptedException($"revision {image.Revision} exceeds {KeyVersion.MaxRevision}");
-        Settle(image, compactRevision, new IndexBuilder(image, source, Leases, imported: _backend, _keySource));
+        Settle(image, compactRevision, new IndexBuilder(image, source, Leases, _backend, _keySource));
     }
 
     private void Settle(StateImage image, long compactRevision, IndexBuilder builder)
     {
         (Index, _keySource) = (builder.Index, null);
+        // The backend cannot know which of the received records are dead, and earlier releases stored wrong totals.
+        _backend.SizeInUseInBytes = builder.RecordBytes;
         RecordCount = builder.RecordCount;
         RecordCrcSum = builder.RecordCrcSum;
         PutCrcSum = builder.PutCrcSum;

@@ -4,6 +4,9 @@ namespace EtcdNet.StateMachine.Mvcc;
 public sealed partial class MvccStore
 {
     /// <inheritdoc/>
+    public long CursorBytesWanted => HistoryCursor.BytesWantedFor(RecordCount);
+
+    /// <inheritdoc/>
     public IHistoryCursor Open(
         ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> rangeEnd, long from, long to, long bytesMax = 8 << 20)
     {

@@ -91,8 +91,8 @@ internal sealed class RangeCursor
         {
             if (Batch.Count == wanted || position == _ranks.Length)
                 break;
-            if (item.TryGetLive(_revision, out KeyVersion version) && _ranks[position++] - _read is >= 0 and var index
-                && index < wanted)
+            if (item.ExistsAt(_revision) && _ranks[position++] - _read is >= 0 and var index && index < wanted
+                && item.TryGetLive(_revision, out KeyVersion version))
                 Batch.Add((int)index, item, version);
         }
     }

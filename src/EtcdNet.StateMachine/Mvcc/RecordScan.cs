@@ -1,4 +1,3 @@
-using System.Runtime.CompilerServices;
 using EtcdNet.Memory;
 using EtcdNet.StateMachine.Mvcc.Index;
 
@@ -9,11 +8,9 @@ namespace EtcdNet.StateMachine.Mvcc;
 /// discards. The caller must pin the history or check for a compaction afterwards. Not thread-safe.
 /// </summary>
 /// <remarks>
-/// The index is in key order, so each scan of it collects and sorts a limited number of the oldest unread records (a
-/// window). The window grows with the store to limit the number of index scans. A store of moderate size gets a single
-/// window, which all passes share.
+/// A store of moderate size gets a single <see cref="RevisionWindow"/>, which all passes share.
 /// </remarks>
-internal sealed class RecordScan(MvccStore store, ReadView view, long revision, int? windowRows = null) : IRecordVisitor
+internal sealed class RecordScan : IRecordVisitor
 {
     private const int WindowsMax = 8;
     private const int BatchRowsMax = 64;
@@ -21,20 +18,26 @@ internal sealed class RecordScan(MvccStore store, ReadView view, long revision, 
 
     private static readonly long s_singleWindowRowsMax = Math.Min(
         1 << 21,
-        MemoryShares.Heap.RecordList.Of(GC.GetGCMemoryInfo().TotalAvailableMemoryBytes) / Unsafe.SizeOf<Row>());
+        MemoryShares.Heap.RecordList.Of(GC.GetGCMemoryInfo().TotalAvailableMemoryBytes) / RevisionWindow.RowBytes);
 
-    private readonly long _capacity = 2 * windowRows ?? CapacityFor(store.RecordCount);
-    private readonly Revision _end = new(revision + 1, 0);
-    private IndexReader _index = view.Index;
+    private readonly MvccStore _store;
+    private readonly long _compactRevision;
+    private readonly long _revision;
+    private readonly RevisionWindow _window;
+    private IndexReader _index;
     private IHistoryVisitor? _visitor;
-    private int _generation;
-
-    // The first _count rows are the records in [_windowStart, _windowEnd).
-    private Row[] _rows = [];
-    private int _count;
     private int _next;
-    private Revision _windowStart;
-    private Revision _windowEnd;
+
+    public RecordScan(MvccStore store, ReadView view, long revision, int? windowRows = null)
+    {
+        (_store, _index, _compactRevision, _revision) = (store, view.Index, view.CompactRevision, revision);
+        int capacity = 2 * windowRows ?? (int)CapacityFor(store.RecordCount);
+        _window = new RevisionWindow(KeyRange.All, new Revision(revision + 1, 0), capacity)
+        {
+            InitialRows = capacity,
+            IsSkipped = IsSkipped,
+        };
+    }
 
     /// <summary>Whether to skip tombstones at the compact revision.</summary>
     public bool SkipsOldTombstones { get; init; }
@@ -43,24 +46,24 @@ internal sealed class RecordScan(MvccStore store, ReadView view, long revision, 
     public bool SkipsOldOutdatedRecords { get; init; }
 
     /// <summary>Returns the memory of the window for a store with this many records.</summary>
-    public static long WindowBytesFor(long records) => CapacityFor(records) * Unsafe.SizeOf<Row>();
+    public static long WindowBytesFor(long records) => CapacityFor(records) * RevisionWindow.RowBytes;
 
     /// <summary>Whether reading the given number of records may scan the entire index, which is slow.</summary>
-    public bool MayScanWithin(int records) => _count - _next < records && _windowEnd < _end;
+    public bool MayScanWithin(int records) => _window.Count - _next < records && _window.HasMore;
 
     /// <summary>Restarts at the oldest record.</summary>
     public void Rewind()
     {
         _next = 0;
-        if (_windowStart != default)
-            (_count, _windowStart, _windowEnd) = (0, default, default);
+        if (_window.Start != default)
+            _window.Reset(default);
     }
 
     /// <summary>Advances to the next record without reading it. Returns false at the end.</summary>
     public bool TryAdvance(out RecordLocation record, out bool isTombstone)
     {
         bool found = HasNext();
-        (record, isTombstone) = found ? (LocationAt(_next), _rows[_next++].IsTombstone) : default;
+        (record, isTombstone) = found ? (_window[_next], _window.IsTombstone(_next++)) : default;
         return found;
     }
 
@@ -71,11 +74,11 @@ internal sealed class RecordScan(MvccStore store, ReadView view, long revision, 
         buffer.Clear();
         bool found = TryAdvance(out RecordLocation record, out isTombstone);
         position = record.Revision;
-        while (found && !store.Records.TryReadBytes(record, isTombstone, buffer))
+        while (found && !_store.Records.TryReadBytes(record, isTombstone, buffer))
         {
             // Collection or a snapshot may have moved the record since the window was filled.
-            ReadView newest = store.View;
-            if (newest.CompactRevision <= view.CompactRevision)
+            ReadView newest = _store.View;
+            if (newest.CompactRevision <= _compactRevision)
                 _index = newest.Index;
             FillWindow(position);
             RecordLocation missing = record;
@@ -93,20 +96,21 @@ internal sealed class RecordScan(MvccStore store, ReadView view, long revision, 
             return false;
         Span<RecordLocation> records = stackalloc RecordLocation[BatchRowsMax];
         int count = 0;
-        for (int bytes = 0; count < BatchRowsMax && bytes < BatchBytes && _next + count < _count; count++)
-            bytes += (records[count] = LocationAt(_next + count)).Size;
+        for (int bytes = 0; count < BatchRowsMax && bytes < BatchBytes && _next + count < _window.Count; count++)
+            bytes += (records[count] = _window[_next + count]).Size;
         _visitor = visitor;
         // A batch stops at a record that is split, missing or corrupted. The single read handles all three cases.
-        if (store.Records.ReadMany(records[..count], this) < count && TryRead(buffer, out Revision last, out bool dead))
+        if (_store.Records.ReadMany(records[..count], this) < count
+            && TryRead(buffer, out Revision last, out bool dead))
             visitor.Add(last, dead, buffer.WrittenSpan);
         return true;
     }
 
     bool IRecordVisitor.Take(bool isTombstone, ReadOnlySpan<byte> keyValue)
     {
-        if (_rows[_next].IsTombstone != isTombstone)
+        if (_window.IsTombstone(_next) != isTombstone)
             return false;
-        _visitor!.Add(_rows[_next].Revision, isTombstone, keyValue);
+        _visitor!.Add(_window[_next].Revision, isTombstone, keyValue);
         _next++;
         return true;
     }
@@ -115,73 +119,26 @@ internal sealed class RecordScan(MvccStore store, ReadView view, long revision, 
     private static long CapacityFor(long records) =>
         2 + Math.Min(records, Math.Clamp(2 * records / WindowsMax, s_singleWindowRowsMax, Array.MaxLength / 2));
 
-    private RecordLocation LocationAt(int row) =>
-        new(_rows[row].Revision, _rows[row].Address, _rows[row].Size, _generation);
-
     private bool HasNext()
     {
-        if (_next == _count && _windowEnd < _end)
-            FillWindow(_windowEnd);
-        return _next < _count;
+        if (_next == _window.Count && _window.HasMore)
+            FillWindow(_window.End);
+        return _next < _window.Count;
     }
 
     private void FillWindow(Revision start)
     {
-        if (_rows.Length == 0)
-            _rows = new Row[_capacity];
-        (_count, _next, _windowStart, _windowEnd) = (0, 0, start, _end);
-        foreach (KeyHistory item in _index.Keys(KeyRange.All))
-        {
-            if (item.TryGetOnly(out KeyVersion only))
-                Add(only);
-            else
-                AddVersions(item);
-        }
-        _rows.AsSpan(0, _count).Sort();
+        _window.Fill(_index, start);
+        _next = 0;
     }
 
-    private void AddVersions(in KeyHistory item)
+    private bool IsSkipped(in KeyHistory item, in KeyVersion version)
     {
-        Revision retained =
-            _windowStart.Main > view.CompactRevision ? default : item.RetainedFrom(view.CompactRevision);
-        VersionCursor versions = item.From(retained > _windowStart ? retained : _windowStart);
-        while (versions.TryRead(out KeyVersion version) && version.Revision < _windowEnd)
-        {
-            bool isSkipped = version.Main <= view.CompactRevision && (version.IsTombstone
-                ? SkipsOldTombstones
-                : SkipsOldOutdatedRecords && item.TryGet(revision, out KeyVersion last) && last.Main > version.Main);
-            if (!isSkipped)
-                Add(version);
-        }
-    }
-
-    private void Add(in KeyVersion version)
-    {
-        if (version.Revision < _windowStart || version.Revision >= _windowEnd)
-            return;
-        (_rows[_count++], _generation) = (new Row(version), version.Generation);
-        if (_count < _rows.Length)
-            return;
-        _rows.AsSpan().Sort();
-        _count /= 2;
-        _windowEnd = _rows[_count].Revision;
-    }
-
-    /// <summary>A record's location and tombstone flag, packed into 24 bytes.</summary>
-    private readonly struct Row(in KeyVersion version) : IComparable<Row>
-    {
-        private readonly long _main = version.Main;
-        private readonly int _subAndTombstone = (version.Sub << 1) | (version.IsTombstone ? 1 : 0);
-
-        public int Size { get; } = version.Size;
-
-        public long Address { get; } = version.Address;
-
-        public Revision Revision => new(_main, _subAndTombstone >> 1);
-
-        public bool IsTombstone => (_subAndTombstone & 1) != 0;
-
-        public int CompareTo(Row other) =>
-            _main != other._main ? _main.CompareTo(other._main) : _subAndTombstone.CompareTo(other._subAndTombstone);
+        if (version.Main > _compactRevision)
+            return false;
+        bool isUnwanted = version.IsTombstone
+            ? SkipsOldTombstones
+            : SkipsOldOutdatedRecords && item.TryGet(_revision, out KeyVersion last) && last.Main > version.Main;
+        return isUnwanted || version.Revision < item.RetainedFrom(_compactRevision);
     }
 }

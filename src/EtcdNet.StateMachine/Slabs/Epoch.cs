@@ -15,6 +15,9 @@ internal class Epoch(PagePool pool)
     /// <summary>The retired pages and long keys that wait for this epoch's readers. Writer thread only.</summary>
     public List<int>? Retained { get; set; }
 
+    /// <summary>The size of <see cref="Retained"/>. Writer thread only.</summary>
+    public long RetainedBytes { get; set; }
+
     /// <summary>Returns a page of this epoch.</summary>
     /// <exception cref="InvariantException">The page was freed or reused.</exception>
     public Page this[int number]

@@ -7,15 +7,24 @@ namespace EtcdNet.StateMachine.Slabs;
 /// keys have negative numbers. One thread writes. A block that it has retired is freed as soon as no epoch that
 /// contains it has readers, so a stalled reader retains at most the blocks of its own epoch.
 /// </summary>
+/// <remarks>
+/// However briefly a reader stays in its epoch, the operating system can suspend it there, and each such reader could
+/// retain another copy of the trees. Only one epoch may therefore retain any amount. If all others together retain more
+/// than a quarter of the trees' size, the writer waits for their readers.
+/// </remarks>
 internal sealed class PagePool
 {
     // The array's header and the entries in the tables below.
     private const int LongKeyOverheadBytes = 56;
 
+    private const int RetainedShare = 4;
+    private const long RetainedBytesMin = 4 << 20;
+
     private readonly List<int> _retired = [];
     private readonly List<Epoch> _held = [];
     private readonly List<long> _longKeyBirths = [];
     private readonly Stack<int> _freeLongKeys = new();
+    private readonly bool _countsAccesses = PageAccesses.AreCounted;
     private volatile byte[]?[] _longKeys = new byte[1][];
     private long _pageBytes;
     private long _longKeyBytes;
@@ -43,10 +52,18 @@ internal sealed class PagePool
     /// <summary>The number of blocks that cannot be freed before the next <see cref="EndEpoch"/>.</summary>
     public int RetiredCount => _retired.Count;
 
+    /// <summary>Called each time that the writer has to wait for readers, for tests.</summary>
+    public Action? Waiting { get; set; }
+
     public Page this[int number]
     {
         [MethodImpl(MethodImplOptions.AggressiveInlining)]
-        get => new(this, Slabs[number]);
+        get
+        {
+            if (_countsAccesses)
+                PageAccesses.Add();
+            return new Page(this, Slabs[number]);
+        }
     }
 
     /// <summary>Returns a long key. The array must not be modified, and may be retained.</summary>
@@ -80,7 +97,7 @@ internal sealed class PagePool
     public void Retire(int block)
     {
         if (block < 0)
-            _longKeyBytes -= LongKey(block).Length + LongKeyOverheadBytes;
+            _longKeyBytes -= BytesOf(block);
         else
             (_pageBytes, ContentBytes) = (_pageBytes - Page.Bytes, ContentBytes - this[block].UsedBytes);
         if (BirthOf(block) == CurrentEpoch)
@@ -94,13 +111,7 @@ internal sealed class PagePool
     public void EndEpoch(Epoch replaced)
     {
         CurrentEpoch++;
-        for (int i = _held.Count - 1; i >= 0; i--)
-        {
-            if (_held[i].HasReaders)
-                continue;
-            Release(_held[i].Retained!, i > 0 ? _held[i - 1] : null);
-            _held.RemoveAt(i);
-        }
+        ReleaseUnreadEpochs();
         if (replaced.HasReaders)
         {
             replaced.Retained = [];
@@ -108,6 +119,30 @@ internal sealed class PagePool
         }
         Release(_retired, _held.Count > 0 ? _held[^1] : null);
         _retired.Clear();
+        for (var spin = default(SpinWait); _held.Count > 1 && RetainsTooMuch(); ReleaseUnreadEpochs())
+        {
+            Waiting?.Invoke();
+            spin.SpinOnce();
+        }
+    }
+
+    private bool RetainsTooMuch()
+    {
+        long sum = 0, largest = 0;
+        foreach (Epoch epoch in _held)
+            (sum, largest) = (sum + epoch.RetainedBytes, Math.Max(largest, epoch.RetainedBytes));
+        return sum - largest > Math.Max(RetainedBytesMin, UsedBytes / RetainedShare);
+    }
+
+    private void ReleaseUnreadEpochs()
+    {
+        for (int i = _held.Count - 1; i >= 0; i--)
+        {
+            if (_held[i].HasReaders)
+                continue;
+            Release(_held[i].Retained!, i > 0 ? _held[i - 1] : null);
+            _held.RemoveAt(i);
+        }
     }
 
     // The blocks were retired after the older epoch, so it contains exactly those that already existed in it.
@@ -115,12 +150,17 @@ internal sealed class PagePool
     {
         foreach (int block in blocks)
         {
-            if (older is not null && BirthOf(block) <= older.Number)
-                older.Retained!.Add(block);
-            else
+            if (older is null || BirthOf(block) > older.Number)
+            {
                 Free(block);
+                continue;
+            }
+            older.Retained!.Add(block);
+            older.RetainedBytes += BytesOf(block);
         }
     }
+
+    private int BytesOf(int block) => block < 0 ? LongKey(block).Length + LongKeyOverheadBytes : Page.Bytes;
 
     private long BirthOf(int block) => block < 0 ? _longKeyBirths[~block] : this[block].Birth;
 

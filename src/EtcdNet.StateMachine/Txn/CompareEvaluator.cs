@@ -17,13 +17,37 @@ internal sealed class CompareEvaluator(RecordReader records)
     {
         foreach (Compare compare in compares)
         {
-            if (!Holds(compare, view))
+            if (!(compare.Target == Target.Value ? HoldsForValues(compare, view) : Holds(compare, view)))
                 return false;
         }
         return true;
     }
 
-    private bool Holds(Compare compare, ReadView view)
+    // Reading a record can wait for the disk, so it must not happen during a scan, which holds an epoch of the index.
+    private bool HoldsForValues(Compare compare, ReadView view)
+    {
+        if (compare.RangeEnd.IsEmpty)
+        {
+            return view.Index.TryGetLive(compare.Key.Span, view.CurrentRevision, out KeyVersion version)
+                && HoldsForValue(compare, compare.Key, version);
+        }
+        var range = new RangeRequest { Key = compare.Key, RangeEnd = compare.RangeEnd };
+        var keys = new RangeCursor(view.Index, range, view.CurrentRevision);
+        while (keys.MoveNext())
+        {
+            for (int i = 0; i < keys.Batch.Count; i++)
+            {
+                if (!HoldsForValue(compare, keys.Batch.CopyKey(i), keys.Batch.Version(i)))
+                    return false;
+            }
+        }
+        return keys.Count > 0;
+    }
+
+    private bool HoldsForValue(Compare compare, ByteString key, in KeyVersion version) =>
+        Matches(compare.Result, records.Read(key, version).Value.Span.SequenceCompareTo(compare.Value.Span));
+
+    private static bool Holds(Compare compare, ReadView view)
     {
         bool isAnyFound = false;
         KeyRange range = KeyRange.Of(compare.Key.Memory, compare.RangeEnd.Memory);
@@ -31,22 +55,20 @@ internal sealed class CompareEvaluator(RecordReader records)
         {
             if (!item.TryGetLive(view.CurrentRevision, out KeyVersion version))
                 continue;
-            if (!Matches(compare.Result, Order(compare, item, version)))
+            if (!Matches(compare.Result, Order(compare, version)))
                 return false;
             isAnyFound = true;
         }
-        // For a missing key, value comparisons fail and all other targets are treated as 0.
-        return isAnyFound || (compare.Target != Target.Value && Matches(compare.Result, 0L.CompareTo(Wanted(compare))));
+        // For a missing key, all targets other than the value are treated as 0.
+        return isAnyFound || Matches(compare.Result, 0L.CompareTo(Wanted(compare)));
     }
 
-    private int Order(Compare compare, in KeyHistory item, in KeyVersion version) => compare.Target switch
+    private static int Order(Compare compare, in KeyVersion version) => compare.Target switch
     {
         Target.Version => version.Version.CompareTo(Wanted(compare)),
         Target.Create => version.Create.CompareTo(Wanted(compare)),
         Target.Mod => version.Main.CompareTo(Wanted(compare)),
         Target.Lease => version.Lease.CompareTo(Wanted(compare)),
-        Target.Value => records.Read(UnsafeByteOperations.UnsafeWrap(item.KeyToArray()), version)
-            .Value.Span.SequenceCompareTo(compare.Value.Span),
         _ => 0,
     };
 

@@ -11,7 +11,7 @@ internal sealed class DatabaseRecords(BoltDatabase database) : IBackend, IRecord
     public long SizeInBytes => 0;
 
     /// <inheritdoc/>
-    public long SizeInUseInBytes => 0;
+    public long SizeInUseInBytes { get; set; }
 
     /// <inheritdoc/>
     public void Scan(RecordVisitor visitor)

@@ -51,7 +51,11 @@ public sealed partial class FasterBackend : IBackend, IRecordSource, IDisposable
     public long SizeInBytes => Store.Log.TailAddress - Store.Log.BeginAddress;
 
     /// <inheritdoc/>
-    public long SizeInUseInBytes => Interlocked.Read(ref _sizeInUse);
+    public long SizeInUseInBytes
+    {
+        get => Interlocked.Read(ref _sizeInUse);
+        set => Interlocked.Exchange(ref _sizeInUse, value);
+    }
 
     /// <summary>
     /// Called once, on any thread, when a file write fails. FASTER may flush a page on any thread, and the writer could
@@ -102,6 +106,9 @@ public sealed partial class FasterBackend : IBackend, IRecordSource, IDisposable
     private FasterKV<RevisionKey, SpanByte> Store => _opened ??= _opening.GetAwaiter().GetResult();
 
     private StoreReader Writer => _ownReader ??= NewReader();
+
+    /// <inheritdoc/>
+    public long StoredSizeOf(int keyValueBytes) => RecordSize.Of(keyValueBytes);
 
     /// <inheritdoc/>
     public RecordInfo Put(Revision revision, bool tombstone, ReadOnlySpan<byte> keyValue)

@@ -19,10 +19,17 @@ public sealed class MemoryBackend : IBackend, IRecordSource
     public long SizeInBytes => Interlocked.Read(ref _size);
 
     /// <inheritdoc/>
-    public long SizeInUseInBytes => Interlocked.Read(ref _sizeInUse);
+    public long SizeInUseInBytes
+    {
+        get => Interlocked.Read(ref _sizeInUse);
+        set => Interlocked.Exchange(ref _sizeInUse, value);
+    }
 
     /// <summary>The number of live records, which are those that compaction has not released.</summary>
     public int Count => _records.Count;
+
+    /// <inheritdoc/>
+    public long StoredSizeOf(int keyValueBytes) => RecordSize.Of(keyValueBytes);
 
     /// <inheritdoc/>
     public RecordInfo Put(Revision revision, bool tombstone, ReadOnlySpan<byte> keyValue)

@@ -26,6 +26,7 @@ public sealed class PageTreeTests
     {
         var random = new Random(seed);
         var held = new List<(Epoch Epoch, Subtree Root, KeyValuePair<string, string>[] Entries)>();
+        _pool.Waiting = FinishAnyReader;
         for (int i = 0; i < 12_000; i++)
             Change(Next(random, shape), removes: random.Next(5) == 0);
         foreach (string key in _model.Keys.OrderBy(_ => seed % 3 == 0 ? 0 : random.Next()).ToArray())

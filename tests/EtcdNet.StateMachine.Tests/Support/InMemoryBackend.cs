@@ -16,7 +16,7 @@ internal sealed class InMemoryBackend(bool dropReleased = false) : IBackend, IRe
 
     public long SizeInBytes => _records.Values.Sum(static record => (long)record.Bytes.Length);
 
-    public long SizeInUseInBytes => SizeInBytes;
+    public long SizeInUseInBytes { get; set; }
 
     public int Count => _records.Count;
 
@@ -37,6 +37,7 @@ internal sealed class InMemoryBackend(bool dropReleased = false) : IBackend, IRe
         head[12] = tombstone ? (byte)1 : (byte)0;
         uint crc = ~Crc32C.Update(Crc32C.Update(~0u, head), keyValue);
         Assert.True(_records.TryAdd(revision, (keyValue.ToArray(), new RecordInfo(tombstone, crc))), $"{revision} written twice");
+        SizeInUseInBytes += keyValue.Length;
         return new RecordInfo(tombstone, crc);
     }
 
@@ -67,6 +68,7 @@ internal sealed class InMemoryBackend(bool dropReleased = false) : IBackend, IRe
     public void Release(in RecordLocation record)
     {
         Assert.Equal(_records[record.Revision].Bytes.Length, record.Size);
+        SizeInUseInBytes -= record.Size;
         if (dropReleased)
             Remove(record.Revision);
         else

@@ -2,33 +2,35 @@ using EtcdNet.StateMachine.Leases;
 
 namespace EtcdNet.StateMachine.Mvcc.Index;
 
-/// <summary>Builds the key index from records that arrive in any order, including duplicates and dead ones.</summary>
+/// <summary>
+/// Builds the key index from records that arrive in any order, including duplicates and dead ones. A dead version is
+/// removed as soon as the record that ends it has arrived, so deleted keys do not accumulate in the index.
+/// </summary>
 internal sealed class IndexBuilder
 {
     private readonly StateImage _state;
-    private readonly IBackend? _imported;
+    private readonly IBackend _backend;
+    private readonly CompactedDeletions _deletions = new();
+    private readonly KeyIndex.PrunePass _pruning;
     private readonly long _firstAddress;
 
     /// <summary>Builds the index and attaches the keys to their leases.</summary>
     /// <param name="state">The state that the records belong to.</param>
     /// <param name="source">The records.</param>
     /// <param name="leases">The state's leases.</param>
-    /// <param name="imported">
-    /// The backend, if its records come from an etcd database. Records that a finished compaction should have removed
-    /// are then released, and keys whose lease no longer exists are accepted. Otherwise the backend already knows that
-    /// such records are dead, and a missing lease counts as corruption.
-    /// </param>
+    /// <param name="backend">The backend that stores the records.</param>
     /// <param name="keySource">An index whose long keys are reused instead of copied; may be null.</param>
     public IndexBuilder(
-        StateImage state, IRecordSource source, LeaseStore leases, IBackend? imported, IndexReader? keySource)
+        StateImage state, IRecordSource source, LeaseStore leases, IBackend backend, IndexReader? keySource)
     {
-        (_state, _imported, _firstAddress) = (state, imported, source.FirstAddress);
+        (_state, _backend, _firstAddress) = (state, backend, source.FirstAddress);
         Index = new KeyIndex(source.SavedIndex);
+        _pruning = new KeyIndex.PrunePass(Index, state.FinishedCompactRevision, OnPruned);
+        // A saved index may be older than the last compaction.
+        Invariant.Check(!_pruning.Step(long.MaxValue));
         Index.ShareKeysWith(keySource);
         source.Scan(Add);
         Index.ShareKeysWith(null);
-        var pass = new KeyIndex.PrunePass(Index, state.FinishedCompactRevision, Discard);
-        Invariant.Check(!pass.Step(long.MaxValue));
         foreach (KeyHistory item in Index.WorkingReader.Keys(KeyRange.All))
         {
             if (item.TryGetOnly(out KeyVersion newest))
@@ -47,6 +49,9 @@ internal sealed class IndexBuilder
     /// <summary>The number of live records found.</summary>
     public long RecordCount { get; private set; }
 
+    /// <summary>The space that the live records take in the backend.</summary>
+    public long RecordBytes { get; private set; }
+
     /// <summary>The sum of the live records' checksums.</summary>
     public ulong RecordCrcSum { get; private set; }
 
@@ -56,20 +61,30 @@ internal sealed class IndexBuilder
     private void Add(Revision revision, RecordInfo info, ReadOnlySpan<byte> keyValue)
     {
         KeyVersion version = StoredVersion.Parse(_state, revision, info, keyValue, out ReadOnlySpan<byte> key);
-        // Most dead records are recognized here and never take memory. The final pass removes the others.
-        long compacted = _state.FinishedCompactRevision;
-        KeyVersion newest = version.Main <= compacted ? Index.Newest(key) : default;
-        if (newest.Main == 0 || newest.Main > compacted || newest.Revision == revision)
-        {
+        if (version.Main > _state.FinishedCompactRevision)
             Index.Set(key, version);
-            return;
-        }
-        Discard(newest.Revision < revision ? newest : version);
-        if (newest.Revision < revision)
-            Index.ReplaceNewest(key, version);
+        else if (!_deletions.Covers(key, revision))
+            AddOld(key, version);
     }
 
-    private void Discard(in KeyVersion version) => _imported?.Release(version.Location);
+    // Of the versions of a key up to the compact revision, only the newest one can be live.
+    private void AddOld(ReadOnlySpan<byte> key, in KeyVersion version)
+    {
+        KeyVersion newest = Index.Newest(key);
+        bool hasLater = newest.Main > _state.FinishedCompactRevision;
+        if (hasLater)
+            Index.Set(key, version);
+        else if (newest.Revision <= version.Revision)
+            Index.ReplaceNewest(key, version);
+        if (hasLater || version.IsTombstone || (newest.Main > 0 && newest.IsTombstone))
+            _pruning.Prune(key);
+    }
+
+    private void OnPruned(ReadOnlySpan<byte> key, in KeyVersion version)
+    {
+        if (version.IsTombstone)
+            _deletions.Add(key, version.Revision);
+    }
 
     private void CountVersions(in KeyHistory item)
     {
@@ -83,6 +98,7 @@ internal sealed class IndexBuilder
         if (version.Address < _firstAddress)
             throw new StateCorruptedException($"the saved index has an outdated address of record {version.Revision}");
         RecordCount++;
+        RecordBytes += _backend.StoredSizeOf(version.Size);
         RecordCrcSum += version.Crc;
         PutCrcSum += version.IsTombstone ? 0 : version.Crc;
     }

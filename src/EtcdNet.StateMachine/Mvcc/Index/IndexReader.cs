@@ -11,6 +11,9 @@ namespace EtcdNet.StateMachine.Mvcc.Index;
 /// <param name="isWriter">True to see unpublished changes, on the writer's thread. Otherwise it is thread-safe.</param>
 internal sealed class IndexReader(KeyIndex index, bool isWriter)
 {
+    // The writer also counts at revisions that are not complete yet.
+    private readonly RecentCounts? _counts = isWriter ? null : new();
+
     /// <summary>Returns the keys in a range, including deleted keys.</summary>
     /// <param name="range">The range.</param>
     /// <param name="liveAt">If positive, keys that do not exist at this revision may be left out.</param>
@@ -52,13 +55,23 @@ internal sealed class IndexReader(KeyIndex index, bool isWriter)
     {
         if (range.IsSingle)
             return TryGetLive(range.Start.Span, revision, out _) ? 1 : 0;
-        if (!range.IsOpen && range.End.Span.SequenceCompareTo(range.Start.Span) <= 0)
-            return 0;
-        using IndexEpoch epoch = Enter();
-        return Count(epoch, epoch.Keys, range, revision, hasStart: true, hasEnd: !range.IsOpen);
+        var counter = new KeyCounter(this, range, revision);
+        if (!counter.Step())
+            return counter.Count;
+        RecentCounts.Entry? known = _counts?.Find(range, revision);
+        long count = known is null
+            ? counter.Finish()
+            : known.Count - new KeyCounter(this, range.GapFrom(known.Start), revision).Finish();
+        // The difference can be negative if the revision was compacted, in which case the caller discards it.
+        count = Math.Max(0, count);
+        _counts?.Keep(range, revision, count, known);
+        return count;
     }
 
-    /// <summary>Enters the newest epoch without waiting for the writer.</summary>
+    /// <summary>
+    /// Enters the newest epoch without waiting for the writer. The writer may wait for the caller, which must therefore
+    /// leave soon and must not block in the meantime.
+    /// </summary>
     public IndexEpoch Enter()
     {
         while (true)
@@ -86,30 +99,5 @@ internal sealed class IndexReader(KeyIndex index, bool isWriter)
         Page leaf = TreeCursor.LeafOf(epoch, epoch.Keys.Page, key);
         item = new KeyHistory(epoch, leaf, leaf.LowerBound(key, out bool isEqual));
         return isEqual;
-    }
-
-    private static long Count(
-        IndexEpoch epoch, in Subtree subtree, in KeyRange range, long revision, bool hasStart, bool hasEnd)
-    {
-        bool isUnchanged = subtree.LastChange <= revision;
-        if (isUnchanged && !hasStart && !hasEnd)
-            return subtree.Live;
-        Page page = epoch[subtree.Page];
-        int end = hasEnd ? page.LowerBound(range.End.Span, out _) : page.Count;
-        int first = !hasStart ? 0
-            : page.IsLeaf ? page.LowerBound(range.Start.Span, out _) : page.ChildOf(range.Start.Span);
-        if (page.IsLeaf && isUnchanged && subtree.Live == page.Count)
-            return end - first;
-        long count = 0;
-        for (int i = first; i < end; i++)
-        {
-            if (!page.IsLeaf)
-                count += Count(epoch, page.Child(i), range, revision, hasStart && i == first, hasEnd && i == end - 1);
-            else if (isUnchanged)
-                count += page.Value(i)[0] & Subtree.LiveFlag;
-            else if (new KeyHistory(epoch, page, i).TryGetLive(revision, out _))
-                count++;
-        }
-        return count;
     }
 }

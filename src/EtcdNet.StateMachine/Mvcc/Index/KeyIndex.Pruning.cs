@@ -3,7 +3,7 @@ using EtcdNet.StateMachine.Slabs;
 namespace EtcdNet.StateMachine.Mvcc.Index;
 
 /// <summary>Receives a version that was removed from the index. It must not access the index.</summary>
-internal delegate void PrunedVersion(in KeyVersion version);
+internal delegate void PrunedVersion(ReadOnlySpan<byte> key, in KeyVersion version);
 
 /// <summary>Removes compacted versions.</summary>
 internal sealed partial class KeyIndex
@@ -31,6 +31,14 @@ internal sealed partial class KeyIndex
                 index.PublishIfMuchIsRetired();
             }
             return false;
+        }
+
+        /// <summary>Prunes one key of the index, regardless of the position of the pass.</summary>
+        public void Prune(ReadOnlySpan<byte> key)
+        {
+            while (PruneOldest(key))
+            {
+            }
         }
 
         private bool FindNextKey()
@@ -63,14 +71,14 @@ internal sealed partial class KeyIndex
                     return false;
                 Span<byte> buffer = stackalloc byte[VersionCodec.HistoryKeyBytesMax];
                 Invariant.Check(index._history.Remove(VersionCodec.HistoryKey(historyId, oldest.Revision, buffer)));
-                pruned(oldest);
+                pruned(key, oldest);
                 return true;
             }
             if (newest.IsTombstoneBefore(compactRevision))
             {
                 index._keys.Remove(key);
                 index.KeyCount--;
-                pruned(newest);
+                pruned(key, newest);
             }
             else if (!newest.IsTombstone)
             {

@@ -60,6 +60,9 @@ internal sealed partial class KeyIndex
     /// <summary>The size of the slabs, including free pages and pages that only readers use.</summary>
     public long SlabBytes => _pool.Slabs.Bytes;
 
+    /// <summary>The pages, for tests.</summary>
+    public PagePool Pool => _pool;
+
     public IndexEpoch Published => Volatile.Read(ref _published);
 
     public IndexEpoch Working => WithRoots(_working);
@@ -122,7 +125,7 @@ internal sealed partial class KeyIndex
         PublishIfMuchIsRetired();
     }
 
-    /// <summary>Replaces the newest version of a key with a later one, and discards it.</summary>
+    /// <summary>Sets the newest version of a key, and discards the one that it replaces.</summary>
     public void ReplaceNewest(ReadOnlySpan<byte> key, in KeyVersion version)
     {
         long historyId = Find(key, out _);

@@ -140,7 +140,7 @@ public sealed class KeyIndexTests
             Assert.InRange(steps, 0, 100);
     }
 
-    private KeyIndex.PrunePass Prune(long revision) => new(_index, revision, (in _) => _pruned++);
+    private KeyIndex.PrunePass Prune(long revision) => new(_index, revision, (_, in _) => _pruned++);
 
     private KeyVersion Write(string key, bool deletes = false)
     {
