@@ -27,5 +27,6 @@ public sealed class ModelTests(ITestOutputHelper output)
         Assert.True(run.Tally.Compactions > operations / 500, "hardly anything was compacted");
         Assert.True(run.Tally.FromCheckpoint > operations / 20_000, "hardly any start found a checkpoint");
         Assert.True(run.Tally.FromSavedIndex > 0, "no start loaded a saved index");
+        Assert.All(Enum.GetValues<Arrival>(), arrival => Assert.True(run.Tally.CountOf(arrival) > 0));
     }
 }

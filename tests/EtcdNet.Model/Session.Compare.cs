@@ -25,6 +25,7 @@ public sealed partial class Session
             ComparePairs(replica, revision);
             CompareHistory(replica, Math.Max(revision, _naive.Compacted + 1));
             CompareLeases(replica);
+            Recount.Check(replica, _naive);
             uint hash = replica.Machine.HashKv(revision).Hash;
             MismatchException.Unless(hash == _naive.Hash(revision), () => $"{replica.Name}: hash of revision {revision}: expected {_naive.Hash(revision):x8}, not {hash:x8}");
         }

@@ -21,14 +21,15 @@ public sealed partial class Session : IDisposable
     private const long MinLeaseTtl = 2;
     private readonly NaiveStore _naive;
     private readonly IReplica[] _replicas;
+    private readonly DurableReplica _durable;
     private readonly Tally _tally;
     private readonly List<(InternalRaftRequest Request, Answer Expected)> _group = [];
     private readonly Watchers?[] _watchers;
     private long _groupSize = 1;
 
-    private Session(NaiveStore naive, IReplica[] replicas, Tally tally)
+    private Session(NaiveStore naive, IReplica[] replicas, DurableReplica durable, Tally tally)
     {
-        (_naive, _replicas, _tally) = (naive, replicas, tally);
+        (_naive, _replicas, _durable, _tally) = (naive, replicas, durable, tally);
         _watchers = new Watchers?[replicas.Length];
     }
 
@@ -43,10 +44,12 @@ public sealed partial class Session : IDisposable
     {
         tally ??= new Tally();
         int largest = script.Where(static step => step.Kind == StepKind.Write).Select(static step => step.Request!.CalculateSize()).DefaultIfEmpty(0).Max();
-        IReplica[] replicas = [new DurableReplica(MinLeaseTtl, largest + 512, tally), new MemoryReplica(MinLeaseTtl)];
+        var durable = new DurableReplica(MinLeaseTtl, largest + 512, tally);
+        IReplica[] replicas = [durable, new MemoryReplica(MinLeaseTtl)];
         if (alter is not null)
             replicas = [.. replicas.Select(alter)];
-        using var session = new Session(naive?.Invoke(MinLeaseTtl) ?? new NaiveStore(MinLeaseTtl), replicas, tally);
+        using var session = new Session(
+            naive?.Invoke(MinLeaseTtl) ?? new NaiveStore(MinLeaseTtl), replicas, durable, tally);
         int at = 0;
         try
         {
@@ -102,6 +105,7 @@ public sealed partial class Session : IDisposable
             case StepKind.Checkpoint: ForReplicas(replica => replica.Checkpoint(wait: step.Number == 1)); break;
             case StepKind.Restart: Restart(null); break;
             case StepKind.PowerCut: Restart((int)step.Number); break;
+            case StepKind.Transfer: Transfer((Arrival)(step.Number % Enum.GetValues<Arrival>().Length)); break;
             default: Compare(Relative.Resolve(step.Number, _naive.Current)); break;
         }
     }
@@ -196,6 +200,17 @@ public sealed partial class Session : IDisposable
         CloseWatchers();
         _tally.AddRestart(powerCut is not null);
         ForReplicas(replica => replica.Restart(powerCut is { } seed ? new Random(seed) : null));
+        Compare(_naive.Current);
+    }
+
+    private void Transfer(Arrival arrival)
+    {
+        if (_durable.Machine.ConsistentIndex == 0)
+            return;
+        ForWatchers(static watchers => watchers.Check());
+        CloseWatchers();
+        _tally.Add(arrival);
+        _durable.Transfer(arrival);
         Compare(_naive.Current);
     }
 

@@ -3,6 +3,7 @@ namespace EtcdNet.Model;
 /// <summary>Counts what a run exercised, so that tests can confirm that it covered enough. Thread-safe.</summary>
 public sealed class Tally
 {
+    private readonly long[] _arrivals = new long[Enum.GetValues<Arrival>().Length];
     private long _revisions;
     private long _refusals;
     private long _events;
@@ -40,6 +41,9 @@ public sealed class Tally
     /// <summary>Store bytes scanned by space reclamation.</summary>
     public long CollectedBytes => Interlocked.Read(ref _collectedBytes);
 
+    /// <summary>Returns how often a state has arrived in one way.</summary>
+    public long CountOf(Arrival arrival) => Interlocked.Read(ref _arrivals[(int)arrival]);
+
     /// <inheritdoc/>
     public override string ToString() =>
         $"{Revisions} revisions, {Refusals} refusals, {Events} events watched, {Compactions} compactions, {CollectedBytes >> 20} MiB collected, "
@@ -47,6 +51,8 @@ public sealed class Tally
         + $"and {FromSavedIndex} from a saved index";
 
     internal void AddRevisions(long count) => Interlocked.Add(ref _revisions, count);
+
+    internal void Add(Arrival arrival) => Interlocked.Increment(ref _arrivals[(int)arrival]);
 
     internal void AddRefusal() => Interlocked.Increment(ref _refusals);
 

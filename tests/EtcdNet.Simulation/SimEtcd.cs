@@ -1,9 +1,9 @@
 using EtcdNet.Protocol.Etcdnetpb;
-using EtcdNet.StateMachine;
 using EtcdNet.Storage.Bolt;
 using EtcdNet.Storage.Disk;
 using EtcdNet.Storage.Records;
 using EtcdNet.Testing;
+using EtcdNet.Testing.Bolt;
 
 namespace EtcdNet.Simulation;
 
@@ -11,13 +11,12 @@ namespace EtcdNet.Simulation;
 internal static class SimEtcd
 {
     private const string Path = "/db";
-    private const int ChunkBytes = 1 << 20;
 
     /// <summary>Exports a state as an etcd database, and imports that into a new state machine.</summary>
     public static StateMachine.StateMachine PassThrough(StateMachine.StateMachine machine)
     {
         var disk = new SimDisk();
-        disk.Put(Path, Export(machine));
+        disk.Put(Path, DatabaseBytes.Of(machine));
         using IDiskFile file = disk.Open(Path, DiskOpenMode.Read);
         var reader = new EtcdDatabaseReader(new BoltDatabase(file));
         EtcdState state = reader.ReadState();
@@ -28,20 +27,5 @@ internal static class SimEtcd
         var backend = (MemoryBackend)imported.Backend.Current;
         imported.Import(state.ToImage(reader.CopyKeys(backend), state.Index, state.Term), backend);
         return imported;
-    }
-
-    private static byte[] Export(StateMachine.StateMachine machine)
-    {
-        using PinnedState state = machine.Pin();
-        using BoltFile file = EtcdDatabase.Of(state);
-        while (file.MeasureNext(ChunkBytes))
-        {
-            // The file's size must be known before it is written.
-        }
-
-        using var bytes = new MemoryStream();
-        while (file.WriteNext(ChunkBytes) is { IsEmpty: false } piece)
-            bytes.Write(piece.Span);
-        return bytes.ToArray();
     }
 }

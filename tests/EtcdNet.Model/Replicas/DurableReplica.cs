@@ -16,14 +16,14 @@ namespace EtcdNet.Model.Replicas;
 /// A member without Raft or threads. It uses the real WAL, FASTER store, checkpoints and recovery on a simulated disk
 /// that loses unsynced data.
 /// </summary>
-public sealed class DurableReplica : IReplica
+public sealed partial class DurableReplica : IReplica
 {
     private const string Data = "/data";
     private static readonly WalMetadata _identity = new(7, 9);
-    private readonly SimDisk _disk = new();
     private readonly long _minLeaseTtl;
     private readonly Tally _tally;
     private readonly MemberFilesOptions _options;
+    private SimDisk _disk = new();
     private MemberFiles _files;
     private StateMachine.StateMachine? _machine;
     private Task<CheckpointResult>? _checkpoint;
@@ -162,9 +162,9 @@ public sealed class DurableReplica : IReplica
         _hasLostPower = true;
     }
 
-    private MemberFiles Open()
+    private MemberFiles Open(SnapshotSourceList? peers = null)
     {
-        MemberFiles files = MemberFiles.Open(_disk, Data, _options);
+        MemberFiles files = MemberFiles.Open(_disk, Data, _options with { SnapshotSources = peers });
         try
         {
             files.Start(_identity, Load);

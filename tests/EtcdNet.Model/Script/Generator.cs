@@ -57,6 +57,7 @@ public sealed class Generator
         < 2 => new Step(StepKind.Checkpoint, Number: _random.Next(2)),
         < 5 => new Step(StepKind.Compare, Number: Relative.Now(-_random.Next(60))),
         < 8 => new Step(StepKind.Group, Number: _random.Next(1, 9)),
+        8 when _random.Next(2) == 0 => new Step(StepKind.Transfer, Number: _random.Next()),
         _ => new Step(StepKind.CheckWatchers),
     };
 

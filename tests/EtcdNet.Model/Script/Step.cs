@@ -42,6 +42,9 @@ public enum StepKind
     /// <summary>Restarts after power loss. The number seeds the choice of lost unsynced sectors.</summary>
     PowerCut,
 
+    /// <summary>Moves the state to a new member. The number selects the way in which it arrives.</summary>
+    Transfer,
+
     /// <summary>Compares the full state at a revision: pairs, later history, hashes, leases and sizes.</summary>
     Compare,
 }
