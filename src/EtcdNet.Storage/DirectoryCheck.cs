@@ -180,7 +180,8 @@ public static class DirectoryCheck
             .FirstOrDefault(static name => CheckpointManifest.TryParseName(name, out _));
         if (found is not null)
             found = Path.Combine(location.Checkpoint, found);
-        else if (WalLocation.HasSegments(disk, wal) && Wal.Read(disk, wal) is { LastIndex: > 0 } log)
+        else if (WalLocation.HasSegments(disk, wal)
+            && Wal.Read(disk, wal, WalRecord.PositionMax) is { LastIndex: > 0 } log)
             found = $"entry {log.LastIndex} in {log.EndFile}";
         if (found is not null)
         {

@@ -43,9 +43,10 @@ public static class IncompleteBootstrap
                     return null;
                 applied = Math.Max(applied, index);
             }
-            WalContents contents = Wal.Read(disk, log);
-            bool isUnused = contents is { FirstIndex: 1, HardState: { Term: <= BootstrapTerm, Vote: 0 } }
-                && contents.Entries.All(static entry => entry.Term <= BootstrapTerm) && applied <= contents.LastIndex;
+            WalContents contents = Wal.Read(disk, log, WalRecord.PositionMax);
+            bool isUnused = contents is { FirstStoredIndex: 1, HardState: { Term: <= BootstrapTerm, Vote: 0 } }
+                && contents.TermStarts.All(static entry => entry.Term <= BootstrapTerm)
+                && applied <= contents.LastIndex;
             return isUnused ? contents.Metadata : null;
         }
         catch (Exception e) when (e is WalCorruptedException or DataDirectoryException or InvalidDataException or IOException)

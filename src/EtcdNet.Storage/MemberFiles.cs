@@ -272,14 +272,14 @@ public sealed class MemberFiles : IDisposable
         (ulong index, ulong term) = (image.AppliedIndex, image.AppliedTerm);
         if (index > Contents.LastIndex)
             return $"it is a leader's snapshot of entry {index} whose install did not finish; the log ends at {Contents.LastIndex}";
-        if (index + 1 < Contents.FirstIndex)
+        if (index + 1 < Contents.FirstStoredIndex)
         {
-            string gap = $"it ends at entry {index}, but the log begins at {Contents.FirstIndex}";
+            string gap = $"it ends at entry {index}, but the log begins at {Contents.FirstStoredIndex}";
             return Contents.AbsentSegment is { } segment
                 ? $"{gap} (segment {segment:x16} is missing from {_directory.Wal})"
                 : gap;
         }
-        if (index >= Contents.FirstIndex && Contents.Entries[(int)(index - Contents.FirstIndex)].Term != term)
+        if (index >= Contents.FirstStoredIndex && Contents.TermOf(index) != term)
             return $"entry {index} does not have term {term}";
         return null;
     }
@@ -289,19 +289,20 @@ public sealed class MemberFiles : IDisposable
     private string? ContradictionOf(StateImage image)
     {
         ulong committed = _checkpoints.Candidates.Where(static own => !own.IsInstall).Select(static own => own.Image.AppliedIndex).Append(Contents.HardState.Commit).Max();
-        return image.AppliedIndex <= committed || image.AppliedIndex + 1 < Contents.FirstIndex
+        return image.AppliedIndex <= committed || image.AppliedIndex + 1 < Contents.FirstStoredIndex
             ? MismatchOf(image) : null;
     }
 
     private void StartFromLogAlone(StateLoader load)
     {
         ReadLog(0);
-        if (Contents.FirstIndex != 1)
+        if (Contents.FirstStoredIndex != 1)
         {
             if (_options.SnapshotSources is { } givers && (TryFinishInstall(load) || givers(Contents.Metadata, _checkpoints.Candidates).Any(fetch => TryFetch(fetch, load))))
                 return;
             throw new DataDirectoryException(
-                $"{_directory.Root} cannot be started: no checkpoint is usable and the log begins at entry {Contents.FirstIndex}. "
+                $"{_directory.Root} cannot be started: no checkpoint is usable and the log begins at entry "
+                + $"{Contents.FirstStoredIndex}. "
                 + string.Join("; ", _problems.DefaultIfEmpty($"there is no checkpoint in {_directory.Checkpoint}")) + ". " + RecoveryHints.Text);
         }
 
@@ -357,7 +358,6 @@ public sealed class MemberFiles : IDisposable
     private void ResetWalAfter(Checkpoint checkpoint)
     {
         (ulong index, ulong term) = (checkpoint.Image.AppliedIndex, checkpoint.Image.AppliedTerm);
-        ReadLog(0); // the last entry may be the only record of the current term
         OpenLog();
         HardState known = Wal.HardState;
         Wal.SaveSnapshot(new WalSnapshotMark(index, term), new HardState(Math.Max(known.Term, term), known.Term < term ? 0 : known.Vote, index));
@@ -403,6 +403,7 @@ public sealed class MemberFiles : IDisposable
         {
             AppliedIndex = appliedIndex,
             AppliedBytesMax = _options.CatchUpBytes,
+            UnappliedBytesMax = _options.UnappliedBytesMax,
             Progress = _options.Progress,
         };
         _contents = reader.ReadAll();

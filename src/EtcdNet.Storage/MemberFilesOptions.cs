@@ -18,6 +18,12 @@ public sealed record MemberFilesOptions
     /// <summary>The approximate size limit for the catch-up entries that are loaded at startup.</summary>
     public long CatchUpBytes { get; init; } = 64L << 20;
 
+    /// <summary>
+    /// The approximate size limit for the entries after the checkpoint that are loaded at startup. If committed entries
+    /// are omitted, the caller must apply them from the WAL, up to and including <see cref="WalContents.FirstIndex"/>.
+    /// </summary>
+    public long UnappliedBytesMax { get; init; } = long.MaxValue;
+
     /// <summary>The value of <c>--wal-dir</c>, or null if the WAL is in the data directory.</summary>
     public string? LogDirectory { get; init; }
 

@@ -110,10 +110,8 @@ internal sealed class LogReplay(StateMachine.StateMachine machine, ProgressMeter
                 throw new InvalidDataException($"entry {machine.ConsistentIndex + 1} of the log is missing: the next one is {entry.Index}");
             if (entry.Data.IsEmpty && entry.Type != EntryType.ConfChangeV2)
                 machine.ApplyEmpty(entry.Index, entry.Term);
-            else if (entry.Type != EntryType.Normal)
-                MembershipEntry.Read(entry, machine.Members, ConfStateCodec.Decode(machine.ConfState)).Apply(machine);
             else
-                machine.Apply(entry.Index, entry.Term, EntryReader.Read(entry.Data.Span), isAwaited: false);
+                DirectApply.To(machine, entry);
             progress?.Add(entry.Data.Length);
             // Later files are not read, so damage in them does not matter.
             if (machine.Store.CurrentRevision == revision)

@@ -16,8 +16,7 @@ namespace EtcdNet.Server.Migration;
 /// </summary>
 internal sealed class StoppedMember : IDisposable
 {
-    private StoppedMember(MemberFiles files, StateMachine.StateMachine machine) =>
-        (Files, Machine, Configuration) = (files, machine, ConfStateCodec.Decode(machine.ConfState));
+    private StoppedMember(MemberFiles files, StateMachine.StateMachine machine) => (Files, Machine) = (files, machine);
 
     /// <summary>The member's open files.</summary>
     public MemberFiles Files { get; }
@@ -26,7 +25,7 @@ internal sealed class StoppedMember : IDisposable
     public StateMachine.StateMachine Machine { get; }
 
     /// <summary>The Raft configuration of that state.</summary>
-    public ConfState Configuration { get; private set; }
+    public ConfState Configuration => ConfStateCodec.Decode(Machine.ConfState);
 
     /// <summary>The member ID.</summary>
     public ulong Id => Files.Wal.Metadata.MemberId;
@@ -90,7 +89,7 @@ internal sealed class StoppedMember : IDisposable
             {
                 foreach (Entry entry in entries)
                 {
-                    Apply(entry);
+                    DirectApply.To(Machine, entry);
                     progress?.Add(entry.Data.Length);
                 }
             });
@@ -113,22 +112,4 @@ internal sealed class StoppedMember : IDisposable
 
     /// <inheritdoc/>
     public void Dispose() => Files.Dispose();
-
-    private void Apply(in Entry entry)
-    {
-        if (entry.Type != EntryType.Normal)
-        {
-            MembershipEntry change = MembershipEntry.Read(entry, Machine.Members, Configuration);
-            change.Apply(Machine);
-            Configuration = change.After;
-        }
-        else if (entry.Data.IsEmpty)
-        {
-            Machine.ApplyEmpty(entry.Index, entry.Term);
-        }
-        else
-        {
-            Machine.Apply(entry.Index, entry.Term, EntryReader.Read(entry.Data.Span), isAwaited: false);
-        }
-    }
 }

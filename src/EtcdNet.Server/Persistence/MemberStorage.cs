@@ -45,7 +45,6 @@ internal sealed class MemberStorage : IStateStore, IDisposable
         _options = options;
         Entries = entries;
         Machine = machine;
-        UnappliedBytes = store.Contents.Entries.Where(entry => entry.Index > machine.ConsistentIndex).Sum(entry => (long)entry.Data.Length);
         Space = space;
         Configuration = ConfStateCodec.Decode(machine.ConfState);
         ulong committed = CommittedIndex(store, machine, Configuration);
@@ -82,7 +81,7 @@ internal sealed class MemberStorage : IStateStore, IDisposable
     public StateMachine.StateMachine Machine { get; }
 
     /// <summary>The size of the WAL entries after the recovered checkpoint.</summary>
-    public long UnappliedBytes { get; }
+    public long UnappliedBytes { get; private init; }
 
     /// <summary>Keeps a reserve of free disk space.</summary>
     public DiskSpaceGuard Space { get; }
@@ -117,6 +116,7 @@ internal sealed class MemberStorage : IStateStore, IDisposable
         {
             CatchUpEntries = options.CatchUpEntries,
             CatchUpBytes = options.CatchUpBytes,
+            UnappliedBytesMax = 2 * options.CheckpointAfterBytes,
             LogDirectory = options.LogDirectory,
             Founding = options.IsFirstStart ? MemberIdentity.Of(options) : null,
             SnapshotSources = options.States is { } others
@@ -132,6 +132,7 @@ internal sealed class MemberStorage : IStateStore, IDisposable
             bool isNew = store.IsNew;
             DateTimeOffset lastSign = disk is FileDisk ? LastWrite(store.Directory.Wal) : default;
             StateMachine.StateMachine machine = Recover(store, options, time, log);
+            long replayed = LongWalReplay.Run(store, machine, options.Progress);
             HistoryFile? history = disk is FileDisk ? new HistoryFile(options.DataDirectory, log) : null;
             RaftEntryLog entries = OpenLog(store, machine, history, options, log);
             var space = new DiskSpaceGuard(
@@ -142,6 +143,7 @@ internal sealed class MemberStorage : IStateStore, IDisposable
             };
             var storage = new MemberStorage(store, entries, machine, space, options, disk as FileDisk)
             {
+                UnappliedBytes = replayed + entries.BytesAfter(machine.ConsistentIndex),
                 Tokens = disk is FileDisk ? OpenTokens(store, options, isNew, lastSign) : null,
                 History = MemberHistory.Open(history, store.Wal.Metadata, entries, machine, time, log),
             };

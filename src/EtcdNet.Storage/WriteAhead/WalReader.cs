@@ -12,13 +12,16 @@ namespace EtcdNet.Storage.WriteAhead;
 internal sealed class WalReader(IDisk disk, string directory, ulong fromIndex)
 {
     private readonly List<Entry> _entries = [];
+    private readonly List<EntryId> _termStarts = [];
     private WalMetadata? _metadata;
     private HardState _hardState;
     private ulong _start;
+    private ulong _storedStart;
     private ulong _last;
     private long _tornBytes;
     private long _staleEnd;
     private long _appliedBytes;
+    private long _unappliedBytes;
     private (WalSegmentHeader Header, long Capacity, long End, uint LastCrc) _tail;
     private WalSyncedPlace? _synced;
     private readonly WalUnsyncedTail _unsyncedTail = new();
@@ -28,6 +31,11 @@ internal sealed class WalReader(IDisk disk, string directory, ulong fromIndex)
 
     /// <summary>The approximate size limit for the cached entries up to <c>AppliedIndex</c>.</summary>
     internal long AppliedBytesMax { get; init; } = long.MaxValue;
+
+    /// <summary>
+    /// The approximate size limit for later entries. Beyond it, the committed ones are omitted, except for the last.
+    /// </summary>
+    internal long UnappliedBytesMax { get; init; } = long.MaxValue;
 
     /// <summary>Receives the progress of <see cref="ReadAll"/>; may be null.</summary>
     internal ProgressMeter? Progress { get; init; }
@@ -66,9 +74,7 @@ internal sealed class WalReader(IDisk disk, string directory, ulong fromIndex)
                 ? $", although segment {mark.Sequence:x16} was written to"
                 : $", and {Path.Combine(directory, WalSyncedMark.FileName)} does not identify the last one"));
         }
-        _start = Math.Max(fromIndex, Segments[0].FirstIndex);
-        _last = Segments[0].FirstIndex - 1;
-        Index.Reset(_last);
+        StartAfter(Segments[0].FirstIndex - 1);
         (WalSegmentHeader Header, string Name)? previous = null;
         Progress?.Begin("reading the WAL", disk.TotalLength(Segments.Select(s => Path.Combine(directory, s.Name))));
         using var window = new WalSegmentWindow();
@@ -117,17 +123,18 @@ internal sealed class WalReader(IDisk disk, string directory, ulong fromIndex)
                 $"commit index {_hardState.Commit} exceeds the last entry {_last}");
         // A torn write may have stored entries but not the hard state after them. In that case, take the term from the
         // last entry. The member cannot have sent a vote in a term that it had not stored.
-        ulong lastTerm = _entries.Count > 0 ? _entries[^1].Term : 0;
+        ulong lastTerm = _termStarts.Count > 0 ? _termStarts[^1].Term : 0;
         if (lastTerm > _hardState.Term)
             _hardState = new HardState(lastTerm, 0, _hardState.Commit);
-        ulong firstIndex = _entries.Count > 0 ? _start : _last + 1;
-        bool startsWithFirstSegment = Segments[0].Sequence > 0 && Segments[0].FirstIndex >= firstIndex;
+        bool startsWithFirstSegment =
+            Segments[0].Sequence > 0 && Segments[0].FirstIndex >= Math.Min(_storedStart, _last + 1);
         return new WalContents
         {
             Metadata = metadata,
             HardState = _hardState,
             Entries = _entries,
-            FirstIndex = firstIndex,
+            FirstIndex = _entries.Count > 0 ? _start : _last + 1,
+            TermStarts = _termStarts,
             AbsentSegment = startsWithFirstSegment ? Segments[0].Sequence - 1 : null,
             TornBytes = _tornBytes,
             EndFile = Path.Combine(directory, Segments[^1].Name),
@@ -259,14 +266,19 @@ internal sealed class WalReader(IDisk disk, string directory, ulong fromIndex)
                 _hardState = WalRecord.ReadHardState(payload);
                 break;
             case WalRecordType.Snapshot:
-                _entries.Clear();
-                _last = WalRecord.ReadSnapshot(payload).Index;
-                _start = Math.Max(fromIndex, _last + 1);
-                Index.Reset(_last);
+                StartAfter(WalRecord.ReadSnapshot(payload).Index);
                 break;
             default:
                 break; // seal and close frames carry no state
         }
+    }
+
+    private void StartAfter(ulong index)
+    {
+        _entries.Clear();
+        _termStarts.Clear();
+        (_last, _storedStart, _start) = (index, index + 1, Math.Max(fromIndex, index + 1));
+        Index.Reset(_last);
     }
 
     private void AcceptEntry(string name, long offset, ReadOnlySpan<byte> payload)
@@ -276,6 +288,7 @@ internal sealed class WalReader(IDisk disk, string directory, ulong fromIndex)
             throw Damaged(name, offset, $"entry {index} follows entry {_last}");
         _last = index;
         Index.Add(index, name, offset);
+        TrackTerm(new EntryId(WalRecord.ReadEntryTerm(payload), index));
         if (index < _start)
         {
             _entries.Clear();
@@ -288,6 +301,25 @@ internal sealed class WalReader(IDisk disk, string directory, ulong fromIndex)
         _entries.Add(WalRecord.ReadEntry(payload));
         if (index <= AppliedIndex && (_appliedBytes += payload.Length) > AppliedBytesMax)
             DropOldestEntries();
+        if (index > AppliedIndex && (_unappliedBytes += payload.Length) > UnappliedBytesMax)
+            DropCommittedEntries();
+    }
+
+    private void TrackTerm(EntryId entry)
+    {
+        while (_termStarts.Count > 0 && _termStarts[^1].Index >= entry.Index)
+            _termStarts.RemoveAt(_termStarts.Count - 1);
+        if (entry.Index >= _storedStart && (_termStarts.Count == 0 || _termStarts[^1].Term != entry.Term))
+            _termStarts.Add(entry);
+    }
+
+    // Committed entries are never overwritten, so they can be read again from the files.
+    private void DropCommittedEntries()
+    {
+        if (_hardState.Commit <= Math.Max(_start, AppliedIndex) || _hardState.Commit > _last)
+            return;
+        _entries.RemoveRange(0, (int)(_hardState.Commit - _start));
+        (_start, _unappliedBytes) = (_hardState.Commit, 0);
     }
 
     // Shrinks the cache of applied entries to half of AppliedBytesMax. It always keeps the newest entry, which may be

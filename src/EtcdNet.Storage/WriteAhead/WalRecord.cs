@@ -82,8 +82,10 @@ internal static class WalRecord
 
     internal static ulong ReadEntryIndex(ReadOnlySpan<byte> payload) => BinaryPrimitives.ReadUInt64LittleEndian(payload);
 
+    internal static ulong ReadEntryTerm(ReadOnlySpan<byte> payload) =>
+        BinaryPrimitives.ReadUInt64LittleEndian(payload[8..]);
+
     /// <summary>Decodes an entry. The data is copied, because the reader reuses its buffer.</summary>
     internal static Entry ReadEntry(ReadOnlySpan<byte> payload) => new(
-        (EntryType)payload[16], BinaryPrimitives.ReadUInt64LittleEndian(payload[8..]),
-        BinaryPrimitives.ReadUInt64LittleEndian(payload), payload[EntryHeaderBytes..].ToArray());
+        (EntryType)payload[16], ReadEntryTerm(payload), ReadEntryIndex(payload), payload[EntryHeaderBytes..].ToArray());
 }

@@ -77,20 +77,27 @@ public sealed class WalContents
     public required HardState HardState { get; init; }
 
     /// <summary>
-    /// Consecutive entries that start at <see cref="FirstIndex"/>. Entries below the requested index are omitted.
+    /// Consecutive entries that start at <see cref="FirstIndex"/>. Entries below the requested index are omitted, and
+    /// so are committed entries that exceed the reader's memory limit.
     /// </summary>
     public required IReadOnlyList<Entry> Entries { get; init; }
 
     /// <summary>The index of the first of <see cref="Entries"/>, or the next index if the list is empty.</summary>
     public required ulong FirstIndex { get; init; }
 
+    /// <summary>The index of the first entry in the files, including omitted ones, or else the next index.</summary>
+    public ulong FirstStoredIndex => TermStarts.Count > 0 ? TermStarts[0].Index : LastIndex + 1;
+
+    /// <summary>The first stored entry of each term, in order.</summary>
+    public IReadOnlyList<EntryId> TermStarts { get; init; } = [];
+
     /// <summary>Index of the last entry in the log.</summary>
     public ulong LastIndex => FirstIndex + (ulong)Entries.Count - 1;
 
     /// <summary>
-    /// The sequence number of the segment that held the entry before <see cref="FirstIndex"/>, if that segment is not
-    /// in the directory. This is normal after a checkpoint, and indicates a lost file if every checkpoint ends before
-    /// that entry.
+    /// The sequence number of the segment that held the entry before <see cref="FirstStoredIndex"/>, if that segment is
+    /// not in the directory. This is normal after a checkpoint, and indicates a lost file if every checkpoint ends
+    /// before that entry.
     /// </summary>
     public ulong? AbsentSegment { get; init; }
 
@@ -102,4 +109,7 @@ public sealed class WalContents
 
     /// <summary>The size of the incomplete final write that was discarded. It is 0 after a clean shutdown.</summary>
     public required long TornBytes { get; init; }
+
+    /// <summary>Returns the term of a stored entry.</summary>
+    public ulong TermOf(ulong index) => TermStarts.Last(start => start.Index <= index).Term;
 }
