@@ -128,7 +128,8 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
     private static bool IsExpected(Exception error) =>
         error is DataDirectoryException or WalCorruptedException or GrpcBindException or IOException or UnauthorizedAccessException
             or SocketException or StateMachine.StateCorruptedException or StateMachine.BackendCorruptedException
-            or IncompatibleMemberException or Storage.Faster.IncompatibleFasterException;
+            or IncompatibleMemberException or Storage.Faster.IncompatibleFasterException
+            or StateMachine.UnknownEntryException;
 
     /// <summary>Prepares the process, and runs one member after another while the startup mode asks for it.</summary>
     private async Task RunMembersAsync(IMemberHost owner)
@@ -185,6 +186,9 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
         await using var stop = new StopPhase(options, owner, member, _fatal.Task, _lifecycle);
         if (!await mode.MayStartAsync(member, owner.Token).ConfigureAwait(false))
             return;
+        using IdleHeapTrimmer? trimmer = owner.OutlivesMember
+            ? null
+            : new(new RuntimeHeap(), () => member.Machine.Store.HeapBytes, FailureScope.Clock);
         MemberMetrics.Bind(registry, metrics, member);
         options.FeatureGates.PublishTo(metrics.Consensus.FeatureEnabled);
 

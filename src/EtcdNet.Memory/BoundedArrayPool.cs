@@ -67,6 +67,16 @@ public sealed class BoundedArrayPool(Func<long> retainedMax) : ArrayPool<byte>
         }
     }
 
+    /// <summary>Drops the unused large arrays.</summary>
+    public void Clear()
+    {
+        lock (_gate)
+        {
+            _free.Clear();
+            _retained = 0;
+        }
+    }
+
     private byte[] Remove(int index)
     {
         byte[] array = _free[index];

@@ -3,13 +3,33 @@ using EtcdNet.Memory;
 
 namespace EtcdNet.Hosting.Platform;
 
-/// <summary>The garbage collector's heap limit. Tests replace it.</summary>
+/// <summary>The garbage collector's heap and its limit. Tests replace it.</summary>
 internal class RuntimeHeap
 {
     private const long TinyHeapBytes = 128L << 20;
 
     /// <summary>The limit that the garbage collector enforces.</summary>
     public virtual long Limit => GC.GetGCMemoryInfo().TotalAvailableMemoryBytes;
+
+    /// <summary>The anonymous memory of the process or, where that is unknown, the memory of the heap.</summary>
+    public virtual long ProcessBytes => ProcFile.AnonymousBytes() ?? GC.GetGCMemoryInfo().TotalCommittedBytes;
+
+    /// <summary>The size of all allocations since the process started.</summary>
+    public virtual long AllocatedBytes => GC.GetTotalAllocatedBytes();
+
+    /// <summary>The size of the small objects after the last collection, which need not have visited all.</summary>
+    public virtual long ObjectBytes => GC.GetGCMemoryInfo().GenerationInfo[..(GC.MaxGeneration + 1)].ToArray()
+        .Sum(static generation => generation.SizeAfterBytes - generation.FragmentationAfterBytes);
+
+    /// <summary>Starts a full collection during which the other threads keep running.</summary>
+    public virtual void CollectInBackground() => GC.Collect(GC.MaxGeneration, GCCollectionMode.Forced, blocking: false);
+
+    /// <summary>Collects all garbage and returns the free memory to the system. It stops all threads.</summary>
+    public virtual void Trim()
+    {
+        BoundedArrayPool.Instance.Clear();
+        GC.Collect(GC.MaxGeneration, GCCollectionMode.Aggressive, blocking: true, compacting: true);
+    }
 
     /// <summary>Sizes the buffer pools for a heap of the given size.</summary>
     public virtual void SizePools(long bytes) => BoundedArrayPool.HeapLimit = bytes;
@@ -37,7 +57,7 @@ internal class RuntimeHeap
         long usableBytes = bytes - (bytes / 4);
         if (bytes < Limit && Math.Max(GC.GetGCMemoryInfo().TotalCommittedBytes, GC.GetTotalMemory(false)) > usableBytes)
         {
-            GC.Collect(GC.MaxGeneration, GCCollectionMode.Aggressive, blocking: true, compacting: true);
+            Trim();
             if (GC.GetTotalMemory(forceFullCollection: false) > usableBytes)
                 return false;
         }

@@ -14,6 +14,9 @@ public sealed class LeaseStore(long minTtl)
 
     private const int KeysPerBatch = 256;
 
+    // A lease and the timer that the server keeps for it.
+    private const int LeaseBytes = 200;
+
     private readonly Lock _gate = new();
     private readonly Dictionary<long, Lease> _leases = [];
     private LeasedKeys _keys = new();
@@ -37,6 +40,9 @@ public sealed class LeaseStore(long minTtl)
     /// <summary>The number of leases and the memory of their keys. Read without the lock, so approximate.</summary>
     internal (int Leases, long KeyBytes, long CopyBytes, long ListBytes) Totals =>
         (_leases.Count, _keys.UsedBytes, _keys.CopyBytes, _keys.ListBytes);
+
+    /// <summary>The approximate memory of the leases and their keys.</summary>
+    internal long HeapBytes => _keys.UsedBytes + ((long)_leases.Count * LeaseBytes);
 
     /// <summary>Creates a lease. A TTL below the minimum is raised to the minimum.</summary>
     /// <exception cref="EtcdException">LeaseNotFound for id 0, LeaseExist, LeaseTTLTooLarge.</exception>

@@ -67,6 +67,9 @@ public sealed partial class MvccStore : IHistory
         }
     }
 
+    /// <summary>Roughly the memory that keys and leases occupy now, including free index pages. Thread-safe.</summary>
+    public long HeapBytes => Index.Pool.AllocatedBytes + Leases.HeapBytes;
+
     /// <summary>The number of puts since startup.</summary>
     public long PutTotal { get; internal set; }
 

@@ -37,6 +37,9 @@ internal sealed class PagePool
     /// <summary>The size of the blocks that the writer's trees use.</summary>
     public long UsedBytes => _pageBytes + _longKeyBytes;
 
+    /// <summary>Like <see cref="UsedBytes"/>, plus the free pages and those that only readers use.</summary>
+    public long AllocatedBytes => Slabs.Bytes + _longKeyBytes;
+
     /// <summary>The sum of <see cref="Page.UsedBytes"/> over the pages of the writer's trees.</summary>
     public long ContentBytes { get; set; }
 
