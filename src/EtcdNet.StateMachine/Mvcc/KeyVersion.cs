@@ -39,6 +39,9 @@ internal struct KeyVersion
 
     public readonly bool IsTombstone => Version == 0;
 
+    /// <summary>The revision since which the key has existed or, for a tombstone, has not.</summary>
+    public readonly long LastChange => IsTombstone ? Main : Create;
+
     public readonly bool HasLease => Lease != 0;
 
     public readonly bool IsLarge => Size >= LargeBytes;

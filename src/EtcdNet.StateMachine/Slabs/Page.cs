@@ -159,12 +159,16 @@ internal readonly ref struct Page(PagePool pool, Span<byte> bytes)
             return key.SequenceCompareTo(prefix) < 0 ? 0 : Count;
         ReadOnlySpan<byte> suffix = key[prefix.Length..];
         ReadOnlySpan<uint> slots = Slots;
-        int head = HeadOf(suffix), low = 0, high = slots.Length;
+        // A vectorized scan loads the slots in parallel, whereas a binary search would wait for each cache line in turn.
+        uint head = (uint)HeadOf(suffix) << 16;
+        int low = CountBelow(slots, head), high = low;
+        if (low < slots.Length && slots[low] <= (head | ushort.MaxValue))
+            high += CountBelow(slots[low..], head | ushort.MaxValue);
         while (low < high)
         {
             int middle = (low + high) >> 1;
-            int order = (int)(slots[middle] >> 16) - head;
-            if (order == 0 && (order = SuffixAt((ushort)slots[middle]).SequenceCompareTo(suffix)) == 0)
+            int order = SuffixAt((ushort)slots[middle]).SequenceCompareTo(suffix);
+            if (order == 0)
             {
                 isEqual = true;
                 return middle;
@@ -216,6 +220,10 @@ internal readonly ref struct Page(PagePool pool, Span<byte> bytes)
         if (at == fields.EntriesStart)
             fields.EntriesStart += (ushort)size;
     }
+
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    private static int CountBelow(ReadOnlySpan<uint> slots, uint limit) =>
+        (int)Math.Min((uint)slots.IndexOfAnyInRange(limit, uint.MaxValue), (uint)slots.Length);
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private static int EntryBytes(ReadOnlySpan<byte> suffix, int longKeyNumber, ReadOnlySpan<byte> value) =>

@@ -20,6 +20,7 @@ internal static class LimitsComparison
         new RangeScenario(),
         new ValuesScenario(),
         new HistoryScenario(),
+        new OldRevisionScenario(),
     ];
 
     /// <summary>The scenario names, for the usage line.</summary>

@@ -21,13 +21,9 @@ internal readonly ref struct KeyHistory(IndexEpoch epoch, Page leaf, int slot)
     public bool HasKey(ReadOnlySpan<byte> key) => _leaf.HasKey(slot, key);
 
     /// <summary>Like <see cref="TryGetLive"/>, but it rarely has to search the older versions.</summary>
-    public bool ExistsAt(long revision)
-    {
-        bool isOnly = TryGetOnly(out KeyVersion newest);
-        if (newest.Main <= revision)
-            return !newest.IsTombstone;
-        return !isOnly && ((!newest.IsTombstone && newest.Create <= revision) || TryGetLive(revision, out _));
-    }
+    public bool ExistsAt(long revision) => TryGetOnly(out KeyVersion newest)
+        ? newest.Main <= revision
+        : VersionCodec.DecodeChanges(_leaf.Value(slot)).ExistsAt(revision, newest) ?? TryGetLive(revision, out _);
 
     /// <summary>Gets the version at a main revision. Returns false if the key does not exist at it.</summary>
     public bool TryGetLive(long revision, out KeyVersion version) =>

@@ -60,7 +60,7 @@ internal sealed partial class KeyIndex
     /// <summary>The size of the slabs, including free pages and pages that only readers use.</summary>
     public long SlabBytes => _pool.Slabs.Bytes;
 
-    /// <summary>The pages, for tests.</summary>
+    /// <summary>The pages of both trees.</summary>
     public PagePool Pool => _pool;
 
     public IndexEpoch Published => Volatile.Read(ref _published);
@@ -100,48 +100,57 @@ internal sealed partial class KeyIndex
     /// <summary>Returns the newest version of a key, or a tombstone at revision 0 if the key is unknown.</summary>
     public KeyVersion Newest(ReadOnlySpan<byte> key)
     {
-        Find(key, out KeyVersion newest);
+        Find(key, out KeyVersion newest, out _);
         return newest;
     }
 
     /// <summary>Adds a version of a key, or replaces the one with the same revision.</summary>
     public void Set(ReadOnlySpan<byte> key, in KeyVersion version)
     {
-        long historyId = Find(key, out KeyVersion newest);
+        long historyId = Find(key, out KeyVersion newest, out EarlierChanges known);
         bool hasOlder = newest.Main > 0 && newest.Revision != version.Revision;
         bool isNewest = version.Revision >= newest.Revision;
         bool becomesPrunable = historyId == 0 && (hasOlder || version.IsTombstone);
         if (becomesPrunable)
             historyId = _nextHistoryId++;
+        EarlierChanges changes = isNewest ? known.After(newest, version) : known;
         if (hasOlder)
         {
             ref readonly KeyVersion older = ref isNewest ? ref newest : ref version;
-            _history.Set(
+            bool isAdded = _history.Set(
                 VersionCodec.HistoryKey(historyId, older.Revision, stackalloc byte[VersionCodec.HistoryKeyBytesMax]),
-                VersionCodec.Encode(older, historyId: 0, stackalloc byte[VersionCodec.ValueBytesMax]));
+                VersionCodec.Encode(older, historyId: 0, default, stackalloc byte[VersionCodec.ValueBytesMax]));
+            // While a store is loaded, a version can arrive between two that were taken to be consecutive.
+            if (isAdded && !isNewest)
+                changes = default;
         }
-        if (isNewest || becomesPrunable)
-            SetNewest(key, isNewest ? version : newest, historyId);
+        if (isNewest || becomesPrunable || changes != known)
+            SetNewest(key, isNewest ? version : newest, historyId, historyId == 0 ? default : changes);
         PublishIfMuchIsRetired();
     }
 
     /// <summary>Sets the newest version of a key, and discards the one that it replaces.</summary>
     public void ReplaceNewest(ReadOnlySpan<byte> key, in KeyVersion version)
     {
-        long historyId = Find(key, out _);
+        long historyId = Find(key, out _, out _);
         SetNewest(key, version, historyId == 0 && version.IsTombstone ? _nextHistoryId++ : historyId);
     }
 
-    private long Find(ReadOnlySpan<byte> key, out KeyVersion newest)
+    private long Find(ReadOnlySpan<byte> key, out KeyVersion newest, out EarlierChanges changes)
     {
-        newest = default;
-        return _keys.TryGet(key, out ReadOnlySpan<byte> value) ? VersionCodec.Decode(value, Generation, out newest) : 0;
+        (newest, changes) = (default, default);
+        if (!_keys.TryGet(key, out ReadOnlySpan<byte> value))
+            return 0;
+        long historyId = VersionCodec.Decode(value, Generation, out newest);
+        changes = historyId == 0 ? EarlierChanges.None : VersionCodec.DecodeChanges(value);
+        return historyId;
     }
 
-    private void SetNewest(ReadOnlySpan<byte> key, in KeyVersion version, long historyId)
+    private void SetNewest(
+        ReadOnlySpan<byte> key, in KeyVersion version, long historyId, EarlierChanges changes = default)
     {
-        ReadOnlySpan<byte> value = VersionCodec.Encode(version, historyId, stackalloc byte[VersionCodec.ValueBytesMax]);
-        if (_keys.Set(key, value, lastChange: version.IsTombstone ? version.Main : version.Create))
+        Span<byte> buffer = stackalloc byte[VersionCodec.ValueBytesMax];
+        if (_keys.Set(key, VersionCodec.Encode(version, historyId, changes, buffer), version.LastChange))
             KeyCount++;
     }
 

@@ -8,13 +8,13 @@ namespace EtcdNet.StateMachine.Mvcc.Index;
 /// <summary>
 /// Encodes the entries of the index's trees. A version typically takes 20 bytes:
 /// <code>
-/// flags (1 byte) · the lengths of the seven numbers, 3 bits each (3) · CRC (4) · the numbers · the lease, if any (8)
+/// flags (2 bits) and the lengths of nine numbers, 3 bits each (4 bytes) · CRC (4) · the numbers · any lease (8)
 /// </code>
 /// </summary>
 internal static class VersionCodec
 {
     /// <summary>The size of a buffer for <see cref="Encode"/>.</summary>
-    public const int ValueBytesMax = HeaderBytes + (8 * sizeof(long));
+    public const int ValueBytesMax = HeaderBytes + (10 * sizeof(long));
 
     /// <summary>The size of a buffer for <see cref="HistoryKey"/>.</summary>
     public const int HistoryKeyBytesMax = 3 * (1 + sizeof(long));
@@ -22,12 +22,15 @@ internal static class VersionCodec
     private const int HeaderBytes = 8;
 
     /// <summary>Encodes a version and the ID of its key's history, which is 0 if the key is not prunable.</summary>
-    public static ReadOnlySpan<byte> Encode(scoped in KeyVersion version, long historyId, Span<byte> buffer)
+    public static ReadOnlySpan<byte> Encode(
+        scoped in KeyVersion version, long historyId, EarlierChanges changes, Span<byte> buffer)
     {
         Invariant.Check(version.IsInRange);
         long age = version.IsTombstone ? 0 : version.Main - version.Create;
         int header = (version.IsTombstone ? 0 : Subtree.LiveFlag) | (historyId == 0 ? 0 : Subtree.PrunableFlag);
         int at = HeaderBytes;
+        header |= WriteNumber(changes.Previous, buffer, ref at) << 2;
+        header |= WriteNumber(changes.BeforePrevious, buffer, ref at) << 5;
         header |= WriteNumber(historyId, buffer, ref at) << 8;
         header |= WriteNumber(version.Main, buffer, ref at) << 11;
         header |= WriteNumber(version.Sub, buffer, ref at) << 14;
@@ -45,7 +48,7 @@ internal static class VersionCodec
     public static long Decode(ReadOnlySpan<byte> value, int generation, out KeyVersion version)
     {
         ulong header = BinaryPrimitives.ReadUInt64LittleEndian(value);
-        int lengths = (int)header >> 8, read = 0;
+        int lengths = (int)header >> 8, read = (((int)header >> 2) & 7) + (((int)header >> 5) & 7);
         long historyId = ReadNumber(value, lengths, ref read);
         version.Main = ReadNumber(value, lengths >> 3, ref read);
         version.Sub = (int)ReadNumber(value, lengths >> 6, ref read);
@@ -58,6 +61,14 @@ internal static class VersionCodec
         version.Crc = (uint)(header >> 32);
         version.Generation = generation;
         return historyId;
+    }
+
+    /// <summary>Decodes the earlier changes, which only the newest version of a prunable key has.</summary>
+    public static EarlierChanges DecodeChanges(ReadOnlySpan<byte> value)
+    {
+        int read = 0;
+        long previous = ReadNumber(value, value[0] >> 2, ref read);
+        return new EarlierChanges(previous, ReadNumber(value, value[0] >> 5, ref read));
     }
 
     /// <summary>Returns the key of an older version, which sorts by history ID and then by revision.</summary>

@@ -11,10 +11,12 @@ public sealed class IndexBuilderTests
     [Fact]
     public void Dead_records_in_any_order_leave_no_trace()
     {
+        int[] lengths = [1, 32, 96, 97, 300];
+        string[] keys = [.. from length in lengths from last in "012" select $"{last}".PadLeft(length, 'k')];
         for (int seed = 0; seed < 300; seed++)
         {
             (var machine, var random) = (new Machine(), new Random(seed));
-            string Key() => $"{random.Next(3)}".PadLeft(random.GetItems([1, 32, 96, 97, 300], 1)[0], 'k');
+            string Key() => keys[random.Next(keys.Length)];
             for (int i = 0; i < 60; i++)
             {
                 // An open range lets a transaction change a key several times.
@@ -34,6 +36,11 @@ public sealed class IndexBuilderTests
 
             Assert.Equal(inUse, loaded.Backend.SizeInUseInBytes);
             Assert.Equal(machine.State.Hash(), loaded.State.Hash());
+            for (long revision = machine.Store.CompactRevision; revision <= machine.Store.CurrentRevision; revision++)
+            {
+                int listed = keys.Count(key => machine.Range(key, "", revision).Count == 1);
+                Assert.Equal((listed, listed), (Count(machine, revision), Count(loaded, revision)));
+            }
             Assert.Equal(machine.Store.Index.KeyCount, loaded.Store.Index.KeyCount);
             Assert.Equal(machine.Store.Index.Published.Keys.Prunable, loaded.Store.Index.Published.Keys.Prunable);
         }
@@ -63,6 +70,9 @@ public sealed class IndexBuilderTests
         _machine.Backend.ScanOrder = new Random(1);
         AssertLoadsInTheSameMemory();
     }
+
+    private static int Count(Machine machine, long revision) =>
+        (int)machine.Store.Index.Reader.Count(KeyRange.All, revision);
 
     // Slabs of this size never return to the heap, so they show the peak.
     private void AssertLoadsInTheSameMemory()

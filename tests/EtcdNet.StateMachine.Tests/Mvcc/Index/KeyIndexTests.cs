@@ -1,5 +1,6 @@
 using EtcdNet.StateMachine.Mvcc;
 using EtcdNet.StateMachine.Mvcc.Index;
+using EtcdNet.StateMachine.Slabs;
 using static EtcdNet.StateMachine.Tests.Support.KeyShapes;
 
 namespace EtcdNet.StateMachine.Tests.Mvcc.Index;
@@ -37,6 +38,29 @@ public sealed class KeyIndexTests
         Prune(_revision + 1).Step(long.MaxValue);
         Assert.Equal(_model.Values.Count(static versions => !versions[^1].IsTombstone), _index.KeyCount);
         Assert.Equal(30_000 - _index.KeyCount, _pruned);
+    }
+
+    [Theory]
+    [InlineData("p|p")]
+    [InlineData("|pp")]
+    [InlineData("pp|pd")]
+    [InlineData("|ppd")]
+    [InlineData("p|dpp")]
+    [InlineData("pd|p")]
+    public void A_count_searches_no_older_version_after_two_creations_and_deletions(string changes)
+    {
+        const int Keys = 5000;
+        long old = 0;
+        foreach (char change in changes)
+        {
+            for (int i = 0; i < Keys; i++)
+                Write(change == '|' ? "z" : $"k{i}", deletes: change == 'd');
+            old = change == '|' ? _revision : old;
+        }
+        long before = PageAccesses.OnThisThread;
+        long count = _index.WorkingReader.Count(KeyRange.Of(Bytes("k"), Bytes("l")), old);
+        Assert.Equal(changes.Contains("p|", StringComparison.Ordinal) ? Keys : 0, count);
+        Assert.InRange(PageAccesses.OnThisThread - before, 1, Keys / 10);
     }
 
     [Fact]
