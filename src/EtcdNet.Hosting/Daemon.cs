@@ -188,7 +188,7 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
             return;
         using IdleHeapTrimmer? trimmer = owner.OutlivesMember
             ? null
-            : new(new RuntimeHeap(), () => member.Machine.Store.HeapBytes, FailureScope.Clock);
+            : new(new RuntimeHeap(), () => member.Machine.Store.HeapBytes, options.ElectionTimeout, FailureScope.Clock);
         MemberMetrics.Bind(registry, metrics, member);
         options.FeatureGates.PublishTo(metrics.Consensus.FeatureEnabled);
 

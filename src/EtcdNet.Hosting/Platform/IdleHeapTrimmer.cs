@@ -18,23 +18,27 @@ internal sealed class IdleHeapTrimmer : IDisposable
     private const long GarbageBytesMin = 16 << 20;
     private const int GarbageShareMin = 3;
 
-    // A trim stops all threads for a time that grows with the live objects. It must not cause an election.
-    private const long ObjectBytesMax = 64 << 20;
+    // A trim stops all threads for a time that grows with the live objects. This is the rate of a slow processor.
+    private const long ObjectBytesPerSecond = 192 << 20;
 
     private readonly RuntimeHeap _heap;
     private readonly Func<long> _stateBytes;
+    private readonly TimeSpan _pauseMax;
     private readonly Lock _gate = new();
     private readonly ITimer _timer;
     private (long Allocated, long State) _previous;
     private long _overheadMin;
+    private long _objectBytesMax;
     private bool _hasCountedObjects;
 
     /// <param name="heap">The heap to trim.</param>
     /// <param name="stateBytes">Returns the memory that the stored state occupies.</param>
+    /// <param name="electionTimeout">The pause that would cause an election.</param>
     /// <param name="time">The clock.</param>
-    public IdleHeapTrimmer(RuntimeHeap heap, Func<long> stateBytes, TimeProvider time)
+    public IdleHeapTrimmer(RuntimeHeap heap, Func<long> stateBytes, TimeSpan electionTimeout, TimeProvider time)
     {
-        (_heap, _stateBytes) = (heap, stateBytes);
+        (_heap, _stateBytes, _pauseMax) = (heap, stateBytes, electionTimeout / 4);
+        _objectBytesMax = (long)(ObjectBytesPerSecond * _pauseMax.TotalSeconds);
         _overheadMin = heap.ProcessBytes - stateBytes();
         _timer = time.CreateTimer(_ => Check(), null, Interval, Interval);
     }
@@ -55,9 +59,11 @@ internal sealed class IdleHeapTrimmer : IDisposable
 
     private void Trim(long state)
     {
-        if (_heap.ObjectBytes <= ObjectBytesMax)
+        if (_heap.ObjectBytes <= _objectBytesMax)
         {
-            _heap.Trim();
+            // A CPU limit can make the pause much longer than expected.
+            if (_heap.Trim() > _pauseMax)
+                _objectBytesMax = _heap.ObjectBytes / 2;
         }
         else if (!_hasCountedObjects)
         {

@@ -25,10 +25,13 @@ internal class RuntimeHeap
     public virtual void CollectInBackground() => GC.Collect(GC.MaxGeneration, GCCollectionMode.Forced, blocking: false);
 
     /// <summary>Collects all garbage and returns the free memory to the system. It stops all threads.</summary>
-    public virtual void Trim()
+    /// <returns>The length of the pause.</returns>
+    public virtual TimeSpan Trim()
     {
+        TimeSpan before = GC.GetTotalPauseDuration();
         BoundedArrayPool.Instance.Clear();
         GC.Collect(GC.MaxGeneration, GCCollectionMode.Aggressive, blocking: true, compacting: true);
+        return GC.GetTotalPauseDuration() - before;
     }
 
     /// <summary>Sizes the buffer pools for a heap of the given size.</summary>

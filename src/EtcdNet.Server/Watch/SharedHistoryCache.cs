@@ -196,7 +196,8 @@ internal sealed class SharedHistoryCache(IHistory history, WatchOptions options,
     private void RestUnderLock(WatchHistoryCursor cursor)
     {
         _resting.Add(cursor);
-        long excess = _resting.Sum(static idle => idle.Bytes) - (LargeIdleCursorsMax * limits.CursorBytes);
+        long excess = _resting.Sum(static idle => idle.Bytes)
+            - (LargeIdleCursorsMax * limits.BytesForCursor(history, idleCursors: 0));
         while (_resting.Count > (excess > 0 ? LargeIdleCursorsMax : IdleCursorsMax))
         {
             excess -= _resting[0].Bytes;

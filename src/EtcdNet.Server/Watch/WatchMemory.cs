@@ -53,17 +53,14 @@ internal sealed class WatchMemory(MemoryBudget budget, WatchOptions options, Tim
     public long ReadBytesMax => MemoryShares.Data.HistoryReaders.Of(budget.DataBytes)
         / (options.HistoryReadersMax + SharedHistoryCache.LargeIdleCursorsMax);
 
-    /// <summary>The size of a history cursor while few are in use and the store is small.</summary>
-    public long CursorBytes => Math.Min(ReadBytesMax, 8 << 20);
-
     private long BufferShare => MemoryShares.Data.WatchBuffer.Of(budget.DataBytes);
 
     private long Free => budget.DataBytes - budget.Reserved - budget.Buffered;
 
     /// <summary>Returns the limit on a new history cursor. The more are idle, the smaller it is.</summary>
-    public long BytesForCursor(IHistory history, int idleCursors) => Math.Max(
-        2 * CursorBytes / (2 + idleCursors),
-        Math.Min(history.CursorBytesWanted, MemoryShares.Data.HistoryCursor.Of(budget.DataBytes)));
+    public long BytesForCursor(IHistory history, int idleCursors) => 2 * Math.Max(
+        Math.Min(ReadBytesMax, 8 << 20),
+        Math.Min(history.CursorBytesWanted, MemoryShares.Data.HistoryCursor.Of(budget.DataBytes))) / (2 + idleCursors);
 
     /// <summary>Reserves memory for a stream's writer, which keeps its turn for as long as it waits.</summary>
     /// <exception cref="MemoryBudgetException">

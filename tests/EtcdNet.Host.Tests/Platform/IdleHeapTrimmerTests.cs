@@ -10,7 +10,8 @@ public sealed class IdleHeapTrimmerTests : IDisposable
     private readonly FakeHeap _heap = new();
     private readonly IdleHeapTrimmer _trimmer;
 
-    public IdleHeapTrimmerTests() => _trimmer = new IdleHeapTrimmer(_heap, () => _heap.State << 20, _time);
+    public IdleHeapTrimmerTests() =>
+        _trimmer = new IdleHeapTrimmer(_heap, () => _heap.State << 20, TimeSpan.FromSeconds(1), _time);
 
     public void Dispose() => _trimmer.Dispose();
 
@@ -52,7 +53,7 @@ public sealed class IdleHeapTrimmerTests : IDisposable
     [Fact]
     public void Memory_that_a_trim_did_not_free_causes_no_further_trim()
     {
-        _heap.Objects = 60;
+        _heap.Objects = 40;
         Pass(10);
         Assert.Equal(1, _heap.Trims);
     }
@@ -65,6 +66,20 @@ public sealed class IdleHeapTrimmerTests : IDisposable
         (_heap.Objects, _heap.DeadObjects, _heap.Garbage) = (alive, 300, 300);
         Pass(10);
         Assert.Equal((1, trims), (_heap.BackgroundCollections, _heap.Trims));
+    }
+
+    [Theory]
+    [InlineData(200, 3)]
+    [InlineData(300, 1)]
+    public void A_pause_of_more_than_a_quarter_of_the_election_timeout_is_not_repeated(int milliseconds, int trims)
+    {
+        _heap.Pause = TimeSpan.FromMilliseconds(milliseconds);
+        for (int i = 0; i < 3; i++)
+        {
+            _heap.Garbage += 200;
+            Pass(10);
+        }
+        Assert.Equal(trims, _heap.Trims);
     }
 
     private void Pass(int intervals)
@@ -86,6 +101,8 @@ public sealed class IdleHeapTrimmerTests : IDisposable
 
         public long Allocated { get; set; }
 
+        public TimeSpan Pause { get; set; }
+
         public int Trims { get; private set; }
 
         public int BackgroundCollections { get; private set; }
@@ -99,6 +116,10 @@ public sealed class IdleHeapTrimmerTests : IDisposable
         public override void CollectInBackground() =>
             (DeadObjects, BackgroundCollections) = (0, BackgroundCollections + 1);
 
-        public override void Trim() => (Garbage, DeadObjects, Trims) = (0, 0, Trims + 1);
+        public override TimeSpan Trim()
+        {
+            (Garbage, DeadObjects, Trims) = (0, 0, Trims + 1);
+            return Pause;
+        }
     }
 }
