@@ -52,10 +52,10 @@ internal sealed partial class LimitedMember
             .ToDictionary(static fields => fields[0][Prefix.Length..], static fields => double.Parse(fields[1]));
     }
 
-    private static string Shorten(string line, int length) => line[..Math.Min(line.Length, length)];
-
     [GeneratedRegex("out ?of ?memory|insufficient ?memory", RegexOptions.IgnoreCase)]
-    private static partial Regex OutOfMemory();
+    public static partial Regex OutOfMemory();
+
+    private static string Shorten(string line, int length) => line[..Math.Min(line.Length, length)];
 
     /// <summary>Returns 0 for a process that has exited.</summary>
     private long ReadAnonymousBytes()
