@@ -16,6 +16,7 @@ public sealed class InflatedStoreTests
     private const string Release020 = "b3b63013";
     private const string Release030 = "0351769a";
     private const string NoSpaceMessage = "etcdserver: mvcc: database space exceeded";
+    private const string LoadedMessage = "loaded the saved key index";
     private const int KeysPerGroup = 128;
 
     /// <summary>A shutdown saves the index of 250,000 records or more.</summary>
@@ -108,7 +109,7 @@ public sealed class InflatedStoreTests
         ClusterMember member, ServerTarget previous, Truth truth, bool hasSavedIndex)
     {
         await StartAsync(member, ServerTarget.EtcdNet);
-        Assert.Equal(hasSavedIndex, member.Server.Log.Contains("loaded the saved key index"));
+        Assert.Equal(hasSavedIndex, member.Server.Log.Contains(LoadedMessage));
         Assert.Equal(truth.BytesInUse, (await StatusAsync(member)).DbSizeInUse);
         await DefragmentAndDisarmAsync(member);
         Assert.InRange((await StatusAsync(member)).DbSize, truth.BytesInUse, truth.BytesInUse + CompactedValueBytes);
@@ -120,6 +121,7 @@ public sealed class InflatedStoreTests
 
         Assert.Equal(0, await member.Server.TerminateAsync());
         await StartAsync(member, previous);
+        Assert.Contains(LoadedMessage, member.Server.Log);
         await AssertHealthyAsync(member, truth, laterWrites: 2);
         await member.StopAsync();
     }

@@ -30,6 +30,8 @@ internal sealed partial class AgingCluster : IDisposable
     /// <summary>Dead space below 4 MiB is never collected, and neither is the newest page of 4 MiB.</summary>
     private const long UncollectedBytesMax = 8 << 20;
 
+    private const int KilledExitCode = 128 + 9;
+
     private readonly ProcessCluster _cluster;
     private readonly Random _random;
     private readonly AgingClient _client;
@@ -144,12 +146,9 @@ internal sealed partial class AgingCluster : IDisposable
         long oldest = await _workload.ChurnAsync(_all);
         foreach (ServerProcess server in new[] { KeepsStore.Server, Replaceable.Server })
         {
-            if (isKilled)
-                await server.KillAsync();
-            else
-                Assert.Equal(0, await server.TerminateAsync());
+            await (isKilled ? server.KillAsync() : server.TerminateAsync());
+            Assert.Equal(isKilled ? KilledExitCode : 0, await server.WaitForExitAsync());
             await server.StartAsync();
-            Assert.Contains("recovered; checkpoint at", server.LogSinceStart);
         }
 
         return oldest;

@@ -21,11 +21,16 @@ public sealed class AgingTests(ITestOutputHelper output)
     /// <summary>Each figure, and how far its late median may exceed its early peak.</summary>
     private static readonly (string Name, Func<Footprint, long> Of, long SlackBytes)[] s_figures =
     [
-        ("size in use", static used => used.InUse, 128 << 10),
+        // A record can grow by 8 bytes when its two revisions need longer encodings.
+        ("size in use", static used => used.InUse, 384 << 10),
+        // Collection works in pages of 4 MiB, and each of the two checkpoints can keep one more on disk.
         ("database size", static used => used.Database, 4 << 20),
         ("store on disk", static used => used.Store, 8 << 20),
+        // One segment, which is allocated at once.
         ("WAL on disk", static used => used.Wal, 64 << 20),
-        ("memory quota", static used => used.Quota, 1 << 20),
+        // The pages of the index fill differently after a snapshot, by about 150 KiB. A generation takes over 1 MiB.
+        ("memory quota", static used => used.Quota, 512 << 10),
+        // The heap keeps the room for a second store, whose buffer takes 8 MiB, and as much for garbage.
         ("anonymous memory", static used => used.Memory, 16 << 20),
     ];
 
