@@ -121,7 +121,8 @@ public sealed class InflatedStoreTests
 
         Assert.Equal(0, await member.Server.TerminateAsync());
         await StartAsync(member, previous);
-        Assert.Contains(LoadedMessage, member.Server.Log);
+        // The release would misread the newer layout of the saved index.
+        Assert.DoesNotContain(LoadedMessage, member.Server.Log);
         await AssertHealthyAsync(member, truth, laterWrites: 2);
         await member.StopAsync();
     }

@@ -26,6 +26,11 @@ internal sealed class FakeStore : IHistory
     /// <summary>Called on the reader's thread before a previous value is read.</summary>
     public Action? BeforeReadValue { get; set; }
 
+    public long CursorBytesWanted { get; init; }
+
+    /// <summary>Whether cursors report all the memory that they may use.</summary>
+    public bool FillsCursors { get; init; }
+
     public int Opened => Volatile.Read(ref _opened);
 
     public long CurrentRevision
@@ -83,7 +88,7 @@ internal sealed class FakeStore : IHistory
     {
         Interlocked.Increment(ref _opened);
         Check(from);
-        return new Cursor(this, new WatchRange(key, rangeEnd), from, to);
+        return new Cursor(this, new WatchRange(key, rangeEnd), from, to) { Bytes = FillsCursors ? bytesMax : 0 };
     }
 
     public KeyValue? Read(ReadOnlySpan<byte> key, in RecordLocation record)
@@ -131,7 +136,7 @@ internal sealed class FakeStore : IHistory
         private long _next = Math.Max(from, 2); // the first event has revision 2
         private int _taken;
 
-        public long Bytes => 0;
+        public long Bytes { get; init; }
 
         public long ReadNext(List<StoreEvent> events, int maxEvents, bool canSplit)
         {
