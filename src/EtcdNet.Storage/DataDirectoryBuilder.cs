@@ -11,7 +11,7 @@ namespace EtcdNet.Storage;
 /// <summary>
 /// Builds a data directory from an external state, such as etcd's files. The result looks as if a new member had
 /// installed a leader's snapshot. Until <see cref="Make"/> returns, the directory is incomplete but not marked as such,
-/// so build it in a staging location and rename it afterwards.
+/// so build it in a staging location, run the server's <c>StartupCheck</c> on it, and rename it afterwards.
 /// </summary>
 public static class DataDirectoryBuilder
 {

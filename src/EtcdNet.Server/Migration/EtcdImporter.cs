@@ -15,8 +15,8 @@ namespace EtcdNet.Server.Migration;
 
 /// <summary>
 /// Imports a data directory written by etcd or its <c>snapshot restore</c> command at first startup: validates it,
-/// converts it, and swaps in the result. The member keeps its ID, term, vote and log, so the cluster sees an ordinary
-/// restart.
+/// converts it, checks that the result starts, and swaps it in. The member keeps its ID, term, vote and log, so the
+/// cluster sees an ordinary restart.
 /// </summary>
 public sealed class EtcdImporter
 {
@@ -63,7 +63,7 @@ public sealed class EtcdImporter
         // fails if an etcd process has opened them in the meantime.
         if (OperatingSystem.IsWindows())
             files.Dispose();
-        takeover.Finish();
+        takeover.Finish(newDisk);
     }
 
     /// <summary>Returns the free space that an import needs in each directory, besides that of the keys.</summary>
@@ -77,6 +77,10 @@ public sealed class EtcdImporter
         {
             files = EtcdMemberFiles.Open(_disk, _handover.Member, _handover.EtcdLog, _options.Progress);
             Make(files);
+            StartupCheck.Run(
+                _options with { DataDirectory = _handover.Staging, LogDirectory = _handover.StagingLog }, _disk,
+                files.DatabaseBytes);
+            _cancellation.ThrowIfCancellationRequested();
             return files;
         }
         catch
@@ -125,9 +129,18 @@ public sealed class EtcdImporter
         }
     }
 
-    private void Finish()
+    private void Finish(Func<IDisk> newDisk)
     {
-        string kept = _handover.Complete();
+        string kept;
+        try
+        {
+            kept = _handover.Complete();
+        }
+        catch
+        {
+            _handover.AbandonUnlessSwapped(newDisk());
+            throw;
+        }
         _options.Progress?.End();
         _log.Information(
             "imported etcd data in {Took}; the original files are in {Kept} and can be deleted",

@@ -28,7 +28,7 @@ public static class SnapshotRestore
     private const ulong BootstrapTerm = 1;
 
     /// <summary>Runs the restore.</summary>
-    /// <exception cref="DataDirectoryException">The target is not empty, or disk space is insufficient.</exception>
+    /// <exception cref="DataDirectoryException">The target is not empty or too small, or cannot start.</exception>
     /// <exception cref="InvalidDataException">The file is corrupt or is not a snapshot.</exception>
     /// <exception cref="IOException">The file cannot be read, or the disk fails.</exception>
     public static RestoredMember Run(RestorePlan plan)
@@ -69,13 +69,19 @@ public static class SnapshotRestore
             Wal = new WalOptions { SegmentBytes = options.LogSegmentBytes },
             Progress = plan.Progress,
         };
-        StateImage Build() => Make(
-            made, files, identity, backend => Fill(backend, file, plan, members, last, options.LeaseTtlMin, advance),
-            members[0].Id);
+        long dataBytes = 0;
+        StateImage Source(FasterBackend backend)
+        {
+            StateImage state = Fill(backend, file, plan, members, last, options.LeaseTtlMin, advance);
+            dataBytes = backend.AppendedBytes + state.SmallState.Length;
+            return state;
+        }
+        StateImage Build() => Make(made, files, identity, Source, members[0].Id);
         // Verify before a replay, so that the caller can distinguish a corrupt backup from a corrupt log.
         if (!plan.SkipHashCheck && advance is not null)
             file.VerifyChecksum();
         StateImage image = !plan.SkipHashCheck && advance is null ? file.VerifyChecksumDuring(Build) : Build();
+        StartupCheck.Run(options with { Progress = plan.Progress }, FileDisk.Create(), dataBytes);
         made.Complete();
         return new RestoredMember(identity.MemberId, identity.ClusterId, image.Revision, image.RecordCount);
     }

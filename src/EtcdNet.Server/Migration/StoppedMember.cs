@@ -45,13 +45,23 @@ internal sealed class StoppedMember : IDisposable
         if (!DataDirectory.HasMember(disk, dataDirectory))
             throw new DataDirectoryException($"{dataDirectory} does not contain an EtcdNet member's data");
         MemberOptions options = StorageSizing.Fit(OptionsOf(dataDirectory, logDirectory), disk);
+        // Verify the entire store, and neither read nor write page summaries.
+        return Open(
+            options with { Store = options.Store with { SummarizedBytesMin = long.MaxValue }, Progress = progress },
+            disk);
+    }
+
+    /// <summary>Opens and locks the data of an existing member with the given settings.</summary>
+    /// <exception cref="DataDirectoryException">The member is running, or its data is corrupt.</exception>
+    public static StoppedMember Open(MemberOptions options, IDisk disk)
+    {
         var files = MemberFiles.Open(disk, options.DataDirectory, new MemberFilesOptions
         {
             CatchUpEntries = options.CatchUpEntries,
+            CatchUpBytes = options.CatchUpBytes,
             LogDirectory = options.LogDirectory,
-            // Verify the entire store, and neither read nor write page summaries.
-            Faster = options.Store with { SummarizedBytesMin = long.MaxValue },
-            Progress = progress,
+            Faster = options.Store,
+            Progress = options.Progress,
             Wal = new() { SegmentBytes = options.LogSegmentBytes },
         });
         try
@@ -80,6 +90,23 @@ internal sealed class StoppedMember : IDisposable
     /// </exception>
     public void ApplyUpTo(ulong index, ProgressMeter? progress = null)
     {
+        Replay(index, progress);
+        if (Machine.ConsistentIndex == 0)
+        {
+            throw new DataDirectoryException(
+                $"the member in {Files.Directory.Root} has not received any data from its cluster yet");
+        }
+        if (Machine.Members.Removed.Contains(Id))
+        {
+            throw new DataDirectoryException(
+                $"member {Id:x} in {Files.Directory.Root} was permanently removed from its cluster");
+        }
+    }
+
+    /// <summary>Like <see cref="ApplyUpTo"/>, but accepts a member that is not part of the cluster.</summary>
+    /// <exception cref="DataDirectoryException">An entry cannot be applied.</exception>
+    public void Replay(ulong index, ProgressMeter? progress)
+    {
         IEnumerable<Entry> entries =
             Files.Contents.Entries.Where(entry => entry.Index > Machine.ConsistentIndex && entry.Index <= index);
         progress?.Begin(WalReplayProgress.Phase, entries.Sum(static entry => (long)entry.Data.Length));
@@ -97,16 +124,6 @@ internal sealed class StoppedMember : IDisposable
         catch (Exception failure)
         {
             throw new DataDirectoryException($"the log in {Files.Directory.Wal} cannot be applied: {failure.Message}", failure);
-        }
-        if (Machine.ConsistentIndex == 0)
-        {
-            throw new DataDirectoryException(
-                $"the member in {Files.Directory.Root} has not received any data from its cluster yet");
-        }
-        if (Machine.Members.Removed.Contains(Id))
-        {
-            throw new DataDirectoryException(
-                $"member {Id:x} in {Files.Directory.Root} was permanently removed from its cluster");
         }
     }
 

@@ -194,6 +194,25 @@ public sealed class DataDirectorySwap : IDisposable
         _disk.RemoveTree(Staging);
     }
 
+    /// <summary>
+    /// Lets etcd start again after <see cref="Complete"/> has failed. If etcd's files were already moved, it does
+    /// nothing, and the next startup finishes the import.
+    /// </summary>
+    /// <param name="disk">A new disk object, because the failure has made the first one unusable.</param>
+    public void AbandonUnlessSwapped(IDisk disk)
+    {
+        try
+        {
+            using var swap = new DataDirectorySwap(disk, _root, LogDirectory, _stagingName, _lock);
+            if (IsOfEtcd(disk, Member))
+                swap.Abandon();
+        }
+        catch (IOException)
+        {
+            // The disk still fails, and the caller reports the first failure.
+        }
+    }
+
     /// <inheritdoc/>
     public void Dispose() => _lock.Dispose();
 

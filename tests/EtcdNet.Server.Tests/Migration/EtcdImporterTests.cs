@@ -1,13 +1,9 @@
 using EtcdNet.Protocol.Etcdnetpb;
 using EtcdNet.Protocol.Raftpb;
-using EtcdNet.Server.Migration;
-using EtcdNet.Server.Options;
 using EtcdNet.StateMachine.V2;
 using EtcdNet.Storage;
-using EtcdNet.Storage.Faster;
 using EtcdNet.Storage.WriteAhead;
 using Google.Protobuf;
-using Serilog;
 using Entry = EtcdNet.Raft.Entry;
 using HardState = EtcdNet.Raft.HardState;
 
@@ -16,16 +12,10 @@ namespace EtcdNet.Server.Tests.Migration;
 /// <summary>Tests importing unusual WALs and databases that etcd leaves only occasionally.</summary>
 public sealed class EtcdImporterTests
 {
-    private static readonly MemberOptions s_options = new()
-    {
-        Name = "m", DataDirectory = EtcdOnDisk.Root, ClientUrls = [], PeerUrls = ["http://7:2380"],
-        Store = new FasterOptions { PageBits = 21, MemoryBits = 23, SegmentBits = 21 },
-    };
-
     [Fact]
     public void It_keeps_term_vote_and_entries_that_are_not_committed_but_none_that_were_replaced()
     {
-        EtcdOnDisk etcd = NewEtcd(7, 8, 11);
+        EtcdOnDisk etcd = EtcdOnDisk.WithFiveEntries(7, 8, 11);
         etcd.Log.Entry(6, 2, Put("gone")).Entry(7, 2, Put("gone")).State(2, 8, 5).Entry(6, 4, Put("a")).Entry(7, 4, Put("b")).State(5, 11, 6);
         (HardState state, IReadOnlyList<Entry> entries, _) = TakeOver(etcd);
         Assert.Equal(new HardState(5, 11, 6), state);
@@ -40,7 +30,7 @@ public sealed class EtcdImporterTests
     [InlineData(5, false, false)]
     public void A_v2_key_blocks_the_import_if_the_cluster_may_keep_it(ulong committed, bool isDeleted, bool isImported)
     {
-        EtcdOnDisk etcd = NewEtcd(7, 8, 11);
+        EtcdOnDisk etcd = EtcdOnDisk.WithFiveEntries(7, 8, 11);
         etcd.Log.Entry(6, 2, V2("PUT")).Entry(7, 2, V2(isDeleted ? "DELETE" : "QGET")).State(2, 8, committed);
         Exception? error = Record.Exception(() => TakeOver(etcd));
         if (isImported)
@@ -63,7 +53,7 @@ public sealed class EtcdImporterTests
     [Fact]
     public void The_v2_store_is_imported_at_the_index_of_the_database()
     {
-        EtcdOnDisk etcd = NewEtcd(7);
+        EtcdOnDisk etcd = EtcdOnDisk.WithFiveEntries(7);
         StateMachine.StateMachine state = EtcdOnDisk.NewState(term: 2, keys: 4, 7);
         for (ulong index = 6; index <= 8; index++)
         {
@@ -86,7 +76,7 @@ public sealed class EtcdImporterTests
     [Fact]
     public void A_term_that_only_an_entry_tells_counts_and_has_no_vote()
     {
-        EtcdOnDisk etcd = NewEtcd(7, 8, 11);
+        EtcdOnDisk etcd = EtcdOnDisk.WithFiveEntries(7, 8, 11);
         etcd.Log.State(2, 8, 5).Entry(6, 3, Put("a"));
         Assert.Equal(new HardState(3, 0, 5), TakeOver(etcd).State);
     }
@@ -110,7 +100,7 @@ public sealed class EtcdImporterTests
     [Fact]
     public void The_log_of_another_cluster_is_refused()
     {
-        EtcdOnDisk etcd = NewEtcd(7);
+        EtcdOnDisk etcd = EtcdOnDisk.WithFiveEntries(7);
         etcd.StoreDatabase(EtcdOnDisk.NewState(term: 2, keys: 5, 100));
         etcd.Log.Entry(6, 2, Put("a")).State(2, 7, 6);
         Assert.Contains("belong to different clusters", Assert.Throws<DataDirectoryException>(() => TakeOver(etcd)).Message, StringComparison.Ordinal);
@@ -144,7 +134,7 @@ public sealed class EtcdImporterTests
     [Fact]
     public void The_database_is_locked_until_it_has_another_name()
     {
-        EtcdOnDisk etcd = NewEtcd(7);
+        EtcdOnDisk etcd = EtcdOnDisk.WithFiveEntries(7);
         bool? isLocked = null;
         etcd.Disk.BeforeChange = (operation, path) =>
         {
@@ -157,19 +147,6 @@ public sealed class EtcdImporterTests
         Assert.True(isLocked);
     }
 
-    /// <summary>Creates an etcd directory with five applied entries and a snapshot file at the last of them.</summary>
-    private static EtcdOnDisk NewEtcd(params ulong[] voters)
-    {
-        var etcd = new EtcdOnDisk(voters[0]);
-        StateMachine.StateMachine state = EtcdOnDisk.NewState(term: 2, keys: 5 - voters.Length, voters);
-        etcd.StoreDatabase(state);
-        for (ulong index = 1; index <= 5; index++)
-            etcd.Log.Entry(index, 2);
-        etcd.Log.State(2, voters[0], 5);
-        etcd.StoreSnapshot(state);
-        return etcd;
-    }
-
     private static byte[] Put(string key) => EtcdOnDisk.Put(key).ToByteArray();
 
     private static string Key(Entry entry) => Protocol.Etcdserverpb.InternalRaftRequest.Parser.ParseFrom(entry.Data.Span).Put.Key.ToStringUtf8();
@@ -177,11 +154,9 @@ public sealed class EtcdImporterTests
     private static (HardState State, IReadOnlyList<Entry> Entries, SmallState Known) TakeOver(
         EtcdOnDisk etcd, bool enableV2 = false)
     {
-        etcd.Log.Store(etcd.Disk, "/data/member/wal");
-        EtcdImporter.RunIfDue(
-            s_options with { EnableV2 = enableV2 }, () => etcd.Disk, TimeProvider.System,
-            new LoggerConfiguration().CreateLogger(), CancellationToken.None);
-        using MemberFiles files = MemberFiles.Open(etcd.Disk, EtcdOnDisk.Root, new MemberFilesOptions { Faster = s_options.Store });
+        etcd.Import(EtcdOnDisk.Options with { EnableV2 = enableV2 });
+        using MemberFiles files =
+            MemberFiles.Open(etcd.Disk, EtcdOnDisk.Root, new MemberFilesOptions { Faster = EtcdOnDisk.Options.Store });
         files.Start(new WalMetadata(7, 9), static (_, _) => { });
         return (files.Contents.HardState, files.Contents.Entries, SmallState.Parser.ParseFrom(files.Recovered!.Image.SmallState.Span));
     }

@@ -1,8 +1,11 @@
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.Raftpb;
+using EtcdNet.Server.Migration;
+using EtcdNet.Server.Options;
 using EtcdNet.StateMachine;
 using EtcdNet.StateMachine.Cluster;
 using EtcdNet.Storage.Bolt;
+using EtcdNet.Storage.Faster;
 using EtcdNet.Storage.Records;
 using EtcdNet.Testing;
 using EtcdNet.Testing.Etcd;
@@ -26,9 +29,28 @@ internal sealed class EtcdOnDisk
             Disk.CreateDirectory(directory);
     }
 
+    public static MemberOptions Options { get; } = new()
+    {
+        Name = "m", DataDirectory = Root, ClientUrls = [], PeerUrls = ["http://7:2380"],
+        Store = new FasterOptions { PageBits = 21, MemoryBits = 23, SegmentBits = 21 },
+    };
+
     public SimDisk Disk { get; } = new();
 
     public EtcdLogScript Log { get; }
+
+    /// <summary>Creates an etcd directory with five applied entries and a snapshot file at the last of them.</summary>
+    public static EtcdOnDisk WithFiveEntries(params ulong[] voters)
+    {
+        var etcd = new EtcdOnDisk(voters[0]);
+        StateMachine.StateMachine state = NewState(term: 2, keys: 5 - voters.Length, voters);
+        etcd.StoreDatabase(state);
+        for (ulong index = 1; index <= 5; index++)
+            etcd.Log.Entry(index, 2);
+        etcd.Log.State(2, voters[0], 5);
+        etcd.StoreSnapshot(state);
+        return etcd;
+    }
 
     /// <summary>Creates a state from one entry per voter, followed by one entry per key.</summary>
     public static StateMachine.StateMachine NewState(ulong term, int keys, params ulong[] voters)
@@ -54,18 +76,35 @@ internal sealed class EtcdOnDisk
 
     public static InternalRaftRequest Put(string key) => new() { Put = new PutRequest { Key = ByteString.CopyFromUtf8(key) } };
 
-    /// <summary>Writes a state as etcd's database.</summary>
-    public void StoreDatabase(StateMachine.StateMachine machine)
+    /// <summary>Returns a state as etcd's database.</summary>
+    public static byte[] DatabaseOf(StateMachine.StateMachine machine)
     {
         using PinnedState state = machine.Pin();
         using BoltFile file = EtcdDatabase.Of(state);
+        return BytesOf(file);
+    }
+
+    public static byte[] BytesOf(BoltFile file)
+    {
         while (file.MeasureNext(1 << 20))
         {
         }
         var bytes = new MemoryStream();
         while (file.WriteNext(1 << 20) is { IsEmpty: false } piece)
             bytes.Write(piece.Span);
-        Disk.Put($"{Snap}/db", bytes.ToArray());
+        return bytes.ToArray();
+    }
+
+    public void StoreDatabase(StateMachine.StateMachine machine) => StoreDatabase(DatabaseOf(machine));
+
+    public void StoreDatabase(byte[] database) => Disk.Put($"{Snap}/db", database);
+
+    /// <summary>Writes the WAL and imports the directory.</summary>
+    public void Import(MemberOptions? options = null)
+    {
+        Log.Store(Disk, "/data/member/wal");
+        EtcdImporter.RunIfDue(
+            options ?? Options, () => Disk, TimeProvider.System, Serilog.Core.Logger.None, CancellationToken.None);
     }
 
     /// <summary>Writes a snapshot file with the members of a state, and records the snapshot in the WAL.</summary>
