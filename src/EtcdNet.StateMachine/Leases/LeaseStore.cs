@@ -7,6 +7,10 @@ namespace EtcdNet.StateMachine.Leases;
 /// Holds the leases and their attached keys: the replicated part of etcd's lessor. Expiry is decided in EtcdNet.Server,
 /// by the leader's clock. Only the applier thread modifies the store; any thread may read it.
 /// </summary>
+/// <remarks>
+/// Data from etcd can have keys whose lease does not exist. Such a key joins a later lease with the same ID at once.
+/// A restart would attach it too, so members would otherwise disagree about the keys that a revocation deletes.
+/// </remarks>
 public sealed class LeaseStore(long minTtl)
 {
     /// <summary>The largest TTL that a client may request, in seconds.</summary>
@@ -20,6 +24,9 @@ public sealed class LeaseStore(long minTtl)
     private readonly Lock _gate = new();
     private readonly Dictionary<long, Lease> _leases = [];
     private LeasedKeys _keys = new();
+
+    // Placeholders that hold the keys of leases that do not exist.
+    private Dictionary<long, Lease> _missing = [];
 
     /// <summary>Optional observer of grants, revocations and checkpoints. It is called on the applier thread.</summary>
     public ILeaseObserver? Observer { get; set; }
@@ -57,15 +64,17 @@ public sealed class LeaseStore(long minTtl)
         {
             if (!_leases.TryAdd(id, lease))
                 throw EtcdError.LeaseExist.ToException();
+            if (_missing.Remove(id, out Lease? held))
+                (lease.KeyCount, lease.ListBytes, lease.LongKeys) = (held.KeyCount, held.ListBytes, held.LongKeys);
         }
         Observer?.OnGranted(lease);
         return lease;
     }
 
-    /// <summary>Restores a lease from a checkpoint.</summary>
+    /// <summary>Restores a lease, before its keys. A TTL below the minimum is raised to the minimum.</summary>
     public void Restore(long id, long ttl, long remainingTtl)
     {
-        var lease = new Lease(id, ttl, remainingTtl);
+        var lease = new Lease(id, Math.Max(ttl, minTtl), remainingTtl);
         lock (_gate)
             _leases.Add(id, lease);
         Observer?.OnGranted(lease);
@@ -92,14 +101,13 @@ public sealed class LeaseStore(long minTtl)
             return [.. _leases.Values];
     }
 
-    /// <summary>Attaches a key to a lease. The key must not be modified afterwards.</summary>
-    /// <exception cref="EtcdException">LeaseNotFound.</exception>
+    /// <summary>Attaches a key to a lease, which need not exist. The key must not be modified afterwards.</summary>
     public void Attach(long id, ReadOnlyMemory<byte> key)
     {
         lock (_gate)
         {
-            if (!_leases.TryGetValue(id, out Lease? lease))
-                throw EtcdError.LeaseNotFound.ToException();
+            if (!_leases.TryGetValue(id, out Lease? lease) && !_missing.TryGetValue(id, out lease))
+                _missing[id] = lease = new Lease(id, ttl: 0, remainingTtl: 0);
             _keys.Add(lease, key);
         }
     }
@@ -109,8 +117,11 @@ public sealed class LeaseStore(long minTtl)
     {
         lock (_gate)
         {
-            if (_leases.TryGetValue(id, out Lease? lease))
-                _keys.Remove(lease, key);
+            if (!_leases.TryGetValue(id, out Lease? lease) && !_missing.TryGetValue(id, out lease))
+                return;
+            _keys.Remove(lease, key);
+            if (lease.KeyCount == 0)
+                _missing.Remove(id);
         }
     }
 
@@ -179,7 +190,7 @@ public sealed class LeaseStore(long minTtl)
         {
             gone = [.. _leases.Keys];
             _leases.Clear();
-            _keys = other._keys;
+            (_keys, _missing) = (other._keys, other._missing);
             foreach (Lease lease in adopted)
                 _leases.Add(lease.Id, lease);
         }

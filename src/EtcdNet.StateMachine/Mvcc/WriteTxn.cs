@@ -57,7 +57,7 @@ internal sealed class WriteTxn(MvccStore store, IBackend backend)
     public KeyValue? Get(ByteString key) =>
         store.Index.Newest(key.Span) is { IsTombstone: false } newest ? store.Records.Read(key, newest) : null;
 
-    /// <summary>Stores a value. The lease must exist or be 0.</summary>
+    /// <summary>Stores a value. The lease must exist, be 0, or be the one that the key already has.</summary>
     public void Put(ByteString key, ByteString value, long lease)
     {
         KeyVersion last = store.Index.Newest(key.Span);

@@ -103,31 +103,38 @@ public sealed class EtcdDatabaseReader(BoltDatabase database)
             Auth = ReadAuth(),
         };
         if (meta.TryGetValue("confState", out byte[]? confState))
-            small.ConfState = EtcdJson.ReadConfState(confState).ToByteString();
+            small.ConfState = IfReadable(() => EtcdJson.ReadConfState(confState).ToByteString()) ?? ByteString.Empty;
         if (cluster.TryGetValue("downgrade", out byte[]? downgrade) && EtcdJson.ReadDowngrade(downgrade) is { } target)
             small.Downgrade = new DowngradeInfo { Enabled = true, TargetVersion = target };
-        small.Leases.AddRange(database.Pairs("lease").Select(ReadLease));
-        small.Alarms.AddRange(database.Pairs("alarm").Select(ReadAlarm));
-        small.Members.AddRange(database.Pairs("members").Select(static row => MemberCodec.Write(MemberJson.Read(Encoding.UTF8.GetString(row.Value.Span)))));
+        // As in etcd, the ID in the value counts and not the row key, and the last row with an ID wins.
+        small.Leases.AddRange(database.Pairs("lease").Select(static row => Lease.Parser.ParseFrom(row.Value.Span))
+            .Reverse().DistinctBy(static lease => lease.ID).Reverse());
+        // An alarm without a member and a type has no effect, and could not be written back as a row key.
+        small.Alarms.AddRange(database.Pairs("alarm").Select(static row => AlarmMember.Parser.ParseFrom(row.Key.Span))
+            .Where(static alarm => alarm is not { MemberID: 0, Alarm: AlarmType.None }));
+        foreach (BoltPair row in database.Pairs("members"))
+        {
+            if (IfReadable(() => MemberJson.Read(Encoding.UTF8.GetString(row.Value.Span))) is { } member)
+                small.Members.Add(MemberCodec.Write(member));
+        }
         small.RemovedMembers.AddRange(database.Pairs("members_removed").Select(
             static row => ulong.Parse(Encoding.UTF8.GetString(row.Key.Span), NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture)));
         return new EtcdState(Number(meta, "consistent_index"), Number(meta, "term"), Text(meta, "storageVersion"), Math.Max(0, finished), small);
     }
 
-    private static Lease ReadLease(BoltPair row)
+    // Like etcd 3.5, a restore and an import take the membership from elsewhere, so damage in these rows is harmless.
+    private static T? IfReadable<T>(Func<T> read)
+        where T : class
     {
-        Lease lease = Lease.Parser.ParseFrom(row.Value.Span);
-        return row.Key.Span.SequenceEqual(KeyRows.BigEndian((ulong)lease.ID))
-            ? lease
-            : throw new InvalidDataException(
-                $"the database is damaged: lease {lease.ID:x16} is stored under the key "
-                + $"{Convert.ToHexStringLower(row.Key.Span)}");
+        try
+        {
+            return read();
+        }
+        catch (Exception error) when (error is JsonException or FormatException or InvalidOperationException)
+        {
+            return null;
+        }
     }
-
-    private static AlarmMember ReadAlarm(BoltPair row) =>
-        AlarmMember.Parser.ParseFrom(row.Key.Span) is var alarm and not { MemberID: 0, Alarm: AlarmType.None }
-            ? alarm
-            : throw new InvalidDataException("the database is damaged: an alarm has neither a member nor a type");
 
     /// <summary>
     /// Reads users or roles. etcd looks them up by row key and EtcdNet by the name in the value, so the key and the

@@ -38,10 +38,6 @@ public sealed class MalformedDatabaseTests
         AssertProblem("does not match its key", "authRoles", Row("bob", new Role { Name = name }.ToByteArray()));
     }
 
-    [Fact]
-    public void An_alarm_without_member_and_type() =>
-        AssertProblem("neither a member nor a type", "alarm", new BoltPair(new byte[] { 0x08, 0x00 }, default));
-
     private static BoltPair Row(string key, byte[] value) => new(Encoding.UTF8.GetBytes(key), value);
 
     private static BoltPair Record(Revision revision, long created, long version, bool isTombstone)
