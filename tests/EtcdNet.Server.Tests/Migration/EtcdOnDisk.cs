@@ -32,6 +32,7 @@ internal sealed class EtcdOnDisk
     public static MemberOptions Options { get; } = new()
     {
         Name = "m", DataDirectory = Root, ClientUrls = [], PeerUrls = ["http://7:2380"],
+        LogSegmentBytes = 1 << 20,
         Store = new FasterOptions { PageBits = 21, MemoryBits = 23, SegmentBits = 21 },
     };
 
