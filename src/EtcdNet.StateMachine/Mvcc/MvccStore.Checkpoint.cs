@@ -89,7 +89,6 @@ public sealed partial class MvccStore
     private void Settle(StateImage image, long compactRevision, IndexBuilder builder)
     {
         (Index, _keySource) = (builder.Index, null);
-        AttachKeysOfMissingLeases();
         // The backend cannot know which of the received records are dead, and earlier releases stored wrong totals.
         _backend.SizeInUseInBytes = builder.RecordBytes;
         RecordCount = builder.RecordCount;
@@ -99,16 +98,6 @@ public sealed partial class MvccStore
         WorkingCompactRevision = compactRevision;
         PrunedTo = image.FinishedCompactRevision == 0 ? -1 : image.FinishedCompactRevision;
         Changed();
-    }
-
-    private void AttachKeysOfMissingLeases()
-    {
-        foreach (KeyHistory item in Index.WorkingReader.Keys(KeyRange.All))
-        {
-            item.TryGetOnly(out KeyVersion newest);
-            if (newest.HasLease && !Leases.Contains(newest.Lease))
-                Leases.Attach(newest.Lease, item.KeyToArray());
-        }
     }
 
     /// <summary>

@@ -91,7 +91,8 @@ internal sealed class RangeCursor
         {
             if (Batch.Count == wanted || position == _ranks.Length)
                 break;
-            if (item.ExistsAt(_revision) && _ranks[position++] - _read is >= 0 and var index && index < wanted
+            bool exists = _index.CreatesFit(_revision) ? item.ExistsAt(_revision) : item.TryGetLive(_revision, out _);
+            if (exists && _ranks[position++] - _read is >= 0 and var index && index < wanted
                 && item.TryGetLive(_revision, out KeyVersion version))
                 Batch.Add((int)index, item, version);
         }

@@ -92,6 +92,25 @@ public sealed class EtcdToleranceTests
     }
 
     [Theory]
+    [InlineData(RangeRequest.Types.SortOrder.Ascend, 3, "a z")]
+    [InlineData(RangeRequest.Types.SortOrder.Descend, 3, "z a")]
+    [InlineData(RangeRequest.Types.SortOrder.Descend, 5, "z")]
+    [InlineData(RangeRequest.Types.SortOrder.Descend, 7, "z b a")]
+    public void An_old_revision_does_not_have_keys_that_only_claim_to_be_older(
+        RangeRequest.Types.SortOrder order, long revision, string keys)
+    {
+        EtcdRows rows = New().Put(2, "a").Put(3, "z").Delete(4, "a").Put(6, "a", create: 2, version: 2)
+            .Put(7, "b", create: 3, version: 2);
+        using StoppedMember member = EtcdRows.Import(rows.ToBytes());
+        RangeResponse response = member.Machine.Store.Range(new RangeRequest
+        {
+            Key = ByteString.CopyFrom(0), RangeEnd = ByteString.CopyFrom(0), Revision = revision, SortOrder = order,
+        });
+        Assert.Equal(keys, string.Join(' ', response.Kvs.Select(static pair => pair.Key.ToStringUtf8())));
+        Assert.Equal(response.Kvs.Count, response.Count);
+    }
+
+    [Theory]
     [MemberData(nameof(RejectedNames))]
     public void It_is_rejected_before_anything_changes(string name)
     {

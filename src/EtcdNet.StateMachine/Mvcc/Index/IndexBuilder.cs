@@ -34,11 +34,10 @@ internal sealed class IndexBuilder
         foreach (KeyHistory item in Index.WorkingReader.Keys(KeyRange.All))
         {
             if (item.TryGetOnly(out KeyVersion newest))
-                Count(newest);
+                Count(newest, previous: default);
             else
                 CountVersions(item);
-            // As in etcd, a key whose lease no longer exists is kept.
-            if (newest.HasLease && leases.Contains(newest.Lease))
+            if (newest.HasLease)
                 leases.Attach(newest.Lease, item.KeyToArray());
         }
     }
@@ -89,14 +88,17 @@ internal sealed class IndexBuilder
     private void CountVersions(in KeyHistory item)
     {
         VersionCursor versions = item.From(default);
-        while (versions.TryRead(out KeyVersion version))
-            Count(version);
+        for (KeyVersion previous = default; versions.TryRead(out KeyVersion version); previous = version)
+            Count(version, previous);
     }
 
-    private void Count(in KeyVersion version)
+    private void Count(in KeyVersion version, in KeyVersion previous)
     {
         if (version.Address < _firstAddress)
             throw new StateCorruptedException($"the saved index has an outdated address of record {version.Revision}");
+        if (!version.IsTombstone && version.Create != version.Main && version.Create != previous.Create
+            && version.Main > _state.CompactRevision)
+            Index.CreatesFitFrom = Math.Max(Index.CreatesFitFrom, version.Main);
         RecordCount++;
         RecordBytes += _backend.StoredSizeOf(version.Size);
         RecordCrcSum += version.Crc;

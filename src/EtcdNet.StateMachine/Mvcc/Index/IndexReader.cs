@@ -55,6 +55,8 @@ internal sealed class IndexReader(KeyIndex index, bool isWriter)
     {
         if (range.IsSingle)
             return TryGetLive(range.Start.Span, revision, out _) ? 1 : 0;
+        if (!CreatesFit(revision))
+            return CountEach(range, revision);
         var counter = new KeyCounter(this, range, revision);
         if (!counter.Step())
             return counter.Count;
@@ -86,6 +88,17 @@ internal sealed class IndexReader(KeyIndex index, bool isWriter)
     }
 
     public bool IsOutdated(IndexEpoch epoch) => !isWriter && epoch != index.Published;
+
+    /// <summary>Whether <see cref="KeyHistory.ExistsAt"/> is exact at a revision.</summary>
+    public bool CreatesFit(long revision) => revision >= index.CreatesFitFrom;
+
+    private long CountEach(in KeyRange range, long revision)
+    {
+        long count = 0;
+        foreach (KeyHistory item in Keys(range, revision))
+            count += item.TryGetLive(revision, out _) ? 1 : 0;
+        return count;
+    }
 
     private bool TryGet(ReadOnlySpan<byte> key, Revision position, out KeyVersion version)
     {

@@ -49,6 +49,12 @@ internal sealed partial class KeyIndex
     /// <summary>The number of keys, including deleted ones.</summary>
     public long KeyCount { get; private set; }
 
+    /// <summary>
+    /// The revision from which create revisions show whether a key exists. It is 0 unless data from etcd has a put
+    /// whose create revision contradicts the key's history.
+    /// </summary>
+    public long CreatesFitFrom { get; set; }
+
     public long LiveKeys => _keys.Root.Live;
 
     /// <summary>The size of the pages and long keys in use.</summary>
