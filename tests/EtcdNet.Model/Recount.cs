@@ -53,7 +53,7 @@ internal static class Recount
         foreach (KeyValue pair in live.Where(static pair => pair.Lease != 0))
             fresh.Attach(pair.Lease, pair.Key.Memory);
         Expect(replica, "leases", fresh.Count, replica.Machine.Store.Footprint.Leases);
-        Expect(replica, "bytes for lists of leased keys", fresh.Totals.ListBytes, replica.Machine.Leases.Totals.ListBytes);
+        Expect(replica, "bytes for listing keys", fresh.Totals.ListBytes, replica.Machine.Leases.Totals.ListBytes);
     }
 
     // These sizes make up the memory quota. A copy of the index counts only the pages that its trees reach.
@@ -74,7 +74,8 @@ internal static class Recount
         MvccStore store = replica.Machine.Store;
         if (store.SizeObserver is not PrefixUsage usage)
         {
-            byte[][] prefixes = [[], .. live.Select(static pair => pair.Key[0]).Distinct().Select(static b => new[] { b })];
+            byte[][] prefixes =
+                [[], .. live.Select(static pair => pair.Key[0]).Distinct().Select(static b => new[] { b })];
             usage = PrefixUsage.Start(store, new PrefixSet(prefixes), () => PrefixUsage.Stop(store));
             usage.Count(CancellationToken.None);
         }

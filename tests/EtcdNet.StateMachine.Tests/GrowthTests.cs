@@ -90,7 +90,7 @@ public sealed class GrowthTests(ITestOutputHelper output)
             Range("keys", static request => request.KeysOnly = true);
             Range("filter", static request => request.MinModRevision = 3);
             foreach (SortTarget target in Enum.GetValues<SortTarget>())
-                Range($"sort by {target}", request => (request.SortTarget, request.SortOrder) = (target, SortOrder.Descend));
+                Range($"sort by {target}", sort => (sort.SortTarget, sort.SortOrder) = (target, SortOrder.Descend));
             Count($"stream {when}", () =>
             {
                 using PinnedRange range = Store.OpenRange(Op.Get("k", "l", revision).RequestRange);
@@ -108,8 +108,9 @@ public sealed class GrowthTests(ITestOutputHelper output)
         private void Inspect()
         {
             KeySelection all = KeySelection.Of(default, _machine.State.Auth.View, default);
-            Count("compare", () => Assert.True(_machine.State.Txns.Read(Op.Txn(when:
-                [Op.When("k", Target.Value, "=", value: "v", end: "l"), Op.When("k", Target.Mod, ">", end: "l")])).Succeeded));
+            TxnRequest txn = Op.Txn(when:
+                [Op.When("k", Target.Value, "=", value: "v", end: "l"), Op.When("k", Target.Mod, ">", end: "l")]);
+            Count("compare", () => Assert.True(_machine.State.Txns.Read(txn).Succeeded));
             Count("usage", () => UsageScan.Run(Store, all, new UsageRequest(), default));
             Count("prefix usage", () => PrefixUsage.Start(Store, new PrefixSet([[]]), static () => { }).Count(default));
             Count("search", () => Assert.Equal(keys, KeySearch.Run(Store, all, new SearchRequest(), default).Total));
@@ -137,7 +138,8 @@ public sealed class GrowthTests(ITestOutputHelper output)
             });
             Count("collect", () => _machine.Backend.MoveAll(Store));
             Count("compact an old revision", () => Assert.Null(_machine.Compact(old + 2)));
-            Count("restart", () => Assert.Equal(keys, new Machine(_machine.Backend, _machine.Restartable()).Store.LiveKeys));
+            Count("restart", () => Assert.Equal(
+                keys, new Machine(_machine.Backend, _machine.Restartable()).Store.LiveKeys));
             Count("list a lease", () => Assert.Equal(keys, _machine.State.Leases.EnumerateKeys(Lease).Count()));
             Count("revoke", () => _machine.Revoke(Lease));
             long revoked = Store.CurrentRevision;

@@ -159,7 +159,7 @@ internal readonly ref struct Page(PagePool pool, Span<byte> bytes)
             return key.SequenceCompareTo(prefix) < 0 ? 0 : Count;
         ReadOnlySpan<byte> suffix = key[prefix.Length..];
         ReadOnlySpan<uint> slots = Slots;
-        // A vectorized scan loads the slots in parallel, whereas a binary search would wait for each cache line in turn.
+        // A vectorized scan loads the slots in parallel, whereas a binary search waits for each cache line in turn.
         uint head = (uint)HeadOf(suffix) << 16;
         int low = CountBelow(slots, head), high = low;
         if (low < slots.Length && slots[low] <= (head | ushort.MaxValue))

@@ -27,7 +27,8 @@ public sealed partial class DurableReplica
         if (arrival is Arrival.Restore or Arrival.Import)
         {
             DataDirectoryBuilder.Make(
-                _disk, Data, _options, _identity, arrival == Arrival.Import ? ReadStream : ReadBackup, _ => (state, []));
+                _disk, Data, _options, _identity, arrival == Arrival.Import ? ReadStream : ReadBackup,
+                _ => (state, []));
             _files = Open();
             return;
         }

@@ -26,7 +26,7 @@ internal sealed class RecentCounts
         return nearest;
     }
 
-    /// <summary>Stores a count in place of the one that it was derived from, or else of the oldest one.</summary>
+    /// <summary>Stores a count. It replaces the one that it was derived from, or else the oldest one.</summary>
     public void Keep(in KeyRange range, long revision, long count, Entry? source)
     {
         if (range.Start.Length + range.End.Length > KeyBytesMax)
