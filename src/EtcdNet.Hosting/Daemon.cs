@@ -175,7 +175,7 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
         using var states = new StateDownload(
             options.PeerLocalAddress, tls.ForPeer, peers.ServeAsync,
             new(options.ElectionTimeout, TimeProvider.System), owner.Token);
-        MemberOptions settings = WithHooks(await mode.PrepareAsync(owner.Token).ConfigureAwait(false), states);
+        MemberOptions settings = WithHooks(await mode.PrepareAsync(owner.Token).ConfigureAwait(false), states, owner);
         (CollectorRegistry registry, ServerMetrics metrics) = NewMetrics();
         using var expiry = new ExpiryMonitor(tls.Files, registry, FailureScope.Clock, serverLog.Logger);
         await using OtlpExport? export =
@@ -201,8 +201,9 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
         await stop.RunAsync(listeners, isRemoved, mode).ConfigureAwait(false);
     }
 
-    private MemberOptions WithHooks(MemberOptions settings, StateDownload states) => settings with
+    private MemberOptions WithHooks(MemberOptions settings, StateDownload states, IMemberHost owner) => settings with
     {
+        Stopping = owner.Token,
         States = states,
         Progress = _progress,
         ImportObserver = ImportObserver,

@@ -183,6 +183,9 @@ public sealed record MemberOptions
     /// <summary>Receives the progress of an import and of recovery; may be null.</summary>
     public ProgressMeter? Progress { get; init; }
 
+    /// <summary>Cancelled when a shutdown is requested, which ends the replay of a long WAL.</summary>
+    public CancellationToken Stopping { get; init; }
+
     /// <summary>Shows <see cref="Progress"/> to a user during an import; may be null.</summary>
     public IImportObserver? ImportObserver { get; init; }
 

@@ -1,8 +1,8 @@
 using EtcdNet.Raft;
 using EtcdNet.Server.Consensus.Apply;
 using EtcdNet.Server.Consensus.Entries;
+using EtcdNet.Server.Options;
 using EtcdNet.Storage;
-using EtcdNet.Storage.Progress;
 
 namespace EtcdNet.Server.Persistence;
 
@@ -16,21 +16,22 @@ internal static class LongWalReplay
     private const int UnitsPerCompactionStep = 10_000;
 
     /// <summary>Advances a recovered state until it reaches the loaded entries. Returns the bytes applied.</summary>
-    public static long Run(MemberFiles files, StateMachine.StateMachine machine, ProgressMeter? progress)
+    public static long Run(MemberFiles files, StateMachine.StateMachine machine, MemberOptions options)
     {
         ulong last = files.Contents.FirstIndex;
         if (last <= machine.ConsistentIndex + 1)
             return 0;
         if (last > files.Contents.HardState.Commit)
             throw new DataDirectoryException($"entry {last} in {files.Directory.Wal} is no longer marked as committed");
-        progress?.Begin(WalReplayProgress.Phase);
+        options.Progress?.Begin(WalReplayProgress.Phase);
         long bytes = 0;
         LargeStackThread.Run(() =>
         {
             while (machine.ConsistentIndex < last)
             {
+                options.Stopping.ThrowIfCancellationRequested();
                 bytes += Apply(machine, files.Wal.Reader.Read(machine.ConsistentIndex + 1, last + 1, BatchBytes));
-                progress?.Report(bytes);
+                options.Progress?.Report(bytes);
             }
         });
         return bytes;

@@ -14,6 +14,7 @@ using EtcdNet.Storage.Checkpoints;
 using EtcdNet.Storage.Disk;
 using EtcdNet.Storage.Faster;
 using EtcdNet.Storage.WriteAhead;
+using Google.Protobuf;
 using Serilog;
 
 namespace EtcdNet.Server.Persistence;
@@ -132,7 +133,7 @@ internal sealed class MemberStorage : IStateStore, IDisposable
             bool isNew = store.IsNew;
             DateTimeOffset lastSign = disk is FileDisk ? LastWrite(store.Directory.Wal) : default;
             StateMachine.StateMachine machine = Recover(store, options, time, log);
-            long replayed = LongWalReplay.Run(store, machine, options.Progress);
+            long replayed = LongWalReplay.Run(store, machine, options);
             HistoryFile? history = disk is FileDisk ? new HistoryFile(options.DataDirectory, log) : null;
             RaftEntryLog entries = OpenLog(store, machine, history, options, log);
             var space = new DiskSpaceGuard(
@@ -316,6 +317,12 @@ internal sealed class MemberStorage : IStateStore, IDisposable
             machine!.ConsistentIndex, machine.Store.CurrentRevision, store.Wal.LastIndex - machine.ConsistentIndex, time.GetElapsedTime(started));
         if (store.Backend.SavedIndexTail > 0)
             log.ForContext<MemberStorage>().Information("loaded the saved key index");
+        if (machine.Leases.KeysWithoutLease is { Count: > 0 } orphans)
+        {
+            log.ForContext<MemberStorage>().Warning(
+                "{Count} key(s) will not expire because their lease does not exist, such as {Key}; delete or "
+                + "overwrite them", orphans.Count, ByteString.CopyFrom(orphans.Example.Span).ToStringUtf8());
+        }
         if (store.Contents.TornBytes > 0)
             log.ForContext<MemberStorage>().Information("truncated {TornBytes} bytes of an incomplete write at the end of the log", store.Contents.TornBytes);
         return machine;

@@ -48,6 +48,20 @@ public sealed class LeaseStore(long minTtl)
     internal (int Leases, long KeyBytes, long CopyBytes, long ListBytes) Totals =>
         (_leases.Count, _keys.UsedBytes, _keys.CopyBytes, _keys.ListBytes);
 
+    /// <summary>The number of keys whose lease does not exist, and one of them.</summary>
+    public (long Count, ReadOnlyMemory<byte> Example) KeysWithoutLease
+    {
+        get
+        {
+            lock (_gate)
+            {
+                return _missing.Count == 0
+                    ? default
+                    : (_missing.Values.Sum(static lease => (long)lease.KeyCount), _keys.Of(_missing.Values.First())[0]);
+            }
+        }
+    }
+
     /// <summary>The approximate memory of the leases and their keys.</summary>
     internal long HeapBytes => _keys.UsedBytes + ((long)_leases.Count * LeaseBytes);
 

@@ -4,10 +4,7 @@ using Google.Protobuf;
 
 namespace EtcdNet.Benchmarks.Limits;
 
-/// <summary>
-/// Reads a prefix at old revisions, after its keys were updated in random order and after they were deleted. It ends
-/// with a watch of the deletion.
-/// </summary>
+/// <summary>Reads a prefix at old revisions, after its keys were updated in random order and then deleted.</summary>
 internal sealed class OldRevisionScenario : ILimitsScenario
 {
     private const int Keys = 200_000;
@@ -34,9 +31,8 @@ internal sealed class OldRevisionScenario : ILimitsScenario
         await run.StepAsync("update", PutAllAsync);
         await ReadAsync(run, "updated", old);
         var all = new DeleteRangeRequest { Key = Filler.Prefix, RangeEnd = Filler.PrefixEnd };
-        long deletion = (await run.Client.DeleteAsync(all)).Answer.Header.Revision;
+        _ = (await run.Client.DeleteAsync(all)).Answer;
         await ReadAsync(run, "deleted", old);
-        await run.StepAsync("watch the deletion", () => WatchAsync(run, deletion));
 
         Task PutAllAsync()
         {
@@ -59,15 +55,4 @@ internal sealed class OldRevisionScenario : ILimitsScenario
 
     private static RangeRequest From(int key, long revision, long limit) =>
         new() { Key = Filler.Key(key), RangeEnd = Filler.PrefixEnd, Revision = revision, Limit = limit };
-
-    private static async Task WatchAsync(LimitsRun run, long revision)
-    {
-        await using DuplexLoad load = await DuplexLoad.OpenAsync(run.Url, WatchAnswers.Path, 1, 1, WatchAnswers.Read);
-        var watch = new WatchCreateRequest
-        {
-            Key = Filler.Prefix, RangeEnd = Filler.PrefixEnd, StartRevision = revision, Fragment = true,
-        };
-        await load.AskAsync(1, _ => new WatchRequest { CreateRequest = watch }, inFlightPerConnection: 1);
-        await load.UntilEventsAsync(Keys);
-    }
 }

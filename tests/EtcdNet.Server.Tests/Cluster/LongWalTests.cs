@@ -30,9 +30,11 @@ public sealed class LongWalTests
         }
         await ChurnAsync(world[1]);
         SimDisk killed = world.DiskOf(1).Clone();
+        MemberOptions options = _options! with { CheckpointAfterBytes = IntervalBytes };
+        Assert.Throws<OperationCanceledException>(() => MemberStorage.Open(
+            options with { Stopping = new(canceled: true) }, killed, TimeProvider.System, Logger.None, null));
 
-        using MemberStorage storage = MemberStorage.Open(
-            _options! with { CheckpointAfterBytes = IntervalBytes }, killed, TimeProvider.System, Logger.None, null);
+        using MemberStorage storage = MemberStorage.Open(options, killed, TimeProvider.System, Logger.None, null);
 
         Assert.InRange(storage.Entries.Bytes, 1, 3 * IntervalBytes);
         Assert.InRange(storage.Machine.Store.Footprint.Keys, 1, Rounds + 1);

@@ -75,6 +75,16 @@ public sealed class MissingLeaseTests
         Assert.Equal("revision 2, a:2/2/1/9, lease 1 for 60", EtcdToleranceTests.Describe(machine));
     }
 
+    [Fact]
+    public void The_key_is_reported_until_it_is_overwritten()
+    {
+        Machine machine = New("a");
+        (long count, ReadOnlyMemory<byte> example) = machine.Leases.KeysWithoutLease;
+        Assert.Equal((1, "61"), (count, Convert.ToHexString(example.Span)));
+        Assert.Null(Apply(machine, Put(new() { Key = ByteString.CopyFromUtf8("a") })));
+        Assert.Equal(0, machine.Leases.KeysWithoutLease.Count);
+    }
+
     private static InternalRaftRequest Put(PutRequest request) => new() { Put = request };
 
     private static string? Apply(Machine machine, InternalRaftRequest request) =>
