@@ -134,6 +134,9 @@ public sealed class AuthGuard(AuthStore store, LeaseStore leases, ITokenProvider
             return;
         AuthorizationResult admission = await AdmitAsync(context).ConfigureAwait(false);
         admission.RequireUser();
+        // The new lease would delete these keys when it expires. A check at apply time would diverge from etcd.
+        if (request.LeaseGrant is { } grant && !admission.Auth.IsAdmin(admission.Caller))
+            Check(admission, LeaseAccess.Write, leases.KeysOfMissing(grant.ID));
         if (!admission.Caller.IsAnonymous)
             request.Header = new RequestHeader { Username = admission.Caller.Name, AuthRevision = admission.Caller.Revision };
     }

@@ -16,9 +16,7 @@ internal sealed class KeyIntervals
     /// </summary>
     public KeyIntervals(IEnumerable<Permission> permissions)
     {
-        // Older etcd releases stored permissions with an empty key. etcd sorts it after all keys, so it grants nothing.
-        _granted = [.. permissions.Where(static permission => !permission.Key.IsEmpty)
-            .Select(static permission => (permission.Key, EndOf(permission.Key, permission.RangeEnd)))];
+        _granted = [.. permissions.Select(static permission => (permission.Key, EndOf(permission.Key, permission.RangeEnd)))];
         (ReadOnlyMemory<byte> Begin, ReadOnlyMemory<byte>? End)[] all = [.. _granted];
         Array.Sort(all, static (a, b) => a.Begin.Span.SequenceCompareTo(b.Begin.Span));
         List<(ReadOnlyMemory<byte> Begin, ReadOnlyMemory<byte>? End)> merged = [];

@@ -15,7 +15,7 @@ public enum PermissionType
 
 /// <summary>Grants access to a range of keys.</summary>
 /// <param name="Type">The allowed operations. An unknown value allows nothing.</param>
-/// <param name="Key">The first key. It is empty only in data from etcd, and then allows nothing.</param>
+/// <param name="Key">The first key. It is empty only in data from old etcd releases.</param>
 /// <param name="RangeEnd">
 /// The exclusive end of the range. Empty means the single key, and one zero byte means no upper bound.
 /// </param>

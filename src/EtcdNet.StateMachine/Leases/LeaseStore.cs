@@ -146,6 +146,13 @@ public sealed class LeaseStore(long minTtl)
             return _leases.TryGetValue(id, out Lease? lease) && lease.KeyCount > 0 ? _keys.Of(lease) : [];
     }
 
+    /// <summary>Returns the keys that would join a new lease with this ID.</summary>
+    public ReadOnlyMemory<byte>[] KeysOfMissing(long id)
+    {
+        lock (_gate)
+            return _missing.TryGetValue(id, out Lease? lease) ? _keys.Of(lease) : [];
+    }
+
     /// <summary>
     /// Returns the keys of a lease in any order, copying only a few at a time. The result includes every key that stays
     /// attached during the enumeration.

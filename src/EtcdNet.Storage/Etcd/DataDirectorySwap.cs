@@ -207,7 +207,7 @@ public sealed class DataDirectorySwap : IDisposable
             if (IsOfEtcd(disk, Member))
                 swap.Abandon();
         }
-        catch (IOException)
+        catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
             // The disk still fails, and the caller reports the first failure.
         }

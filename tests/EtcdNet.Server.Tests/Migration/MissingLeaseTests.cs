@@ -1,4 +1,6 @@
 using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Server.Auth;
+using EtcdNet.Server.Calls;
 using EtcdNet.Server.Consensus.Snapshots;
 using EtcdNet.StateMachine.Errors;
 using EtcdNet.Storage.Bolt;
@@ -7,6 +9,7 @@ using EtcdNet.Storage.Records;
 using EtcdNet.Testing;
 using Google.Protobuf;
 using Machine = EtcdNet.StateMachine.StateMachine;
+using Permission = EtcdNet.Protocol.Authpb.Permission;
 
 namespace EtcdNet.Server.Tests.Migration;
 
@@ -83,6 +86,36 @@ public sealed class MissingLeaseTests
         Assert.Equal((1, "61"), (count, Convert.ToHexString(example.Span)));
         Assert.Null(Apply(machine, Put(new() { Key = ByteString.CopyFromUtf8("a") })));
         Assert.Equal(0, machine.Leases.KeysWithoutLease.Count);
+    }
+
+    [Theory]
+    [InlineData("reader", 9, false)]
+    [InlineData("reader", 10, true)]
+    [InlineData("writer", 9, true)]
+    [InlineData("root", 9, true)]
+    public async Task Only_a_user_who_may_write_the_key_can_grant_its_lease(string user, long id, bool isAllowed)
+    {
+        Machine machine = New("a");
+        foreach (string name in new[] { "root", "reader", "writer" })
+        {
+            var permission = new Permission { Key = ByteString.CopyFromUtf8("a") };
+            permission.PermType = name == "writer" ? Permission.Types.Type.Write : Permission.Types.Type.Read;
+            InternalRaftRequest[] requests =
+            [
+                new() { AuthUserAdd = new() { Name = name, Options = new() { NoPassword = true } } },
+                new() { AuthRoleAdd = new() { Name = name } },
+                new() { AuthRoleGrantPermission = new() { Name = name, Perm = permission } },
+                new() { AuthUserGrantRole = new() { User = name, Role = name } },
+            ];
+            Assert.All(requests, request => Assert.Null(Apply(machine, request)));
+        }
+        Assert.Null(Apply(machine, new() { AuthEnable = new() }));
+        var guard = new AuthGuard(machine.Auth, machine.Leases, tokens: null!);
+
+        Exception? error = await Record.ExceptionAsync(async () => await guard.StampAsync(
+            new CallContext { CertificateUser = user }, new() { LeaseGrant = new() { ID = id, TTL = 60 } }));
+
+        Assert.Equal(isAllowed ? null : EtcdError.PermissionDenied.Message, error?.Message);
     }
 
     private static InternalRaftRequest Put(PutRequest request) => new() { Put = request };
