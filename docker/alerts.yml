@@ -149,6 +149,12 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "the data of {{ $labels.instance }} differs from another member's: its log says how"
+      - alert: EtcdMemberWouldNotRestart
+        expr: etcdnet_server_restartable{job="etcd"} == 0
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} would not start again from its current files: its log and doctor say why"
       - alert: EtcdPolicyReloadFailed
         expr: etcdnet_policy_last_reload_successful{job="etcd"} == 0
         for: 5m

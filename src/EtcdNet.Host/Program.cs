@@ -38,7 +38,7 @@ using Timer? trimming = NativeArenas.Limit();
 CommandLineResult result = ReadCommandLine(args, environment);
 if (result.Options is not { } options)
     return result.ExitCode;
-using ServerLog? log = OpenLog(options);
+using ServerLog? log = OpenLog(options, result.Source?.File ?? "");
 if (log is null)
     return 1;
 AppDomain.CurrentDomain.UnhandledException += (_, _) => log.FlushAsync().Wait(ServerLog.DrainTimeout);
@@ -50,6 +50,7 @@ RuntimeHeap.CollectInForegroundIfTiny();
 using var heap = HeapLimitMonitor.Start(environment, log.Logger);
 var daemon = new Daemon(ProcessTransport.Apply(options, heap.SoftBytes, log.Logger), log)
 {
+    Source = result.Source,
     HeapLimit = () => heap.Bytes,
     SoftHeapLimit = () => heap.SoftBytes,
     ProcessMemory = ProcFile.AnonymousBytes,
@@ -92,11 +93,11 @@ static void WriteError(string text)
     _ = Task.WaitAny([writing], ServerLog.DrainTimeout);
 }
 
-static ServerLog? OpenLog(EtcdOptions options)
+static ServerLog? OpenLog(EtcdOptions options, string configurationFile)
 {
     try
     {
-        return ServerLog.Open(options);
+        return ServerLog.Open(options, configurationFile);
     }
     catch (Exception error) when (error is ConfigurationException or IOException or UnauthorizedAccessException)
     {

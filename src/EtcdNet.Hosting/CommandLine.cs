@@ -12,7 +12,11 @@ namespace EtcdNet.Hosting;
 /// <summary>The result of parsing the command line: options to start with, or an exit code.</summary>
 /// <param name="Options">The validated options, or null.</param>
 /// <param name="ExitCode">The exit code if there are no options.</param>
-public sealed record CommandLineResult(EtcdOptions? Options, int ExitCode);
+public sealed record CommandLineResult(EtcdOptions? Options, int ExitCode)
+{
+    /// <summary>Where the options came from.</summary>
+    internal ConfigurationSource? Source { get; init; }
+}
 
 /// <summary>
 /// Turns arguments and environment variables into validated options or an exit code. It reads the files that they name,
@@ -37,7 +41,9 @@ public static class CommandLine
             if (ArgumentParser.Parse(args, values))
                 return Print(stdout, Usage.Full(introduction?.Invoke() ?? Usage.Synopsis));
             if (values.Bool("version")) return Print(stdout, Versions.Text());
-            return new CommandLineResult(new ConfigurationLoader(values, environment, log).Load(), 0);
+            log = WarnAboutIgnored(new ConfigurationLoader(values, environment, log), log);
+            var loader = new ConfigurationLoader(values, environment, log);
+            return new CommandLineResult(loader.Load(), 0) { Source = new(args, environment, loader) };
         }
         catch (ConfigurationException error) when (error.ExitCode == 2)
         {
@@ -56,6 +62,17 @@ public static class CommandLine
     public static void Report(ConfigurationException error, ILogger log) =>
         log.With((error.FieldName, Redactor.Of(error.Message)))
             .Write(error.IsFatal ? LogEventLevel.Fatal : LogEventLevel.Warning, error.LogMessage);
+
+    /// <summary>Names what a configuration file overrides, and returns a log that also names its keys.</summary>
+    private static ILogger WarnAboutIgnored(ConfigurationLoader loader, ILogger log)
+    {
+        if (loader.Ignored.ToArray() is [_, ..] ignored)
+        {
+            log.With(("ignored", ignored), ("path", loader.Path)).Warning(
+                "ignoring flags and environment variables, because there is a configuration file; set them there");
+        }
+        return log.ForContext(new ConfigurationKeyEnricher(loader.Path));
+    }
 
     private static CommandLineResult Print(TextWriter stdout, string text)
     {

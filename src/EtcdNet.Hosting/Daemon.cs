@@ -3,6 +3,7 @@ using EtcdNet.Grpc;
 using EtcdNet.Hosting.Common;
 using EtcdNet.Hosting.Configuration;
 using EtcdNet.Hosting.Configuration.Options;
+using EtcdNet.Hosting.Inspection;
 using EtcdNet.Hosting.Joining;
 using EtcdNet.Hosting.Logging;
 using EtcdNet.Hosting.Observability;
@@ -38,6 +39,9 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
 
     /// <summary>Shows an import of etcd's data to the user; null for an embedded member.</summary>
     public IImportObserver? ImportObserver { get; init; }
+
+    /// <summary>Where the options came from; null for an embedded member.</summary>
+    public ConfigurationSource? Source { get; init; }
 
     /// <summary>The clock of the waits for readiness.</summary>
     public TimeProvider Time { get; init; } = TimeProvider.System;
@@ -153,7 +157,7 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
         {
             try
             {
-                await RunMemberAsync(owner, tls, mode).ConfigureAwait(false);
+                await RunMemberAsync(owner, withKeys, tls, mode).ConfigureAwait(false);
                 if (!mode.Continues || _fatal.Task.IsCompleted)
                     return;
             }
@@ -166,7 +170,7 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
     }
 
     /// <summary>Runs the phases of one member. Its resources are released in the reverse order.</summary>
-    private async Task RunMemberAsync(IMemberHost owner, MemberTls tls, IStartupMode mode)
+    private async Task RunMemberAsync(IMemberHost owner, EtcdOptions withKeys, MemberTls tls, IStartupMode mode)
     {
         await mode.WaitAsync(owner, _progress).ConfigureAwait(false);
         using var addresses = ListenAddresses.Bind(options, tls);
@@ -192,8 +196,10 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
         MemberMetrics.Bind(registry, metrics, member);
         options.FeatureGates.PublishTo(metrics.Consensus.FeatureEnabled);
 
+        using var files = new SettingsReporter(withKeys, Source, tls, member, registry, serverLog.Logger);
         await using var listeners = new Listeners(
-            options, addresses, peers, connections, tls.ForPeer, member, registry, metrics, export?.Tracing, serverLog);
+            options, addresses, peers, connections, tls.ForPeer, member, files, registry, metrics, export?.Tracing,
+            serverLog);
         await using JoinedMember? joined = mode.Attach(member, registry);
         bool isRemoved = await new ServePhase(options, owner, _fatal.Task, Ready, Time, _lifecycle)
             .RunAsync(settings, member, listeners, joined).ConfigureAwait(false);

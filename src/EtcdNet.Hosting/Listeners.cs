@@ -53,13 +53,14 @@ internal sealed class Listeners : IAsyncDisposable
     /// <param name="connections">From <see cref="ConnectionsMax"/>.</param>
     /// <param name="peerTls">Creates the TLS settings of a peer connection.</param>
     /// <param name="member">The member to serve.</param>
+    /// <param name="settings">Reports the member's settings and files.</param>
     /// <param name="registry">The registry of all metrics.</param>
     /// <param name="metrics">The etcd metrics.</param>
     /// <param name="tracing">Creates spans for calls; null disables tracing.</param>
     /// <param name="serverLog">The log of the process.</param>
     public Listeners(
         EtcdOptions options, ListenAddresses addresses, PeerListener peerListener, int connections,
-        Func<SslClientAuthenticationOptions> peerTls, RunningMember member,
+        Func<SslClientAuthenticationOptions> peerTls, RunningMember member, SettingsReporter settings,
         CollectorRegistry registry, ServerMetrics metrics, CallTracing? tracing, ServerLog serverLog)
     {
         ILogger log = serverLog.Logger;
@@ -80,11 +81,11 @@ internal sealed class Listeners : IAsyncDisposable
             () => ClusterVersions.Of(member.Machine.Members.ClusterVersion), log);
         if (options.EnableGrpcGateway)
             http.Add(new JsonGateway(methods, log) { Limits = limits });
-        var reporter = new LocalReporter(options, member, registry);
+        var reporter = new LocalReporter(options, member, settings, registry);
         _inspection = new Lazy<InspectionService>(() => new InspectionService(
             options.Name, member,
             new OverviewCollector(member, reporter, _peers!.Transport, TimeProvider.System, _stopping.Token),
-            clients, metrics.Disk, TimeProvider.System));
+            settings, clients, metrics.Disk, TimeProvider.System));
         methods = [.. methods, .. InspectionMethods.Of(gate, member, _inspection)];
         if (options.EnableConsole)
             http.Add(new ConsoleEndpoint(methods, ConsoleHostNames(options), log));

@@ -81,6 +81,7 @@ internal sealed class MemberBackups : IDisposable
         foreach (BackupSchedule schedule in Schedules)
         {
             schedule.Unrestored.HasStartedEmpty = _machine.Store.CurrentRevision <= 1;
+            schedule.Unrestored.BeganEmptyAt = _history().BeganEmptyAt;
             jobs.Add(Task.Run(() => schedule.RunAsync(_snapshots, cancellation), cancellation));
             if (schedule.Archive is not { } archive)
                 continue;

@@ -60,6 +60,7 @@ internal sealed class ClusterProbe : IDisposable
             await Task.WhenAll(members.Select(static member => member.ObserveAsync())).ConfigureAwait(false);
         EndpointProbe[] voters = Array.FindAll(members, static member => member.Status is not { IsLearner: true });
         await Task.WhenAll(members.Select(static member => member.TryAnonymousAsync())
+            .Concat(members.Select(static member => member.ReadSettingsAsync()))
             .Concat(probe.Members().Select(each => probe.ProbeOf(each)?.ReadPeerCertificateAsync(each)).OfType<Task>())
             .Append(probe.ConfirmQuorumAsync(voters))).ConfigureAwait(false);
         // A stalled member would use up the long timeouts that follow. A diverged one rejects only reads.

@@ -34,6 +34,7 @@ internal sealed class EndpointProbe : IDisposable
     private string? _readError;
     private CertificateExpiry? _peerCertificate;
     private Recheck? _recheck;
+    private Reply<SettingsResponse>? _settings;
 
     /// <exception cref="ConfigurationException">A TLS file or the URL's host is invalid.</exception>
     public EndpointProbe(EtcdUrl url, ClientOptions options)
@@ -201,6 +202,15 @@ internal sealed class EndpointProbe : IDisposable
         _isV2Open = await v2.ConfigureAwait(false) ?? (_requiresCertificate == true ? false : null);
     }
 
+    /// <summary>Has an EtcdNet member check its settings and files.</summary>
+    public async Task ReadSettingsAsync()
+    {
+        if (_http.EtcdVersion is not null && _http.EtcdNetVersion is null)
+            return;
+        using CancellationTokenSource limit = Limit(_options.RequestTimeout, CancellationToken.None);
+        _settings = await CallAsync(EtcdMethods.Settings, new SettingsRequest(), limit.Token).ConfigureAwait(false);
+    }
+
     /// <summary>Reads the certificate at a member's peer URL, unless its metrics list its certificates.</summary>
     public async Task ReadPeerCertificateAsync(Member member)
     {
@@ -275,6 +285,10 @@ internal sealed class EndpointProbe : IDisposable
             RequiresClientCertificate = _requiresCertificate,
             MemberList = MemberList,
             Recheck = _recheck,
+            Settings = _settings?.Response,
+            SettingsError = _settings?.Error is { StatusCode: StatusCode.Unimplemented }
+                ? "only later versions of EtcdNet report their settings"
+                : Explain(_settings?.Error, _options.RequestTimeout),
         };
     }
 

@@ -2,6 +2,7 @@ using EtcdNet.Hosting.Common;
 using EtcdNet.Hosting.Configuration;
 using EtcdNet.Hosting.Configuration.Flags;
 using EtcdNet.Hosting.Configuration.Options;
+using EtcdNet.Hosting.Inspection;
 using EtcdNet.Hosting.Tls;
 using Serilog;
 using Serilog.Core;
@@ -42,7 +43,7 @@ internal sealed record ConfigurationReport(string File, IReadOnlyList<Setting> S
         try
         {
             options = loader.Load();
-            sink.Findings.AddRange(StartupChecks.Find(options, log));
+            sink.Findings.AddRange(StartupChecks.Find(options, log).Select(Finding.Error));
             sink.Findings.AddRange(PathChecks.Find(options));
             sink.Findings.AddRange([.. ClusterRisks.Find(options), .. NetworkRisks.Find(options), .. TlsRisks.Find(options, TimeProvider.System), .. DiskRisks.Find(options, loader.Path, log)]);
             sink.Findings.AddRange(V2Risks.Find(options));
@@ -50,14 +51,15 @@ internal sealed record ConfigurationReport(string File, IReadOnlyList<Setting> S
         }
         catch (ConfigurationException error)
         {
-            sink.Findings.Add(Finding.Of(error));
+            sink.Findings.Add(Finding.Error(StartupChecks.Describe(error)));
         }
-        if (loader.Path.Length > 0)
-            sink.Findings.AddRange(IgnoredSettings(commandLine, environment, loader.Path));
+        IEnumerable<Finding> findings = sink.Findings.Select(finding => WithKeys(finding, loader.Path)).Concat(
+            loader.Ignored.Select(name => Finding.Warning(
+                $"{name} is ignored, because the configuration file {loader.Path} takes precedence; set it there")));
         return new ConfigurationReport(
             Redactor.Of(loader.Path),
             [.. SettingsOf(loader.Values, options, withDefaults)],
-            [.. sink.Findings.Distinct().OrderByDescending(static finding => finding.IsError)]);
+            [.. findings.Distinct().OrderByDescending(static finding => finding.IsError)]);
     }
 
     private static IEnumerable<Setting> SettingsOf(FlagValues values, EtcdOptions? options, bool withDefaults)
@@ -86,17 +88,8 @@ internal sealed record ConfigurationReport(string File, IReadOnlyList<Setting> S
     private static bool IsShownAsDefault(Flag flag, EtcdOptions? options, bool withDefaults) =>
         options is not null && (s_essential.Contains(flag.Name) || (withDefaults && flag is { Status: FlagStatus.Built, Group: not FlagGroup.Deprecated }));
 
-    /// <summary>
-    /// Warns about flags and variables that are ignored because a configuration file is used. The server does not list
-    /// them.
-    /// </summary>
-    private static IEnumerable<Finding> IgnoredSettings(FlagValues commandLine, IReadOnlyDictionary<string, string> environment, string file)
-    {
-        const string PathFlag = "config-file";
-        IEnumerable<string> flags = commandLine.Given.Where(static name => name != PathFlag).Select(static name => "--" + name);
-        IEnumerable<string> variables = environment.Where(static pair => pair.Value.Length > 0 && FlagTable.ByEnvironmentName.GetValueOrDefault(pair.Key) is { Name: not (PathFlag or "version") })
-            .Select(static pair => pair.Key);
-        return flags.Concat(variables).Order(StringComparer.Ordinal).Select(name => Finding.Warning(
-            $"{name} is ignored, because the configuration file {file} takes precedence; set it there"));
-    }
+    private static Finding WithKeys(Finding finding, string file) =>
+        file.Length > 0 && FlagMentions.KeysHint(finding.Text, Redactor.Of(file)) is { } hint
+            ? finding with { Text = $"{finding.Text} ({hint})" }
+            : finding;
 }

@@ -1,4 +1,3 @@
-using EtcdNet.Hosting.Common;
 using EtcdNet.Hosting.Configuration.Flags;
 using Serilog.Core;
 using Serilog.Events;
@@ -15,9 +14,6 @@ internal sealed record Finding(bool IsError, string Text)
 
     /// <summary>Creates a finding that prevents startup.</summary>
     public static Finding Error(string text) => new(true, Redactor.Of(text));
-
-    /// <summary>Creates an error with the message that the server would log before it exits.</summary>
-    public static Finding Of(ConfigurationException error) => Error(error.FieldName == "error" ? error.Message : $"{error.LogMessage}: {error.Message}");
 }
 
 /// <summary>Collects the warnings that the server would log.</summary>

@@ -208,7 +208,7 @@ internal sealed class ServiceCheck(
         }
         catch (ConfigurationException error)
         {
-            problems.Add(Redactor.Of(ConfigCheck.Finding.Of(error).Text));
+            problems.Add(Redactor.Of(Hosting.Inspection.StartupChecks.Describe(error)));
             return null;
         }
     }

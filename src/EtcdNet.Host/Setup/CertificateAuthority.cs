@@ -13,7 +13,7 @@ internal sealed partial class CertificateAuthority(string stem, DateTimeOffset n
     /// <summary>The lifetime of a CA.</summary>
     public const int DaysMax = 3650;
 
-    private const string NamePrefix = "EtcdNet ";
+    private const string NamePrefix = TrustRecord.OwnCaPrefix;
 
     private string Issued => stem + ".issued";
 

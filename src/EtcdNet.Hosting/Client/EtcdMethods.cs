@@ -23,6 +23,7 @@ internal static class EtcdMethods
     public static StreamingMethod<WatchRequest, WatchResponse> Watch =>
         field ??= new("etcdserverpb.Watch", MethodType.DuplexStreaming);
     public static UnaryMethod<UsageRequest, UsageResponse> Usage => field ??= new("etcdnetpb.Inspection");
+    public static UnaryMethod<SettingsRequest, SettingsResponse> Settings => field ??= new("etcdnetpb.Inspection");
 
     public static UnaryMethod<LeaseGrantRequest, LeaseGrantResponse> LeaseGrant => field ??= new(Lease);
     public static UnaryMethod<LeaseRevokeRequest, LeaseRevokeResponse> LeaseRevoke => field ??= new(Lease);

@@ -22,7 +22,13 @@ internal sealed class ConfigurationLoader(FlagValues commandLine, IReadOnlyDicti
     public string Path { get; } = commandLine.Text("config-file") is { Length: > 0 } path ? path : environment.GetValueOrDefault("ETCD_CONFIG_FILE", "");
 
     /// <summary>The values that <see cref="Load"/> has read, even if it failed partway.</summary>
-    public FlagValues Values { get; private set; } = commandLine;
+    public FlagValues Values { get => field ?? commandLine; private set; }
+
+    /// <summary>The flags and variables that have no effect, because there is a configuration file.</summary>
+    public IEnumerable<string> Ignored => Path.Length == 0 ? [] : commandLine.Given.Select(static name => "--" + name)
+        .Concat(environment.Where(static pair => pair.Value.Length > 0).Select(static pair => pair.Key)
+            .Where(FlagTable.ByEnvironmentName.ContainsKey))
+        .Except(["--config-file", "ETCD_CONFIG_FILE", "ETCD_VERSION"]).Order(StringComparer.Ordinal);
 
     /// <summary>The container image that the server runs in, if any.</summary>
     public ContainerImage? Image { get; init; } = ContainerImage.Detect(environment);

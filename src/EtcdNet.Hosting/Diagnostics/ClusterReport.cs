@@ -1,4 +1,5 @@
 using System.Security.Cryptography.X509Certificates;
+using EtcdNet.Protocol.Etcdnetpb;
 using EtcdNet.Protocol.Etcdserverpb;
 
 namespace EtcdNet.Hosting.Diagnostics;
@@ -121,6 +122,12 @@ internal sealed record MemberReport(Member Member)
 
     /// <summary>The member list that this member provided.</summary>
     public MemberListResponse? MemberList { get; init; }
+
+    /// <summary>The member's report of its settings and files.</summary>
+    public SettingsResponse? Settings { get; init; }
+
+    /// <summary>Why a member that was asked for its <see cref="Settings"/> did not provide them.</summary>
+    public string? SettingsError { get; init; }
 
     /// <summary>The second measurement, which is made only if the first ones differ between members.</summary>
     public Recheck? Recheck { get; init; }

@@ -29,6 +29,8 @@ internal static class Doctor
         Run("clock-offset", TimingChecks.Clocks(report));
         Run("leader-changes", TimingChecks.LeaderChanges(report));
         Run("certificate-expiry", SecurityChecks.Certificates(report), needsMetrics: true);
+        Run("restart", SettingsChecks.Restart(report));
+        Run("shared-files", SettingsChecks.Shared(report));
         Run("quota", UnlessSplit(SpaceChecks.Quota(report)));
         Run("limits", PolicyCheck.Limits(report), needsMetrics: true);
         Run("compaction", UnlessSplit(StoreChecks.Compaction(report)));
@@ -42,6 +44,7 @@ internal static class Doctor
         // A compaction would discard the history that is needed to reconcile the members.
         foreach (DoctorFinding finding in findings.Where(finding => isSplit && finding.Problem == "space-history"))
             (finding.Fix, finding.Command) = (Finding.SplitFirst, ShellCommand.Etcdnet(report, "alarm list"));
+        findings.ForEach(finding => LocalAdvice.Apply(finding, report));
         string[] order = [Finding.Error, Finding.Warning, Finding.Info, Finding.Skipped, Finding.Ok];
         return [.. order.SelectMany(severity => findings.Where(finding => finding.Severity == severity))];
 

@@ -28,17 +28,18 @@ internal static class EmptyStartCheck
         // Files without a history ID are selected by their number in the listing.
         string history = Unrestored(empty[0])!.Label("history") is { Length: > 0 } id ? id : "NUMBER";
         bool isInUse = report.Members.Any(static member => member.Status?.Header?.Revision > 1);
-        return Finding.Problem("started-empty", isInUse ? Finding.Warning : Finding.Error,
+        string files = history == "NUMBER" ? "without a history ID" : $"with .h{history} in their names";
+        return Finding.Problem("started-empty", Finding.Error,
             $"{Wording.Names(empty)} started empty, but the backups have keys from another history of this cluster."
                 + (isInUse ? " Clients have written keys since, which a restore would lose." : ""),
             "The earlier keys, users and roles are missing, and authentication may be off. A volume is lost or not "
             + "mounted, or a restore wrote to another directory.",
-            "If that is intended, write a key and restart the members one at a time. Otherwise stop them. If the old "
-            + "data directories still exist, or other members have the data, use those. If not, move the empty data "
-            + "directories away, run the command on each host with the same backups and the member's configuration "
-            + "file (or its --data-dir, --name and --initial-* flags), and start the members. See \"Restore to a "
-            + "revision or time\" in docs/operations/backup-restore.md.",
-            $"etcdnet snapshot restore LOCATION --config-file FILE --history {ShellCommand.Quote(history)} "
-            + "--bump-revision auto");
+            $"If that is intended, move the files {files} out of each member's backup destination, and check again "
+            + "after 30 seconds. Otherwise stop the members. If the old data directories still exist, or other members "
+            + "have the data, use those. If not, move the empty data directories away, run the command on each host "
+            + "with the same backups and the member's own configuration file or settings, and start the members. See "
+            + "\"Restore to a revision or time\" in docs/operations/backup-restore.md.",
+            $"etcdnet snapshot restore LOCATION --config-file {LocalAdvice.ConfigurationFile(empty[0])} "
+            + $"--history {ShellCommand.Quote(history)} --bump-revision auto");
     }
 }

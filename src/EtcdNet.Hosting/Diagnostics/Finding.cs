@@ -14,11 +14,6 @@ internal static class Finding
     /// <summary>Why the checks that assume one history are skipped. Their advice could destroy the only copy.</summary>
     public const string SplitFirst = "The members do not share one history; resolve that first.";
 
-    /// <summary>Ends each fix whose command exports the server's variables.</summary>
-    public const string WhereToSet = "Before you use the command, remove any flag for the same setting: a member does "
-        + "not start with both. If the member has a configuration file, change that instead, because it then ignores "
-        + "variables.";
-
     private const string NotChecked = "Not checked:";
 
     /// <summary>Creates the finding of a check that found no problem.</summary>

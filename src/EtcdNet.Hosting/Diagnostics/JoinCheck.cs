@@ -26,11 +26,11 @@ internal static class JoinCheck
         {
             string urls = string.Join(',',
                 voters.SelectMany(static voter => voter.Member.PeerURLs.Take(1)).Order(StringComparer.Ordinal));
+            (string where, string command) = LocalAdvice.Change(report, ("etcdnet-join", urls));
             findings.Add(Finding.Problem("join-list-short", Finding.Warning,
                 $"On {Wording.Names(outdated)}, --etcdnet-join omits a majority of the {voters.Length} voting members.",
                 "If the listed members all lose their volumes, they could start a second cluster.",
-                $"List all members in --etcdnet-join, and restart one member at a time. {Finding.WhereToSet}",
-                $"export ETCD_ETCDNET_JOIN={ShellCommand.Quote(urls)}"));
+                $"List all members in --etcdnet-join, and restart one member at a time. {where}", command));
         }
         if (findings.Count > 0)
             return findings;

@@ -110,14 +110,15 @@ internal static class SecurityChecks
         if (report.IsAuthEnabled == true)
         {
             MemberReport[] plain = [.. report.Members.Where(static m => m.Member.ClientURLs.Any(IsRemotePlaintext))];
+            (string where, string command) =
+                LocalAdvice.Change(report, ("cert-file", "server.crt"), ("key-file", "server.key"));
             return [plain.Length == 0
                 ? Finding.Pass("Authentication is enabled.")
                 : Finding.Problem("plaintext", Finding.Warning,
                     $"Authentication is enabled, but these members serve clients without TLS: {Wording.Names(plain)}.",
                     "Passwords, tokens and data can be read on the network.",
                     "Restart each member with a certificate, and with https in --listen-client-urls and "
-                    + $"--advertise-client-urls. {Finding.WhereToSet}",
-                    "export ETCD_CERT_FILE=server.crt ETCD_KEY_FILE=server.key")];
+                    + $"--advertise-client-urls. {where}", command)];
         }
         if (responding.All(static member => member.RequiresClientCertificate == true))
             return [Finding.Pass("The members require client certificates.")];

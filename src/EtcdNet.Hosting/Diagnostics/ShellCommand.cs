@@ -12,6 +12,10 @@ internal static class ShellCommand
     /// <summary>Starts or restarts the service that a member uses, on any host.</summary>
     public static string Service(string verb, MemberReport member) => $"systemctl {verb} {Unit(member)}";
 
+    /// <summary>Whether a command is one of <see cref="Log"/> and <see cref="Service"/>.</summary>
+    public static bool NeedsService(string command) => command.StartsWith("journalctl -u ", StringComparison.Ordinal)
+        || command.StartsWith("systemctl ", StringComparison.Ordinal);
+
     /// <summary>Reads an HTTP resource of a member. curl has the same flags for TLS files as etcdctl.</summary>
     public static string Curl(ClusterReport report, MemberReport member, string path)
     {
@@ -71,6 +75,6 @@ internal static class ShellCommand
     private static bool HasScheme(MemberReport member, string scheme) =>
         member.Url()?.StartsWith(scheme, StringComparison.Ordinal) == true;
 
-    private static string Unit(MemberReport member) =>
-        member is { Status: null, Metrics: null } || member.IsEtcdNet() ? "etcdnet" : "etcd";
+    private static string Unit(MemberReport member) => member.Settings?.SystemdUnit is [_, ..] unit ? Quote(unit)
+        : member is { Status: null, Metrics: null } || member.IsEtcdNet() ? "etcdnet" : "etcd";
 }

@@ -49,12 +49,13 @@ internal static class TimingChecks
         if (slow.Count == 0)
             return [Finding.Pass($"The highest mean round trip since startup is {Wording.Duration(worst)}.")];
         double heartbeat = Math.Clamp(Math.Ceiling(worst * 10) * 100, 100, 5000);
+        (string where, string command) = LocalAdvice.Change(
+            report, ("heartbeat-interval", $"{heartbeat:0}"), ("election-timeout", $"{heartbeat * 10:0}"));
         return [Finding.Problem("slow-link", Finding.Warning,
             $"Most round trips since startup took over {Wording.Duration(RoundTripLimit)}: {string.Join(", ", slow)}.",
             "Every write and linearizable read waits for a round trip, and late heartbeats cause elections.",
             "Check the network and the CPU load. If the distance is intended, restart the members one at a time with "
-            + $"at least these settings. {Finding.WhereToSet}",
-            $"export ETCD_HEARTBEAT_INTERVAL={heartbeat:0} ETCD_ELECTION_TIMEOUT={heartbeat * 10:0}")];
+            + $"at least these settings. {where}", command)];
     }
 
     public static List<DoctorFinding> FsyncLatency(ClusterReport report)

@@ -31,6 +31,7 @@ internal static class InspectionMethods
         Unary(gate, "Activity", ActivityRequest.Parser, (_, call) => service.Value.ActivityAsync(call), AboutMember),
         Unary(gate, "Clients", ClientsRequest.Parser, (_, call) => service.Value.ClientsAsync(call), AboutMember),
         Unary(gate, "Backups", BackupsRequest.Parser, (_, call) => service.Value.BackupsAsync(call), AboutMember),
+        Unary(gate, "Settings", SettingsRequest.Parser, (_, call) => service.Value.SettingsAsync(call), AboutMember),
     ];
 
     // The value comes from an ordinary Range call, which authorizes the caller.

@@ -16,13 +16,17 @@ namespace EtcdNet.Hosting.Inspection;
 /// <param name="name">The member's name.</param>
 /// <param name="member">The member.</param>
 /// <param name="overview">Collects the state of the cluster.</param>
+/// <param name="settings">Reports the member's settings and files.</param>
 /// <param name="clients">The connected clients.</param>
 /// <param name="disk">The fsync metrics.</param>
 /// <param name="time">The clock.</param>
 internal sealed class InspectionService(
-    string name, RunningMember member, OverviewCollector overview, ClientRegistry clients, DiskMetrics disk,
-    TimeProvider time)
+    string name, RunningMember member, OverviewCollector overview, SettingsReporter settings, ClientRegistry clients,
+    DiskMetrics disk, TimeProvider time)
 {
+    // This is shorter than the default timeout of doctor, so that it learns why there is no result.
+    private static readonly TimeSpan s_settingsTimeout = TimeSpan.FromSeconds(4);
+
     /// <summary>Describes the caller, and the member too if the caller may call Status.</summary>
     /// <exception cref="StateMachine.Errors.EtcdException">InvalidAuthToken.</exception>
     public async ValueTask<SessionResponse> SessionAsync(CallContext call)
@@ -77,6 +81,13 @@ internal sealed class InspectionService(
     {
         await member.Administration.RequireAdminAsync(call).ConfigureAwait(false);
         return await member.BackupListing.DescribeAsync(call.Cancellation).ConfigureAwait(false);
+    }
+
+    public async ValueTask<SettingsResponse> SettingsAsync(CallContext call)
+    {
+        await member.Administration.RequireAdminAsync(call).ConfigureAwait(false);
+        return await settings.GetAsync(TimeSpan.Zero, s_settingsTimeout).WaitAsync(call.Cancellation)
+            .ConfigureAwait(false);
     }
 
     /// <inheritdoc cref="OverviewCollector.DrainAsync"/>

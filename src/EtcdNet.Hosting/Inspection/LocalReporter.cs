@@ -5,18 +5,25 @@ using EtcdNet.Hosting.Configuration.Options;
 using EtcdNet.Hosting.Diagnostics;
 using EtcdNet.Hosting.Observability;
 using EtcdNet.Peer.Wire;
+using EtcdNet.Protocol.Etcdnetpb;
 using EtcdNet.Server;
 using Prometheus;
 
 namespace EtcdNet.Hosting.Inspection;
 
 /// <summary>Creates this member's report, for its own overview and for those of its peers. Thread-safe.</summary>
-internal sealed class LocalReporter(EtcdOptions options, RunningMember member, CollectorRegistry registry)
+internal sealed class LocalReporter(
+    EtcdOptions options, RunningMember member, SettingsReporter settings, CollectorRegistry registry)
 {
+    // Peers wait two seconds for the whole report.
+    private static readonly TimeSpan s_settingsTimeout = TimeSpan.FromMilliseconds(500);
+
     private readonly RegistryReader _reader = new(registry);
 
     public async Task<PeerReport> ReportAsync()
     {
+        SettingsResponse files =
+            await settings.GetAsync(SettingsReporter.AgeMax, s_settingsTimeout).ConfigureAwait(false);
         var metrics = new ArrayBufferWriter<byte>();
         await _reader.ReadAsync(family =>
         {
@@ -30,6 +37,7 @@ internal sealed class LocalReporter(EtcdOptions options, RunningMember member, C
             requiresCertificate)
         {
             SpaceShortage = member.DescribeSpaceShortage(),
+            Settings = files,
             ServesV2 = options.EnableV2,
             IsAuthEnabled = member.Administration.IsAuthEnabled,
         };

@@ -102,6 +102,7 @@ internal sealed class OverviewCollector(
             Metrics = seen.Report is { } report ? MetricSet.Parse(report.Metrics) : null,
             Clock = seen.ClockOffset is { } offset ? new ClockOffset(offset, seen.ClockUncertainty) : null,
             RequiresClientCertificate = seen.Report?.RequiresClientCertificate,
+            Settings = seen.Report?.Settings,
             IsDisplaced = seen.IsOtherServer,
             IsV2Open = seen.Report is { ServesV2: false } or { RequiresClientCertificate: true } ? false : null,
         };

@@ -20,7 +20,9 @@ public sealed class ServerLog : IDisposable
     private readonly LogQueue[] _queues;
     private readonly List<(RotatingFile File, LogQueue Queue)> _files = [];
 
-    private ServerLog(IReadOnlyList<ILogEventSink> sinks, LogEventLevel level, OtlpQueue<LogEvent>? forwarded = null)
+    private ServerLog(
+        IReadOnlyList<ILogEventSink> sinks, LogEventLevel level, OtlpQueue<LogEvent>? forwarded = null,
+        string configurationFile = "")
     {
         _queues = [.. sinks.OfType<LogQueue>()];
         Level = new LoggingLevelSwitch(level);
@@ -28,7 +30,7 @@ public sealed class ServerLog : IDisposable
         LoggerConfiguration configuration = new LoggerConfiguration().MinimumLevel.ControlledBy(Level);
         foreach (ILogEventSink sink in forwarded is null ? sinks : [.. sinks, new ForwardingSink(forwarded)])
             configuration.WriteTo.Sink(sink);
-        logger = configuration.CreateLogger();
+        logger = configuration.Enrich.With(new ConfigurationKeyEnricher(configurationFile)).CreateLogger();
     }
 
     /// <summary>How long a process that exits waits for outputs that are blocked.</summary>
@@ -50,11 +52,13 @@ public sealed class ServerLog : IDisposable
     internal LimitReporter Limits =>
         LazyInitializer.EnsureInitialized(ref field, () => new LimitReporter(TimeProvider.System, Logger));
 
-    /// <summary>Opens the outputs that <paramref name="options"/> name.</summary>
+    /// <summary>Opens the outputs that the options name.</summary>
+    /// <param name="options">The options.</param>
+    /// <param name="configurationFile">The file that they came from; empty for none.</param>
     /// <exception cref="IOException">A file cannot be opened.</exception>
     /// <exception cref="UnauthorizedAccessException">A file may not be written.</exception>
     /// <exception cref="ConfigurationException">There is no journal.</exception>
-    public static ServerLog Open(EtcdOptions options)
+    public static ServerLog Open(EtcdOptions options, string configurationFile = "")
     {
         OtlpQueue<LogEvent>? forwarded = Forwarding(options);
         if (options.LogOutputs.Contains(LogOutput.Journal))
@@ -62,7 +66,7 @@ public sealed class ServerLog : IDisposable
             if (JournalSink.Missing(JournalSink.SocketPath) is { } reason)
                 throw new ConfigurationException(reason);
             var journal = new JournalSink(JournalSink.SocketPath, options.LogFormat, StandardStream.OpenError());
-            return new ServerLog([new LogQueue(journal)], options.LogLevel, forwarded);
+            return new ServerLog([new LogQueue(journal)], options.LogLevel, forwarded, configurationFile);
         }
 
         var streams = new List<Stream>();
@@ -76,7 +80,7 @@ public sealed class ServerLog : IDisposable
             });
         }
         LogQueue[] queues = [.. streams.Select(stream => new LogQueue(stream, options.LogFormat))];
-        var log = new ServerLog(queues, options.LogLevel, forwarded);
+        var log = new ServerLog(queues, options.LogLevel, forwarded, configurationFile);
         for (int i = 0; i < queues.Length; i++)
         {
             if (streams[i] is RotatingFile file)

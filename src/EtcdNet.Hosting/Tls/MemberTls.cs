@@ -18,7 +18,8 @@ internal sealed class MemberTls
     private MemberTls(EtcdOptions options, TransportSecurity clients, TransportSecurity peers, TimeProvider time, ILogger log)
     {
         _peers = peers;
-        Files = [.. clients.ExpiringFiles(""), .. peers.ExpiringFiles("peer-")];
+        Ports = [("", clients), ("peer-", peers)];
+        Files = [.. Ports.SelectMany(static port => port.Security.ExpiringFiles(port.Prefix))];
         // Members discovered through DNS may have certificates for the domain instead of their host names.
         _domain = peers.Options.TrustedCaFile.Length == 0 ? options.DiscoverySrv.TrimEnd('.') : "";
         var resolver = new SystemResolver();
@@ -36,6 +37,9 @@ internal sealed class MemberTls
         };
     }
 
+    /// <summary>The settings for clients and for peers, each with the prefix of its flags.</summary>
+    public IReadOnlyList<(string Prefix, TransportSecurity Security)> Ports { get; }
+
     /// <summary>All loaded files of certificates and CRLs.</summary>
     public IReadOnlyList<ExpiringFile> Files { get; }
 
@@ -50,6 +54,16 @@ internal sealed class MemberTls
 
     /// <summary>Adds TLS to a peer listener.</summary>
     public Action<ListenOptions> Peers { get; }
+
+    /// <summary>Sets what is called after trusted CAs or a revocation list were reloaded.</summary>
+    public void OnTrustChanged(Action? changed)
+    {
+        foreach ((_, TransportSecurity port) in Ports)
+        {
+            port.Trusted?.Changed = changed;
+            port.Revoked?.Changed = changed;
+        }
+    }
 
     /// <summary>Creates the TLS settings for one connection to a peer.</summary>
     public SslClientAuthenticationOptions ForPeer()

@@ -44,6 +44,9 @@ internal sealed class ReloadedFiles<T>
         _version = new Version(StatFiles(), read());
     }
 
+    /// <summary>Called after each reload. It must return promptly.</summary>
+    public Action? Changed { get; set; }
+
     /// <summary>The value from the current files, or the last valid value if they are unusable.</summary>
     public T Current
     {
@@ -81,6 +84,7 @@ internal sealed class ReloadedFiles<T>
                 _version = new Version(marks, _read());
                 (_reported, _failed) = (null, null);
                 _log.With(("files", _paths)).Information("reloaded changed files");
+                Changed?.Invoke();
             }
             catch (Exception error) when (error is not OutOfMemoryException)
             {

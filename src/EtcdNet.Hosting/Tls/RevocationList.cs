@@ -11,6 +11,7 @@ internal sealed class RevocationList
 {
     private readonly HashSet<string> _serials = [];
     private readonly List<Expiry> _expiries = [];
+    private readonly List<(string Issuer, DateTimeOffset Time)> _issues = [];
 
     private RevocationList()
     {
@@ -18,6 +19,9 @@ internal sealed class RevocationList
 
     /// <summary>nextUpdate of each list in the file that has one. It is reported, but not enforced.</summary>
     public IReadOnlyList<Expiry> Expiries => _expiries;
+
+    /// <summary>The issuer and thisUpdate of each list in the file.</summary>
+    public IReadOnlyList<(string Issuer, DateTimeOffset Time)> Issues => _issues;
 
     /// <summary>The revoked serial numbers in upper-case hex.</summary>
     public IReadOnlySet<string> Serials => _serials;
@@ -58,6 +62,7 @@ internal sealed class RevocationList
         var times = new List<ReadOnlyMemory<byte>>();
         while (list.HasData && IsTime(list.PeekTag()))
             times.Add(list.ReadEncodedValue());
+        _issues.Add((issuer.Name, (times is [var first, ..] ? TryDecodeTime(first) : null) ?? default));
         if (times is [_, var encoded] && TryDecodeTime(encoded) is { } nextUpdate)
             _expiries.Add(new Expiry(Expiry.CrlKind, position, Refusal.Short(issuer.Name), "", nextUpdate));
         if (!list.HasData || !list.PeekTag().HasSameClassAndValue(Asn1Tag.Sequence))

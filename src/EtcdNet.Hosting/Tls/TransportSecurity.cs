@@ -58,6 +58,15 @@ internal sealed class TransportSecurity
     /// <summary>The certificate for outgoing connections, or null. Every reload yields a new object.</summary>
     public SslStreamCertificateContext? CallerCertificate => _callerIdentity?.Current.Context;
 
+    /// <summary>The trusted CAs; null if there is no such file.</summary>
+    public ReloadedFiles<TrustStore>? Trusted => _trusted;
+
+    /// <summary>The revocation list; null if there is no such file.</summary>
+    public ReloadedFiles<RevocationList>? Revoked => _revoked;
+
+    /// <summary>Returns the flag of the revocation list in the section whose flags have a prefix.</summary>
+    public static string CrlFlag(string prefix) => (prefix == "" ? "client-" : prefix) + "crl-file";
+
     /// <summary>Returns the loaded files, for monitoring their expiry.</summary>
     /// <param name="prefix">The prefix of the section's flags: empty or <c>peer-</c>.</param>
     public IEnumerable<ExpiringFile> ExpiringFiles(string prefix) =>
@@ -71,8 +80,7 @@ internal sealed class TransportSecurity
         .. ExpiringFile.Of(
             prefix + "trusted-ca-file", Options.TrustedCaFile, _trusted,
             static trusted => trusted.All.Select(Expiry.OfCa)),
-        .. ExpiringFile.Of(
-            (prefix == "" ? "client-" : prefix) + "crl-file", Options.CrlFile, _revoked, static crl => crl.Expiries),
+        .. ExpiringFile.Of(CrlFlag(prefix), Options.CrlFile, _revoked, static crl => crl.Expiries),
     ];
 
     /// <summary>Creates the settings for one incoming connection.</summary>

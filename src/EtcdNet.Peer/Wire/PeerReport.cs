@@ -1,4 +1,5 @@
 using System.Text.Json;
+using EtcdNet.Protocol.Etcdnetpb;
 using EtcdNet.Protocol.Etcdserverpb;
 using Google.Protobuf;
 
@@ -26,6 +27,9 @@ public sealed record PeerReport(StatusResponse Status, string Metrics, string Ve
     /// <summary>Whether authentication is enabled; false if the member's version does not report that.</summary>
     public bool IsAuthEnabled { get; init; }
 
+    /// <summary>The member's settings and files; null if its version does not report them.</summary>
+    public SettingsResponse? Settings { get; init; }
+
     /// <summary>Parses a report. Returns null if it is malformed. Unknown fields are ignored.</summary>
     internal static PeerReport? Parse(byte[] body)
     {
@@ -41,6 +45,9 @@ public sealed record PeerReport(StatusResponse Status, string Metrics, string Ve
                 SpaceShortage = json.TryGetProperty("spaceShortage", out JsonElement space) ? space.GetString() : null,
                 ServesV2 = json.TryGetProperty("servesV2", out JsonElement v2) ? v2.GetBoolean() : null,
                 IsAuthEnabled = json.TryGetProperty("authEnabled", out JsonElement auth) && auth.GetBoolean(),
+                Settings = json.TryGetProperty("settings", out JsonElement settings)
+                    ? SettingsResponse.Parser.ParseFrom(settings.GetBytesFromBase64())
+                    : null,
             };
         }
         catch (Exception error) when (error is JsonException or KeyNotFoundException or InvalidOperationException
@@ -61,6 +68,8 @@ public sealed record PeerReport(StatusResponse Status, string Metrics, string Ve
         if (ServesV2 is { } servesV2)
             json.WriteBoolean("servesV2", servesV2);
         json.WriteBoolean("authEnabled", IsAuthEnabled);
+        if (Settings is not null)
+            json.WriteBase64String("settings", Settings.ToByteArray());
         json.WriteEndObject();
     }
 }

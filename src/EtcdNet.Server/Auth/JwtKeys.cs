@@ -12,8 +12,9 @@ namespace EtcdNet.Server.Auth;
 /// </summary>
 public sealed class JwtKeys
 {
-    private JwtKeys(string method, SecurityKey? signing, IEnumerable<SecurityKey> accepted)
+    private JwtKeys(string method, SecurityKey? signing, IEnumerable<SecurityKey> accepted, string[] fingerprints)
     {
+        Fingerprints = fingerprints;
         Signer = signing is null ? null : new SigningCredentials(signing, method);
         Rules = new TokenValidationParameters
         {
@@ -32,6 +33,9 @@ public sealed class JwtKeys
     /// logins fail on this member.
     /// </summary>
     internal SigningCredentials? Signer { get; }
+
+    /// <summary>Identifies each verification key, so that members can be compared. It reveals no secret.</summary>
+    public IReadOnlyList<string> Fingerprints { get; }
 
     /// <summary>The parameters for signature verification.</summary>
     internal TokenValidationParameters Rules { get; }
@@ -93,7 +97,8 @@ public sealed class JwtKeys
         if (secret.Length < bytesMin)
             throw new FormatException($"JWT priv-key: {method} needs at least {bytesMin} bytes (RFC 7518, 3.2), the file has {secret.Length}");
         var key = new SymmetricSecurityKey(secret);
-        return new JwtKeys(method, key, [key]);
+        // Sixteen bits show a wrong file, but cannot confirm a guess of the secret.
+        return new JwtKeys(method, key, [key], [Convert.ToHexString(SHA256.HashData(secret), 0, 2)]);
     }
 
     /// <summary>
@@ -110,7 +115,9 @@ public sealed class JwtKeys
             throw new FormatException("JWT pub-key or priv-key is missing");
         if (signing is not null && accepted.Length > 0 && !accepted.Any(key => publicPart(key).AsSpan().SequenceEqual(publicPart(signing))))
             throw new FormatException("JWT pub-key and priv-key do not match");
-        return new JwtKeys(method, signing is null ? null : use(signing), (accepted.Length > 0 ? accepted : [signing!]).Select(use));
+        T[] verifying = accepted.Length > 0 ? accepted : [signing!];
+        return new JwtKeys(method, signing is null ? null : use(signing), verifying.Select(use),
+            Array.ConvertAll(verifying, key => Convert.ToHexString(SHA256.HashData(publicPart(key)))));
     }
 
     private static string Text(byte[] file) => Encoding.UTF8.GetString(file).TrimStart('\uFEFF');

@@ -94,6 +94,8 @@ internal sealed class BackupSchedule
                 _retry.Reset();
                 LastError = null;
                 await Unrestored.SearchAsync(_catalog.Files, Memory, cancellation).ConfigureAwait(false);
+                if (Unrestored.HasFound)
+                    pause = Backoff.Min(pause, UnrestoredBackups.RecheckInterval);
             }
             catch (Exception error) when (!cancellation.IsCancellationRequested)
             {

@@ -5,8 +5,8 @@ using Serilog;
 namespace EtcdNet.Server.Backups;
 
 /// <summary>
-/// Finds out once whether a member started empty although a destination has keys from another history of its cluster.
-/// That is what a lost volume looks like, or a restore to the wrong directory.
+/// Finds out whether a member started empty although a destination has keys from another history of its cluster. That
+/// is what a lost volume looks like, or a restore to the wrong directory. It lasts until those backups are gone.
 /// </summary>
 internal sealed class UnrestoredBackups(BackupOwner owner, IBackupTarget target, ILogger log)
 {
@@ -14,6 +14,16 @@ internal sealed class UnrestoredBackups(BackupOwner owner, IBackupTarget target,
     private const int LogFilesMax = 256;
 
     private bool _isDone;
+    private BackupName? _found;
+
+    /// <summary>How often to list the destination while such backups exist, to notice that they were moved.</summary>
+    public static TimeSpan RecheckInterval => TimeSpan.FromSeconds(30);
+
+    /// <summary>Whether the last search found such backups.</summary>
+    public bool HasFound => _found is not null;
+
+    /// <inheritdoc cref="History.HistoryIdentity.BeganEmptyAt"/>
+    public long BeganEmptyAt { get; set; }
 
     /// <summary>Whether no key had ever been written when the member began to serve.</summary>
     public bool HasStartedEmpty { get; set; }
@@ -21,24 +31,23 @@ internal sealed class UnrestoredBackups(BackupOwner owner, IBackupTarget target,
     /// <summary>Called with a backup of the newest such history, or with null if no such history exists.</summary>
     public Action<BackupName?> Finished { get; set; } = static _ => { };
 
-    /// <summary>Searches, unless that is done. A failure is logged, and the next call tries again.</summary>
+    /// <summary>Searches, unless the result still holds. A failure is logged, and the next call tries again.</summary>
     /// <param name="files">A listing with all backups of other histories.</param>
     /// <param name="memory">Counts the buffers.</param>
     /// <param name="cancellation">Cancels the search.</param>
     public async Task SearchAsync(IReadOnlyList<string> files, BackupMemory memory, CancellationToken cancellation)
     {
-        if (_isDone)
+        if (_isDone && (_found is null || files.Contains($"{_found}")))
             return;
         try
         {
-            BackupName? found =
-                HasStartedEmpty ? await FindAsync(files, memory, cancellation).ConfigureAwait(false) : null;
+            BackupName? found = await FindAsync(files, memory, cancellation).ConfigureAwait(false);
             if (found is not null)
             {
                 log.WithFile(found).Warning("this member started empty, but the backups have keys from another "
                     + "history of its cluster; if that is not intended, run 'etcdnet doctor'");
             }
-            _isDone = true;
+            (_isDone, _found) = (true, found);
             Finished(found);
         }
         catch (Exception error) when (!cancellation.IsCancellationRequested)
@@ -57,6 +66,9 @@ internal sealed class UnrestoredBackups(BackupOwner owner, IBackupTarget target,
             .Where(backup => backup.Cluster == owner.Cluster && backup.History != owner.History)
             .OrderByDescending(static backup => backup.Time).GroupBy(static backup => backup.History))
         {
+            // A later history was abandoned in favor of this one, for example when the right volumes were mounted again.
+            if (!HasStartedEmpty && history.Last().Time.ToUnixTimeSeconds() > BeganEmptyAt)
+                continue;
             if (history.Any(static backup => backup.Revision > 1)
                 || await HasLoggedWriteAsync(history.Key, memory, cancellation).ConfigureAwait(false))
                 return history.First();

@@ -92,6 +92,8 @@ internal static class HistoryAdmission
         (next.IsAdmitted, next.HistoryId, next.IsInherited) = (true, source.HistoryId, source.IsInherited);
         if (source.HasOrigin)
             next.Origin = source.Origin;
+        if (source.BeganEmptyAt != 0)
+            next.BeganEmptyAt = source.BeganEmptyAt;
         next.Participants.Add(source.Participants);
         foreach ((ulong member, ulong instance) in source.Participants)
             next.Instances[member] = instance;

@@ -7,4 +7,8 @@ namespace EtcdNet.Server.History;
 /// <param name="IsInherited">
 /// Whether the history is older than its ID, because its members ran etcd or EtcdNet 0.1.0 before.
 /// </param>
-public readonly record struct HistoryIdentity(ulong Id, bool IsInherited);
+public readonly record struct HistoryIdentity(ulong Id, bool IsInherited)
+{
+    /// <summary>When the data began without any keys, in Unix seconds; 0 if it was restored or is older.</summary>
+    public long BeganEmptyAt { get; init; }
+}

@@ -9,8 +9,8 @@ namespace EtcdNet.Server.History;
 /// <summary>Creates the record with which a member starts.</summary>
 internal static class HistoryRecords
 {
-    // The term of a bootstrapped or restored member. The first election has a higher one.
-    private const ulong BootstrapTerm = 1;
+    /// <summary>The term of a bootstrapped or restored member. The first election has a higher one.</summary>
+    public const ulong BootstrapTerm = 1;
 
     /// <summary>Returns the record for a member's data: the stored one, unless it is missing or outdated.</summary>
     /// <param name="stored">The record in the member's file, or null.</param>

@@ -48,8 +48,9 @@ public sealed class MemberHistory
     }
 
     /// <summary>The identity of the history.</summary>
-    public HistoryIdentity Identity =>
-        _agreement.Record is var record ? new(record.HistoryId, record.IsInherited) : default;
+    public HistoryIdentity Identity => _agreement.Record is var record
+        ? new(record.HistoryId, record.IsInherited) { BeganEmptyAt = record.BeganEmptyAt }
+        : default;
 
     /// <inheritdoc cref="HistoryAgreement.Record"/>
     public HistoryRecord Record => _agreement.Record;
@@ -97,6 +98,10 @@ public sealed class MemberHistory
         HistoryRecord? stored = file?.Read(self);
         HistoryRecord record = HistoryRecords.AtStart(
             stored, self, state.Term, entries.LastIndex, () => HistoryRecords.OriginOf(machine), HistoryRecords.NewId);
+        // A member that joins has an empty log, and learns the time from the history that it enters.
+        if (!ReferenceEquals(record, stored) && state.Term <= HistoryRecords.BootstrapTerm && entries.LastIndex > 0
+            && machine.Store.CurrentRevision <= 1)
+            record.BeganEmptyAt = time.GetUtcNow().ToUnixTimeSeconds();
         var agreement = new HistoryAgreement(
             record, ReferenceEquals(record, stored), next => file?.TryWrite(next) ?? true, HistoryRecords.NewId);
         agreement.Flush();
@@ -125,6 +130,7 @@ public sealed class MemberHistory
     {
         HistoryRecord next = HistoryRecords.Alone(new(Record.MemberId, Record.ClusterId), HistoryRecords.NewId);
         next.RivalUrls.Add(Record.RivalUrls);
+        next.BeganEmptyAt = Record.BeganEmptyAt;
         _agreement.Replace(next);
         _reporter.ReportIdentity(Record);
     }

@@ -43,9 +43,13 @@ public sealed class BackupMetrics(IMetricFactory factory)
         _interval.WithLabels(target).Set(schedule.Interval.TotalSeconds);
         schedule.Finished = Note;
         schedule.Found = (backup, bytes) => NoteNewest(target, backup.Time, backup.Revision, bytes);
-        schedule.Unrestored.Finished = backup => _unrestored
-            .WithLabels(target, backup is { History: not 0 } ? $"{backup.History:x16}" : "")
-            .Set(backup is null ? 0 : 1);
+        Gauge.Child? unrestored = null;
+        schedule.Unrestored.Finished = backup =>
+        {
+            unrestored?.Remove();
+            unrestored = _unrestored.WithLabels(target, backup is { History: not 0 } ? $"{backup.History:x16}" : "");
+            unrestored.Set(backup is null ? 0 : 1);
+        };
         if (schedule.Archive is not { } archive)
             return;
         (Gauge.Child copied, Gauge.Child gapTime) = (_log.WithLabels(target), _gapTime.WithLabels(target));

@@ -40,8 +40,12 @@ internal static class SingleMemberReset
         var state = before with { Term = term, Commit = index };
         // The dropped members may have entries that this one lacks, so a new history begins. Record it first, so that
         // a crash cannot leave the new membership in the old history.
-        if (entries.Count > 0)
-            history?.Write(HistoryRecords.Alone(store.Wal.Metadata, HistoryRecords.NewId));
+        if (entries.Count > 0 && history is not null)
+        {
+            var record = HistoryRecords.Alone(store.Wal.Metadata, HistoryRecords.NewId);
+            record.BeganEmptyAt = history.Read(store.Wal.Metadata)?.BeganEmptyAt ?? 0;
+            history.Write(record);
+        }
         store.Wal.Save(state, entries);
         log.ForContext("local-member-id", $"{self:x}").Warning("forcing a new single-member cluster; removed {Removed} other member(s)", entries.Count);
         return store.NewEntryLog(configuration, state, entries);

@@ -125,6 +125,7 @@ internal static class RpcSamples
         new("inspection", "Inspection/Activity", new ActivityRequest()),
         new("inspection", "Inspection/Clients", new ClientsRequest()),
         new("inspection", "Inspection/Backups", new BackupsRequest()),
+        new("inspection", "Inspection/Settings", new SettingsRequest()),
     ];
 
     private static RpcSample[] Auth() =>

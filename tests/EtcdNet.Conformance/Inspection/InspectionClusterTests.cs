@@ -66,7 +66,7 @@ public sealed class InspectionClusterTests
     private static async Task AssertLocalViewsWorkAsync(ServerProcess server)
     {
         using var client = new GrpcTestClient(server.ClientUrl);
-        foreach (string method in (string[])["Activity", "Clients", "Backups"])
+        foreach (string method in (string[])["Activity", "Clients", "Backups", "Settings"])
         {
             // These requests have no fields, so they all have the same encoding.
             var reply = await client.CallBytesAsync(Service + method, GrpcFrames.Encode(new ActivityRequest()), null);

@@ -10,14 +10,15 @@ using EtcdNet.Storage;
 using EtcdNet.Storage.WriteAhead;
 using Serilog;
 
-namespace EtcdNet.Host.ConfigCheck;
+namespace EtcdNet.Hosting.Inspection;
 
 /// <summary>
 /// Runs the server's own startup checks, except those that open a port, write a file or contact another machine.
 /// </summary>
 internal static class StartupChecks
 {
-    public static IEnumerable<Finding> Find(EtcdOptions options, ILogger log)
+    /// <summary>Returns the errors with which the server would exit.</summary>
+    public static IEnumerable<string> Find(EtcdOptions options, ILogger log)
     {
         // Disable auto TLS, because it writes certificate files.
         EtcdOptions withoutAuto = options with { ClientTls = options.ClientTls with { Auto = false }, PeerTls = options.PeerTls with { Auto = false } };
@@ -32,6 +33,10 @@ internal static class StartupChecks
             .. Try(() => CheckMembers(options)),
         ];
     }
+
+    /// <summary>Returns the message that the server would log before it exits.</summary>
+    public static string Describe(ConfigurationException error) =>
+        error.FieldName == "error" ? error.Message : $"{error.LogMessage}: {error.Message}";
 
     private static void CheckJournal(EtcdOptions options)
     {
@@ -62,7 +67,7 @@ internal static class StartupChecks
             options.InitialCluster.VerifyMembers(options.Name);
     }
 
-    private static IEnumerable<Finding> Try(Action check)
+    private static IEnumerable<string> Try(Action check)
     {
         try
         {
@@ -71,12 +76,12 @@ internal static class StartupChecks
         }
         catch (ConfigurationException error)
         {
-            return [Finding.Of(error)];
+            return [Describe(error)];
         }
         catch (Exception error) when (
             error is DataDirectoryException or WalCorruptedException or IOException or UnauthorizedAccessException)
         {
-            return [Finding.Error(error.Message)];
+            return [error.Message];
         }
     }
 }

@@ -1,0 +1,88 @@
+using System.Security.Cryptography;
+using System.Text;
+using EtcdNet.Hosting.Common;
+using EtcdNet.Hosting.Configuration.Options;
+using EtcdNet.Hosting.Diagnostics;
+using EtcdNet.Hosting.Policies;
+using EtcdNet.Hosting.Tls;
+using EtcdNet.Protocol.Etcdnetpb;
+using EtcdNet.Server.Policies;
+
+namespace EtcdNet.Hosting.Inspection;
+
+/// <summary>
+/// Describes the settings and files in use that must be equal on all members. A digest covers what a file means, so its
+/// order, comments and line endings do not count.
+/// </summary>
+internal sealed class SharedSettings(EtcdOptions options, MemberTls tls, TrustRecord record)
+{
+    /// <summary>The file in which the member remembers what it has stopped trusting.</summary>
+    public string RecordPath => record.Path;
+
+    /// <summary>Describes all of them.</summary>
+    /// <exception cref="IOException">The <see cref="TrustRecord"/> cannot be read.</exception>
+    public IEnumerable<SharedSetting> Describe() =>
+    [
+        .. DescribeTrust(),
+        options.AuthToken.Jwt is { } jwt && jwt.Keys().Fingerprints is var keys
+            ? Of("auth-token", $"{jwt.Method} with {Wording.Count(keys.Count, "key")}", [jwt.Method, .. keys])
+            : Of("auth-token", "simple", []),
+        Of("max-learners", $"{options.MaxLearners}", [$"{options.MaxLearners}"]),
+        .. DescribePolicy(),
+    ];
+
+    /// <summary>Describes the revocation lists and the trusted CAs, and adds them to the record.</summary>
+    /// <exception cref="IOException">The <see cref="TrustRecord"/> cannot be read.</exception>
+    public List<SharedSetting> DescribeTrust()
+    {
+        List<SharedSetting> settings = [];
+        foreach ((string prefix, TransportSecurity port) in tls.Ports.Where(static p => !p.Security.Options.IsEmpty))
+        {
+            string[] authorities =
+                [.. port.Trusted?.Current.All.Select(static ca => ca.GetCertHashString(HashAlgorithmName.SHA256)) ?? []];
+            SharedSetting trusted =
+                Of(prefix + "trusted-ca-file", Wording.Count(authorities.Length, "CA"), authorities);
+            trusted.Undone = port.Trusted is { } cas ? record.Note(trusted.Flag, () => cas.Current) : "";
+            IReadOnlySet<string> serials = port.Revoked?.Current.Serials ?? new HashSet<string>();
+            SharedSetting revoked = Of(
+                TransportSecurity.CrlFlag(prefix), Wording.Count(serials.Count, "revoked certificate"), serials);
+            revoked.Undone = port.Revoked is { } list ? record.Note(revoked.Flag, () => list.Current) : "";
+            settings.AddRange(port.Options.RequiresCertificate ? [trusted, revoked] : [trusted]);
+        }
+        return settings;
+    }
+
+    private static SharedSetting Of(string flag, string summary, IEnumerable<string> entries)
+    {
+        using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
+        foreach (string entry in entries.Distinct().Order(StringComparer.Ordinal))
+            hash.AppendData(Encoding.UTF8.GetBytes(entry + "\n"));
+        return new SharedSetting
+        {
+            Flag = flag,
+            Summary = summary,
+            Digest = Convert.ToHexStringLower(hash.GetHashAndReset().AsSpan(0, 6)),
+        };
+    }
+
+    private SharedSetting[] DescribePolicy()
+    {
+        if (options.PolicyFile.Length == 0)
+            return [];
+        try
+        {
+            Policy policy = PolicyParser.Read(options.PolicyFile);
+            string summary = $"{Wording.Count(policy.Clients.Count, "client")} and "
+                + Wording.Count(policy.Quotas.Count, "quota");
+            return [Of("etcdnet-policy-file", summary, [
+                $"{policy.Default} {policy.Anonymous}", .. policy.Clients.Select(static client => $"{client}"),
+                .. policy.Quotas.Select(static quota => $"{quota}"),
+            ])];
+        }
+        catch (ConfigurationException)
+        {
+            // The check of the next start reports the error.
+            return [];
+        }
+    }
+}
