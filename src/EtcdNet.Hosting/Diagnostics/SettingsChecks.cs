@@ -98,7 +98,7 @@ internal static class SettingsChecks
     private static DoctorFinding Pass(string measured, ClusterReport report, Func<SettingsResponse, bool> isChecked)
     {
         MemberReport[] omitted =
-            [.. report.Members.Where(member => !member.IsUnstarted() && (member.Settings is not { } s || !isChecked(s)))];
+            [.. report.Members.Where(m => !m.IsUnstarted() && (m.Settings is null || !isChecked(m.Settings)))];
         string? reason = omitted.Select(static member => member.Settings?.Unchecked ?? member.SettingsError)
             .FirstOrDefault(static text => !string.IsNullOrEmpty(text));
         DoctorFinding finding = omitted.Length == report.Members.Count

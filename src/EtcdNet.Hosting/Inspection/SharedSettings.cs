@@ -38,8 +38,9 @@ internal sealed class SharedSettings(EtcdOptions options, MemberTls tls, TrustRe
         List<SharedSetting> settings = [];
         foreach ((string prefix, TransportSecurity port) in tls.Ports.Where(static p => !p.Security.Options.IsEmpty))
         {
-            string[] authorities =
-                [.. port.Trusted?.Current.All.Select(static ca => ca.GetCertHashString(HashAlgorithmName.SHA256)) ?? []];
+            string[] authorities = port.Trusted is null
+                ? []
+                : [.. port.Trusted.Current.All.Select(static ca => ca.GetCertHashString(HashAlgorithmName.SHA256))];
             SharedSetting trusted =
                 Of(prefix + "trusted-ca-file", Wording.Count(authorities.Length, "CA"), authorities);
             trusted.Undone = port.Trusted is { } cas ? record.Note(trusted.Flag, () => cas.Current) : "";

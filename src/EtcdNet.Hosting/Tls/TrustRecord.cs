@@ -43,7 +43,7 @@ internal sealed class TrustRecord(string dataDirectory, ILogger log)
         foreach (IGrouping<string, DateTimeOffset> issuer in
             list.Issues.GroupBy(static issue => issue.Issuer, static issue => issue.Time))
         {
-            string prefix = $"{flag} issued {Convert.ToHexString(SHA256.HashData(Encoding.UTF8.GetBytes(issuer.Key)))} ";
+            string prefix = $"{flag} issued {Uri.EscapeDataString(issuer.Key)} ";
             string time = Sortable(issuer.Max().UtcDateTime);
             string newest = Values(facts, prefix).Append(time).Max(StringComparer.Ordinal)!;
             Replace(facts, prefix, [newest]);

@@ -66,7 +66,7 @@ internal sealed class UnrestoredBackups(BackupOwner owner, IBackupTarget target,
             .Where(backup => backup.Cluster == owner.Cluster && backup.History != owner.History)
             .OrderByDescending(static backup => backup.Time).GroupBy(static backup => backup.History))
         {
-            // A later history was abandoned in favor of this one, for example when the right volumes were mounted again.
+            // A later history was abandoned in favor of this one, as when the right volumes are mounted again.
             if (!HasStartedEmpty && history.Last().Time.ToUnixTimeSeconds() > BeganEmptyAt)
                 continue;
             if (history.Any(static backup => backup.Revision > 1)

@@ -71,7 +71,9 @@ public sealed partial class FileTests
     [InlineData("etcdnet_server_diverged", 1, "EtcdMemberDiverged")]
     [InlineData("etcdnet_policy_last_reload_successful", 0, "EtcdPolicyReloadFailed")]
     [InlineData("etcdnet_policy_last_reload_successful", 1, "")]
-    public Task Corruption_and_a_failed_policy_reload_raise_alerts(string metric, int value, string firing) =>
+    [InlineData("etcdnet_server_restartable", 0, "EtcdMemberWouldNotRestart")]
+    [InlineData("etcdnet_server_restartable", 1, "")]
+    public Task Corruption_and_unusable_files_raise_alerts(string metric, int value, string firing) =>
         AssertFiringAsync($"{metric}{{job=\"etcd\"}}", value, firing);
 
     [Theory]

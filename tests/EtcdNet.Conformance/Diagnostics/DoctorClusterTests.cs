@@ -82,7 +82,9 @@ public sealed class DoctorClusterTests
             overview.Members is [_, _, { Role: "unreachable", Error: "no response within 2s" }]);
         await impatient.CureAsync("member-silent", async fix =>
         {
-            Assert.StartsWith("systemctl restart etcd", fix.Finding.Command, StringComparison.Ordinal);
+            // Only EtcdNet reports that it is not a systemd service.
+            Assert.Equal(
+                product == "etcd" ? "systemctl restart etcd" : "etcdnet status", fix.Finding.Command.Split(" --")[0]);
             await fix.RunAsync();
             await group[2].KillAsync();
             await group[2].StartAsync();
@@ -95,7 +97,8 @@ public sealed class DoctorClusterTests
         await group[1].KillAsync();
         await impatient.CureAsync("majority-down member-down", async fix =>
         {
-            Assert.Equal($"systemctl start {product}", fix.Finding.Command);
+            Assert.Equal(
+                product == "etcd" ? "systemctl start etcd" : "etcdnet status", fix.Finding.Command.Split(" --")[0]);
             await doctor.UntilLineAsync("status", @"^m1 +\w+ +unreachable ");
             await fix.RunAsync();
             await Task.WhenAll(group[1].StartAsync(), group[2].StartAsync());

@@ -114,7 +114,21 @@ public sealed class DoctorStoreTests
 
         await StartEmptyAsync("error");
         await cluster.EtcdctlAsync("put intended yes");
-        await doctor.UntilAsync("empty-start", "warning", "Clients have written keys since");
+        await member.StartAsync(flags);
+        await doctor.UntilAsync("empty-start", "error", "Clients have written keys since");
+        string own = Path.GetFileName(Directory.GetFiles(backups, "*.db").MaxBy(File.GetLastWriteTimeUtc)!);
+        foreach (string old in Directory.GetFiles(backups).Where(path => !path.Contains(own.Split('_')[0])))
+            File.Delete(old);
+        await doctor.UntilAsync("empty-start", "ok");
+
+        // A return to the right volume is not reported, although the abandoned history has keys too.
+        await member.Server.TerminateAsync();
+        Directory.Move(member.DataDirectory, cluster.At("unmounted"));
+        await member.StartAsync(flags);
+        await cluster.EtcdctlAsync("put heartbeat 1");
+        await doctor.UntilAsync("empty-start", "error");
+        await member.Server.TerminateAsync();
+        member.DataDirectory = cluster.At("unmounted");
         await member.StartAsync(flags);
         await doctor.UntilAsync("empty-start", "ok");
 
