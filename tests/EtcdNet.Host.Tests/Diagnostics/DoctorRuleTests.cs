@@ -260,7 +260,7 @@ public sealed class DoctorRuleTests(ITestOutputHelper output)
             ClusterReport report = Of([.. Enumerable.Range(1, random.Next(1, 6)).Select(n => RandomMember(n, random))]);
             report = report with { HasQuorum = RandomFlag(random), IsAuthEnabled = RandomFlag(random) };
             IReadOnlyList<DoctorFinding> findings = Doctor.Examine(report);
-            Assert.Equal(26, findings.DistinctBy(static finding => finding.Check).Count());
+            Assert.Equal(28, findings.DistinctBy(static finding => finding.Check).Count());
             Assert.All(findings, static finding => Assert.NotEmpty(finding.Measured));
             Assert.All(findings.Where(static finding => finding.Severity is not ("ok" or "skipped")), static finding =>
                 Assert.True(finding is { Why.Length: > 0, Fix.Length: > 0, Command.Length: > 0 }, finding.Check));
