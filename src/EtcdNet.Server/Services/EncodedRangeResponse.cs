@@ -59,7 +59,8 @@ internal sealed class EncodedRangeResponse : IEncodedResponse
     /// Adds the size of the next few key-value pairs to the response size (the first pass). Returns false when all
     /// pairs have been measured.
     /// </summary>
-    public bool MeasureNext()
+    /// <param name="memory">The call's reservation, to which spare memory may be added.</param>
+    public bool MeasureNext(MemoryReservation memory)
     {
         long bytes = _isKept ? _range.ReadNext(_kept, int.MaxValue, PieceBytes) : _range.MeasureNext(PairsPerMeasure);
         _pairBytes += bytes;
@@ -68,6 +69,7 @@ internal sealed class EncodedRangeResponse : IEncodedResponse
         {
             _isKept = false;
             _kept.Dispose();
+            _range.KeepVersions(memory);
         }
         return bytes > 0;
     }

@@ -154,7 +154,7 @@ public sealed partial class KvService
         var answer = new EncodedRangeResponse(range, _headers.Header(range.CurrentRevision), _time);
         try
         {
-            for (int slice = 1; answer.MeasureNext(); slice++)
+            for (int slice = 1; answer.MeasureNext(call.Memory); slice++)
             {
                 if (slice % SlicesPerTurn != 0)
                     continue;

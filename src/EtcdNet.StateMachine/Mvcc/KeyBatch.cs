@@ -54,15 +54,26 @@ internal sealed class KeyBatch
     }
 
     /// <summary>Replaces the entries with the first keys of a range that exist at a revision.</summary>
-    public void Fill(IndexReader index, in KeyRange range, long revision, int keysMax)
+    public void Fill(IndexReader index, in KeyRange range, long revision, int keysMax, KeptVersions? kept = null)
     {
         Reset(keysMax);
-        foreach (KeyHistory item in index.Keys(range, revision))
+        kept?.MakeRoom();
+        Span<KeyVersion> group = stackalloc KeyVersion[GroupSearch.KeysMax];
+        KeyCursor keys = index.Keys(range, revision);
+        try
         {
-            if (item.TryGetLive(revision, out KeyVersion version))
-                Add(Count, item, version);
-            if (Count == keysMax)
-                break;
+            for (int next = 0, found = 0; Count < keysMax && keys.MoveNext(); next++)
+            {
+                int wanted = Math.Min(group.Length, keysMax - Count);
+                if (next == found)
+                    (next, found) = (0, keys.GetVersions(revision, group[..wanted], kept));
+                if (!group[next].IsTombstone)
+                    Add(Count, keys.Current, group[next]);
+            }
+        }
+        finally
+        {
+            keys.Dispose();
         }
     }
 

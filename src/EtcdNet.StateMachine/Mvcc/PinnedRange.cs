@@ -1,7 +1,9 @@
 using System.Buffers;
+using EtcdNet.Memory;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.Mvccpb;
 using EtcdNet.Protocol.Wire;
+using EtcdNet.StateMachine.Mvcc.Index;
 using Google.Protobuf;
 
 namespace EtcdNet.StateMachine.Mvcc;
@@ -81,7 +83,14 @@ public sealed class PinnedRange : IDisposable
     {
         _pin.Dispose();
         _record.Dispose();
+        _keys.Kept?.Dispose();
     }
+
+    /// <summary>
+    /// Keeps the older versions that are found from now until <see cref="Rewind"/>, as far as the budget has spare
+    /// memory, so that the next pass need not search for them again.
+    /// </summary>
+    public void KeepVersions(MemoryReservation memory) => _keys.Kept ??= new KeptVersions(memory);
 
     /// <summary>Restarts at the first pair.</summary>
     public void Rewind()
@@ -158,6 +167,9 @@ public sealed class PinnedRange : IDisposable
             return 0;
         var taker = new RecordCopier(batch, _place, destination);
         int read = _records.ReadMany(records[..count], taker);
+        // If collection has moved records, the index has better locations than the kept versions.
+        if (read < count)
+            _keys.Kept?.Dispose();
         _place += read;
         bytes += taker.Bytes;
         return read;

@@ -53,6 +53,9 @@ internal sealed class RangeCursor
     /// <summary>The current batch.</summary>
     public KeyBatch Batch { get; } = new();
 
+    /// <summary>If set, it keeps the older versions of a range in key order for reuse after a rewind.</summary>
+    public KeptVersions? Kept { get; set; }
+
     /// <summary>Returns true if the request has no filter and uses ascending key order.</summary>
     public static bool IsInKeyOrder(RangeRequest request) =>
         !HasFilter(request) && request.SortTarget == SortTarget.Key && request.SortOrder != SortOrder.Descend;
@@ -62,7 +65,11 @@ internal sealed class RangeCursor
         || request.MinCreateRevision != 0 || request.MaxCreateRevision != 0;
 
     /// <summary>Restarts before the first batch.</summary>
-    public void Rewind() => _read = 0;
+    public void Rewind()
+    {
+        _read = 0;
+        Kept?.Rewind();
+    }
 
     /// <summary>Advances to the next batch. Returns false at the end, or if a compaction has removed keys.</summary>
     public bool MoveNext()
@@ -82,7 +89,8 @@ internal sealed class RangeCursor
     {
         if (_ranks is null)
         {
-            Batch.Fill(_index, _read == 0 ? _range : _range.After(Batch.Key(Batch.Count - 1).Span), _revision, wanted);
+            KeyRange rest = _read == 0 ? _range : _range.After(Batch.Key(Batch.Count - 1).Span);
+            Batch.Fill(_index, rest, _revision, wanted, Kept);
             return;
         }
         Batch.Reset(wanted);

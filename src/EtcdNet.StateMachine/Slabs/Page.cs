@@ -1,5 +1,6 @@
 using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
+using System.Runtime.Intrinsics.X86;
 
 namespace EtcdNet.StateMachine.Slabs;
 
@@ -31,6 +32,10 @@ internal readonly ref struct Page(PagePool pool, Span<byte> bytes)
 
     private const int LengthsBytes = 2;
     private const byte LongKeyMark = 255;
+    private const int CacheLineBytes = 64;
+
+    // The header and the slots of a page with small entries.
+    private const int TypicalSlotsEnd = 512;
 
     private readonly Span<byte> _bytes = bytes;
 
@@ -184,6 +189,25 @@ internal readonly ref struct Page(PagePool pool, Span<byte> bytes)
     /// <summary>Returns the slot of the child that covers a key.</summary>
     public int ChildOf(ReadOnlySpan<byte> key) => LowerBound(key, out bool isEqual) - (isEqual ? 0 : 1);
 
+    /// <summary>Starts to load the header and the slots into the CPU cache. It does not read the page.</summary>
+    public void PrefetchSlots()
+    {
+        for (int at = 0; at < TypicalSlotsEnd; at += CacheLineBytes)
+            Prefetch(at);
+    }
+
+    /// <summary>Starts to load the entry that a search for a key probably compares first.</summary>
+    public void PrefetchEntry(ReadOnlySpan<byte> key)
+    {
+        ReadOnlySpan<uint> slots = Slots;
+        int slot = CountBelow(slots, (uint)HeadOf(key[Math.Min(key.Length, Fields.PrefixLength)..]) << 16);
+        if (slot == slots.Length)
+            return;
+        int at = (ushort)slots[slot];
+        Prefetch(at);
+        Prefetch(Math.Min(at + (CacheLineBytes / 2), Bytes - 1));
+    }
+
     /// <summary>Inserts an entry. Returns false if it does not fit or lacks the page's prefix.</summary>
     public bool TryInsert(int slot, ReadOnlySpan<byte> key, int longKeyNumber, ReadOnlySpan<byte> value)
     {
@@ -228,6 +252,14 @@ internal readonly ref struct Page(PagePool pool, Span<byte> bytes)
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private static int EntryBytes(ReadOnlySpan<byte> suffix, int longKeyNumber, ReadOnlySpan<byte> value) =>
         LengthsBytes + value.Length + (longKeyNumber == ShortKey ? suffix.Length : sizeof(int));
+
+    // A prefetch never faults, so the page need not be pinned. .NET has no such instruction for most Arm CPUs.
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    private unsafe void Prefetch(int at)
+    {
+        if (Sse.IsSupported)
+            Sse.Prefetch0(Unsafe.AsPointer(ref _bytes[at]));
+    }
 
     // Returns the content of the entry's slot.
     [MethodImpl(MethodImplOptions.AggressiveInlining)]

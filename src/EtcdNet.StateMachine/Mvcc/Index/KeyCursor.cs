@@ -18,6 +18,17 @@ internal ref struct KeyCursor(IndexReader reader, KeyRange range, long liveAt)
 
     public bool MoveNext() => ++_position.Slot < _endSlot || MoveToLeaf();
 
+    /// <summary>
+    /// Gets the versions at a revision of the current key and of the next keys in its leaf, and returns their number.
+    /// A key that does not exist at the revision gets a tombstone.
+    /// </summary>
+    public readonly int GetVersions(long revision, scoped Span<KeyVersion> versions, KeptVersions? kept)
+    {
+        int count = range.IsSingle ? 1 : Math.Min(versions.Length, _endSlot - _position.Slot);
+        GroupSearch.Find(_epoch!, _position.Leaf, _position.Slot, revision, versions[..count], kept);
+        return count;
+    }
+
     public void Dispose()
     {
         _epoch?.Dispose();
