@@ -1,27 +1,14 @@
 using EtcdNet.Hosting.Configuration.Options;
+using EtcdNet.Hosting.Inspection;
 using EtcdNet.Hosting.Logging;
 using EtcdNet.Storage.Disk;
 
 namespace EtcdNet.Host.ConfigCheck;
 
-/// <summary>Checks, without writing, that the server can create its backups, rotated logs and unix sockets.</summary>
+/// <summary>Checks, without writing, that the server can create its backups and rotated logs.</summary>
 internal static class PathChecks
 {
-    public static IEnumerable<Finding> Find(EtcdOptions options) =>
-        [.. Sockets(options), .. Backups(options), .. LogRotation(options)];
-
-    private static IEnumerable<Finding> Sockets(EtcdOptions options)
-    {
-        foreach (EtcdUrl url in SocketUrls(options))
-        {
-            string path = Path.GetFullPath(url.UnixPath);
-            string? obstacle = Directory.Exists(path)
-                ? $"{path} is a directory"
-                : MissingParent(path) ?? WriteAccess.DirectoryObstacle(ParentOf(path));
-            if (obstacle is not null)
-                yield return Finding.Error($"cannot create the socket of {url}: {obstacle}");
-        }
-    }
+    public static IEnumerable<Finding> Find(EtcdOptions options) => [.. Backups(options), .. LogRotation(options)];
 
     /// <summary>
     /// Reports an unusable backup directory. This is only a warning, because the server starts and serves clients even
@@ -35,7 +22,8 @@ internal static class PathChecks
         string parent = ParentOf(path);
         // The data directory and the directories above it exist by the time of the first backup.
         bool parentWillExist = $"{FullPath(options.DataDir)}/".StartsWith($"{parent}/", StringComparison.Ordinal);
-        if ((WriteAccess.DirectoryObstacle(path) ?? (parentWillExist ? null : MissingParent(path))) is { } obstacle)
+        string? missing = parentWillExist ? null : StartupChecks.MissingParent(path);
+        if ((WriteAccess.DirectoryObstacle(path) ?? missing) is { } obstacle)
             yield return Finding.Warning($"--backup-dir {path} cannot be used, so every backup will fail: {obstacle}");
     }
 
@@ -56,15 +44,6 @@ internal static class PathChecks
 
     private static IEnumerable<string> LogFiles(EtcdOptions options) =>
         options.LogOutputs.Where(static output => !LogOutput.IsStream(output));
-
-    private static IEnumerable<EtcdUrl> SocketUrls(EtcdOptions options) =>
-        options.ListenPeerUrls.Concat(options.ListenClientUrls).Concat(options.ListenClientHttpUrls)
-            .Concat(options.ListenMetricsUrls).Where(static url => url.IsUnix);
-
-    private static string? MissingParent(string path) =>
-        Path.Exists(ParentOf(path)) || !WriteAccess.IsParentMissing(path)
-            ? null
-            : $"its parent directory {ParentOf(path)} does not exist";
 
     private static string FullPath(string path) => Path.TrimEndingDirectorySeparator(Path.GetFullPath(path));
 

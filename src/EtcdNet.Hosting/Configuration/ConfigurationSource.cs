@@ -24,9 +24,16 @@ internal sealed class ConfigurationSource(
     public IReadOnlyList<string> FilesOf(FlagValues values) =>
     [
         .. values.Given.Where(static name => name.EndsWith("-file", StringComparison.Ordinal)).Select(values.Text)
+            .Concat(values.List("auth-token").SelectMany(static option => option.Split("-key=", 2).Skip(1)))
             .Append(environment.GetValueOrDefault(RootReader.PasswordFileVariable, "")).Append(File)
             .Where(static path => path.Length > 0),
     ];
+
+    /// <summary>Returns the flags that differ from those at startup, except those that apply only once.</summary>
+    public IEnumerable<string> FindChanges(FlagValues values) => values.Given.Union(used.Values.Given)
+        .Where(name => values.Text(name) != used.Values.Text(name))
+        .Except(["initial-cluster", "initial-cluster-state", "initial-cluster-token", "force-new-cluster"])
+        .Order(StringComparer.Ordinal);
 
     /// <summary>Creates a loader that logs nothing. Each can be used once.</summary>
     public ConfigurationLoader NewLoader()

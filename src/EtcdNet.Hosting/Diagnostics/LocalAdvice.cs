@@ -17,7 +17,7 @@ internal static class LocalAdvice
     public static (string Where, string Command) Change(
         ClusterReport report, params (string Flag, string Value)[] settings)
     {
-        if (Reporting(report) is [var first, ..] members && members.All(HasFile))
+        if (Running(report) is [var first, ..] members && members.All(HasFile))
         {
             return ($"Set {string.Join(" and ", settings.Select(static each => $"--{each.Flag} to {each.Value}"))}. "
                 + "The command checks the result on a member's host.", CheckConfiguration(first));
@@ -30,15 +30,14 @@ internal static class LocalAdvice
     public static string ConfigurationFile(MemberReport member) =>
         HasFile(member) ? ShellCommand.Quote(member.Settings!.ConfigFile) : "FILE";
 
-    /// <summary>Rewrites a finding for the members that have reported their settings.</summary>
+    /// <summary>Rewrites a finding, as far as the running members have reported their settings.</summary>
     public static void Apply(DoctorFinding finding, ClusterReport report)
     {
-        if (finding.Problem.Length == 0 || Reporting(report) is not [_, ..] members)
+        if (finding.Problem.Length == 0 || Running(report) is not [_, ..] members)
             return;
         RenameSettings(finding, members);
         // A stopped member reports nothing, so it is assumed to run like the others.
-        if (members.All(static member => member.Settings!.SystemdUnit.Length == 0)
-            && report.Members.All(static member => member.Settings is not null || !member.Responds())
+        if (members.All(static member => member.Settings is { SystemdUnit: "" })
             && ShellCommand.NeedsService(finding.Command))
         {
             finding.Fix += " The members are not systemd services, so use the tool that starts them and keeps their "
@@ -47,8 +46,7 @@ internal static class LocalAdvice
         }
     }
 
-    private static MemberReport[] Reporting(ClusterReport report) =>
-        [.. report.Members.Where(static member => member.Settings is not null)];
+    private static MemberReport[] Running(ClusterReport report) => [.. report.Members.Where(MemberFacts.Responds)];
 
     private static bool HasFile(MemberReport member) => member.Settings is { ConfigFile.Length: > 0 };
 
@@ -61,7 +59,7 @@ internal static class LocalAdvice
         string files = string.Join(" or ", configured.Select(static member => member.Settings!.ConfigFile).Distinct());
         string? keys = FlagMentions.KeysHint(finding.Fix, files);
         Func<Flag, string>? name = configured.Length == members.Length ? static flag => flag.YamlPath!
-            : members.All(static member => member.Settings!.UsesVariables) ? static flag => flag.EnvironmentName
+            : members.All(static m => m.Settings?.UsesVariables == true) ? static flag => flag.EnvironmentName
             : null;
         if (name is not null)
         {

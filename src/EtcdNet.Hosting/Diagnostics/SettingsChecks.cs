@@ -6,6 +6,9 @@ namespace EtcdNet.Hosting.Diagnostics;
 /// <summary>Checks the members' reports of their settings and files.</summary>
 internal static class SettingsChecks
 {
+    private const string WhenToRestart =
+        "New contents of a file that is in use apply at once, and a new setting after a restart. Then check again.";
+
     /// <summary>Checks that each member would start again, and that a restore would find the right members.</summary>
     public static List<DoctorFinding> Restart(ClusterReport report)
     {
@@ -19,6 +22,14 @@ internal static class SettingsChecks
                     $"Do not restart it. Correct the files on the host of {member.Name()}, for example by copying its "
                     + "own current files again. Then check again.", CheckAgain(report))),
         ];
+        findings.AddRange(report.Members
+            .Where(static member => member.Settings is { StartErrors.Count: 0, ChangedFlags.Count: > 0 })
+            .Select(member => Finding.Problem("restart-pending", Finding.Warning,
+                $"These settings of {member.Name()} have changed since it started: "
+                + $"{string.Join(", ", member.Settings!.ChangedFlags.Select(static flag => "--" + flag))}.",
+                "It is unknown whether they work with the other members, and a reboot would apply them unattended.",
+                $"Undo the change in {member.Settings.ConfigFile}, or restart {member.Name()} while the others are "
+                + "healthy. Then check again.", CheckAgain(report))));
         MemberReport[] stale = report.MemberListError is not null ? []
             : [.. report.Members.Where(m => m.Settings?.InitialCluster is [_, ..] list && !Describes(list, report))];
         if (stale.Length > 0)
@@ -67,11 +78,11 @@ internal static class SettingsChecks
             ? Finding.Problem("revocations-differ", Finding.Error,
                 $"The revocation lists in --{flag} differ. {variants}.",
                 "A member that lacks a revocation still accepts that certificate.",
-                "Copy the current list to every member, which needs no restart. Then check again.", CheckAgain(report))
+                $"Give every member the current list in --{flag}. {WhenToRestart}", CheckAgain(report))
             : Finding.Problem("setting-differs", Finding.Warning, $"The members differ in --{flag}. {variants}.",
                 "Whether a client, a token or a change is accepted depends on the member that receives it.",
-                $"Unless you are changing it right now, give every member the same --{flag}. A changed file needs no "
-                + "restart. Then check again.", CheckAgain(report));
+                $"Unless you are changing it right now, give every member the same --{flag}. {WhenToRestart}",
+                CheckAgain(report));
 
     private static DoctorFinding Reverted(MemberReport member, SharedSetting setting, ClusterReport report) =>
         Finding.Problem("trust-reverted", Finding.Error, $"On {member.Name()}, --{setting.Flag} {setting.Undone}.",

@@ -25,8 +25,7 @@ internal sealed class NextStart(EtcdOptions running, ConfigurationSource? source
     private const int ErrorLengthMax = 1000;
 
     // A pipe has no length, and reading it again would block or return nothing.
-    private readonly string? _pipe = (source?.FilesAtStart ?? []).Concat(running.AuthToken.Jwt?.KeyFiles ?? [])
-        .FirstOrDefault(static path => LengthOf(path) == 0);
+    private readonly string? _pipe = source?.FilesAtStart.FirstOrDefault(static path => LengthOf(path) == 0);
 
     /// <summary>Adds the result to a report.</summary>
     public void Check(SettingsResponse report)
@@ -36,9 +35,15 @@ internal sealed class NextStart(EtcdOptions running, ConfigurationSource? source
             report.Unchecked = FindObstacle() ?? "";
             if (report.Unchecked.Length > 0)
                 return;
-            EtcdOptions next = source?.NewLoader().Load() ?? running;
-            foreach (string error in FindChanges(next).Concat(StartupChecks.Find(next, Logger.None)).Distinct())
-                Add(error);
+            ConfigurationLoader? loader = source?.NewLoader();
+            EtcdOptions next = loader?.Load() ?? running;
+            if (source is { File.Length: > 0 })
+                report.ChangedFlags.Add(source.FindChanges(loader!.Values));
+            // The member may delete a directory of its store while that is checked, so an error must occur twice.
+            string[] errors = [.. StartupChecks.Find(next, Logger.None)];
+            foreach (string error in FindMistakes(next)
+                .Concat(errors.Length == 0 ? [] : StartupChecks.Find(next, Logger.None).Intersect(errors)))
+                Add(Redactor.Of(error));
             // A restore reads the list from the file or the variable. Other ways to bootstrap do not need it.
             if (report.ConfigFile.Length > 0 || (report.UsesVariables && next.NamesInitialCluster))
             {
@@ -48,10 +53,10 @@ internal sealed class NextStart(EtcdOptions running, ConfigurationSource? source
         }
         catch (ConfigurationException error)
         {
-            Add(StartupChecks.Describe(error));
+            Add(Redactor.Of(StartupChecks.Describe(error)));
         }
 
-        void Add(string error) => report.StartErrors.Add(Redactor.Of(error[..Math.Min(error.Length, ErrorLengthMax)]));
+        void Add(string error) => report.StartErrors.Add(error[..Math.Min(error.Length, ErrorLengthMax)]);
     }
 
     /// <summary>Returns the length of a file, 0 for a pipe or a device, and null if it is missing.</summary>
@@ -89,16 +94,18 @@ internal sealed class NextStart(EtcdOptions running, ConfigurationSource? source
     {
         if (_pipe is not null)
             return $"{_pipe} was a pipe or empty at startup";
-        return source is null ? null : Large([source.File]) ?? Large(source.FilesOf(source.NewLoader().Read()));
+        return source is null ? null : Unsafe([source.File]) ?? Unsafe(source.FilesOf(source.NewLoader().Read()));
 
-        static string? Large(IEnumerable<string> files) =>
-            files.FirstOrDefault(static path => LengthOf(path) > FileMebibytesMax << 20) is { } large
-                ? $"{large} is larger than {FileMebibytesMax} MiB"
-                : null;
+        static string? Unsafe(IEnumerable<string> files) => files.Select(static path => LengthOf(path) switch
+        {
+            > FileMebibytesMax << 20 => $"{path} is larger than {FileMebibytesMax} MiB",
+            0 when Path.GetDirectoryName(Paths.Resolve(Path.GetFullPath(path))) == "/dev" => $"{path} is a device",
+            _ => null,
+        }).FirstOrDefault(static obstacle => obstacle is not null);
     }
 
     /// <summary>Finds what a valid configuration would get wrong for this member, such as another host's.</summary>
-    private IEnumerable<string> FindChanges(EtcdOptions next)
+    private IEnumerable<string> FindMistakes(EtcdOptions next)
     {
         IReadOnlyList<Member> members = member.Machine.Members.Members;
         Member? self = members.FirstOrDefault(each => each.Id == member.Status.Current.MemberId);
@@ -117,9 +124,8 @@ internal sealed class NextStart(EtcdOptions running, ConfigurationSource? source
         }
         // Only a file shows that the setting is still there. Operators remove a flag without another restart.
         if (next.ForceNewCluster && members.Count > 1 && source is { File.Length: > 0 })
-            yield return "--force-new-cluster would remove all other members";
-        foreach (EtcdUrl url in next.ListenPeerUrls.Concat(next.ListenClientUrls).Concat(next.ListenClientHttpUrls)
-            .Concat(next.ListenMetricsUrls).Where(static url => url.Address is { } address && !IsLocal(address)))
+            yield return "force-new-cluster would remove all other members";
+        foreach (EtcdUrl url in StartupChecks.ListenUrls(next).Where(static url => url.Address is { } a && !IsLocal(a)))
             yield return $"this host does not have the address of {url}";
 
         static string Resolved(string directory) =>

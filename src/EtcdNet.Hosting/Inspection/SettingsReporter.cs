@@ -50,11 +50,7 @@ internal sealed class SettingsReporter : IDisposable
         // The member has just started from these files.
         _restartable.Set(1);
         _began = _time.GetTimestamp();
-        registry.AddBeforeCollectCallback(() =>
-        {
-            if (_time.GetElapsedTime(Volatile.Read(ref _began)) >= AgeMax)
-                _ = Current(AgeMax);
-        });
+        registry.AddBeforeCollectCallback(Refresh);
         tls.OnTrustChanged(RecordTrust);
         if (tls.Files.Count > 0)
             RecordTrust();
@@ -75,6 +71,19 @@ internal sealed class SettingsReporter : IDisposable
 
     /// <inheritdoc/>
     public void Dispose() => _tls.OnTrustChanged(null);
+
+    // A scrape never waits for a check. The result is unknown while one hangs.
+    private void Refresh()
+    {
+        lock (_gate)
+        {
+            if (_time.GetElapsedTime(_began) < AgeMax)
+                return;
+            if (_check is { IsCompleted: false })
+                _restartable.Unpublish();
+            _ = Current(AgeMax);
+        }
+    }
 
     private Task<SettingsResponse> Current(TimeSpan ageMax)
     {

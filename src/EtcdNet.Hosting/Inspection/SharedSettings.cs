@@ -20,7 +20,6 @@ internal sealed class SharedSettings(EtcdOptions options, MemberTls tls, TrustRe
     public string RecordPath => record.Path;
 
     /// <summary>Describes all of them.</summary>
-    /// <exception cref="IOException">The <see cref="TrustRecord"/> cannot be read.</exception>
     public IEnumerable<SharedSetting> Describe() =>
     [
         .. DescribeTrust(),
@@ -32,7 +31,6 @@ internal sealed class SharedSettings(EtcdOptions options, MemberTls tls, TrustRe
     ];
 
     /// <summary>Describes the revocation lists and the trusted CAs, and adds them to the record.</summary>
-    /// <exception cref="IOException">The <see cref="TrustRecord"/> cannot be read.</exception>
     public List<SharedSetting> DescribeTrust()
     {
         List<SharedSetting> settings = [];
@@ -45,8 +43,8 @@ internal sealed class SharedSettings(EtcdOptions options, MemberTls tls, TrustRe
                 Of(prefix + "trusted-ca-file", Wording.Count(authorities.Length, "CA"), authorities);
             trusted.Undone = port.Trusted is { } cas ? record.Note(trusted.Flag, () => cas.Current) : "";
             IReadOnlySet<string> serials = port.Revoked?.Current.Serials ?? new HashSet<string>();
-            SharedSetting revoked = Of(
-                TransportSecurity.CrlFlag(prefix), Wording.Count(serials.Count, "revoked certificate"), serials);
+            string summary = port.Revoked is null ? "not set" : Wording.Count(serials.Count, "revoked certificate");
+            SharedSetting revoked = Of(TransportSecurity.CrlFlag(prefix), summary, serials);
             revoked.Undone = port.Revoked is { } list ? record.Note(revoked.Flag, () => list.Current) : "";
             settings.AddRange(port.Options.RequiresCertificate ? [trusted, revoked] : [trusted]);
         }

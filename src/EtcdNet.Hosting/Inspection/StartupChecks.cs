@@ -7,6 +7,7 @@ using EtcdNet.Hosting.Policies;
 using EtcdNet.Hosting.Tls;
 using EtcdNet.Server.Persistence;
 using EtcdNet.Storage;
+using EtcdNet.Storage.Disk;
 using EtcdNet.Storage.WriteAhead;
 using Serilog;
 
@@ -31,12 +32,36 @@ internal static class StartupChecks
             .. Try(() => StorageCheck.Run(options.DataDir, options.WalDir, log)),
             .. Try(() => CheckAddresses(options)),
             .. Try(() => CheckMembers(options)),
+            .. CheckSockets(options),
         ];
     }
 
     /// <summary>Returns the message that the server would log before it exits.</summary>
     public static string Describe(ConfigurationException error) =>
         error.FieldName == "error" ? error.Message : $"{error.LogMessage}: {error.Message}";
+
+    /// <summary>Says that the parent directory of a full path is missing; null if it is not.</summary>
+    public static string? MissingParent(string path) =>
+        WriteAccess.IsParentMissing(path) && Path.GetDirectoryName(path) is var parent && !Path.Exists(parent)
+            ? $"its parent directory {parent} does not exist"
+            : null;
+
+    /// <summary>Returns all URLs on which a member listens.</summary>
+    public static IEnumerable<EtcdUrl> ListenUrls(EtcdOptions options) => options.ListenPeerUrls
+        .Concat(options.ListenClientUrls).Concat(options.ListenClientHttpUrls).Concat(options.ListenMetricsUrls);
+
+    private static IEnumerable<string> CheckSockets(EtcdOptions options)
+    {
+        foreach (EtcdUrl url in ListenUrls(options).Where(static url => url.IsUnix))
+        {
+            string path = Path.GetFullPath(url.UnixPath);
+            string? obstacle = Directory.Exists(path)
+                ? $"{path} is a directory"
+                : MissingParent(path) ?? WriteAccess.DirectoryObstacle(Path.GetDirectoryName(path) ?? path);
+            if (obstacle is not null)
+                yield return $"cannot create the socket of {url}: {obstacle}";
+        }
+    }
 
     private static void CheckJournal(EtcdOptions options)
     {
@@ -47,9 +72,7 @@ internal static class StartupChecks
     private static void CheckAddresses(EtcdOptions options)
     {
         HashSet<IPEndPoint> seen = [];
-        IEnumerable<EtcdUrl> urls = options.ListenPeerUrls.Concat(options.ListenClientUrls)
-            .Concat(options.ListenClientHttpUrls).Concat(options.ListenMetricsUrls);
-        foreach (EtcdUrl url in urls.Where(url => url.Port > 0 && !options.SocketReusePort))
+        foreach (EtcdUrl url in ListenUrls(options).Where(url => url.Port > 0 && !options.SocketReusePort))
         {
             if (!seen.Add(new IPEndPoint(url.Address ?? IPAddress.Loopback, url.Port)))
                 throw new ConfigurationException($"{url} has the address of another listen URL; use another port");

@@ -89,19 +89,19 @@ internal sealed class TrustRecord(string dataDirectory, ILogger log)
         facts.UnionWith(values.Select(value => prefix + value));
     }
 
-    /// <exception cref="IOException">The file cannot be read.</exception>
     private string Update(Func<HashSet<string>, string> change)
     {
         lock (_gate)
         {
-            // Use a disk of its own, because a failure makes a disk reject all later writes.
-            FileDisk disk = FileDisk.Create();
-            string text = disk.FileExists(Path) ? Encoding.UTF8.GetString(disk.ReadAll(Path, BytesMax)) : "";
-            string[] stored = text.Split('\n', StringSplitOptions.RemoveEmptyEntries);
-            HashSet<string> facts = [.. stored];
-            string undone = change(facts);
+            string undone = "";
             try
             {
+                // Use a disk of its own, because a failure makes a disk reject all later writes.
+                FileDisk disk = FileDisk.Create();
+                string text = disk.FileExists(Path) ? Encoding.UTF8.GetString(disk.ReadAll(Path, BytesMax)) : "";
+                string[] stored = text.Split('\n', StringSplitOptions.RemoveEmptyEntries);
+                HashSet<string> facts = [.. stored];
+                undone = change(facts);
                 if (!facts.SetEquals(stored))
                     disk.Replace(Path, Encoding.UTF8.GetBytes(string.Join('\n', facts.Order(StringComparer.Ordinal))));
                 _hasWarned = false;

@@ -67,7 +67,7 @@ internal sealed class UnrestoredBackups(BackupOwner owner, IBackupTarget target,
             .OrderByDescending(static backup => backup.Time).GroupBy(static backup => backup.History))
         {
             // A later history was abandoned in favor of this one, as when the right volumes are mounted again.
-            if (!HasStartedEmpty && history.Last().Time.ToUnixTimeSeconds() > BeganEmptyAt)
+            if (!HasStartedEmpty && history.Last().Time.ToUnixTimeSeconds() >= BeganEmptyAt)
                 continue;
             if (history.Any(static backup => backup.Revision > 1)
                 || await HasLoggedWriteAsync(history.Key, memory, cancellation).ConfigureAwait(false))

@@ -92,7 +92,7 @@ internal static class HistoryAdmission
         (next.IsAdmitted, next.HistoryId, next.IsInherited) = (true, source.HistoryId, source.IsInherited);
         if (source.HasOrigin)
             next.Origin = source.Origin;
-        if (source.BeganEmptyAt != 0)
+        if (source.BeganEmptyAt != 0 && (next.BeganEmptyAt == 0 || source.BeganEmptyAt < next.BeganEmptyAt))
             next.BeganEmptyAt = source.BeganEmptyAt;
         next.Participants.Add(source.Participants);
         foreach ((ulong member, ulong instance) in source.Participants)

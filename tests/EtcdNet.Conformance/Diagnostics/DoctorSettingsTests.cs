@@ -102,7 +102,17 @@ public sealed class DoctorSettingsTests : IAsyncLifetime, IDisposable
             await fix.RunAsync();
         });
 
+        await RunAsync("sed -i '/peer-ca.crl/d' hosts/m1/etcdnet.yml");
+        await Doctor.CureAsync("restart-pending", async fix =>
+        {
+            Assert.Contains("peer-transport-security.etcdnet-crl-file", fix.Finding.Measured);
+            await RunAsync("cp cluster/m1/* hosts/m1");
+            await fix.RunAsync();
+        });
+
         // A file that is too large to load is not read, and the result is unknown.
+        await RunAsync("sed -i 's#priv-key=.*#priv-key=/dev/zero#' hosts/m1/etcdnet.yml");
+        await Doctor.UntilAsync("restart", "skipped", "is a device");
         await RunAsync("truncate -s 1G hosts/m1/etcdnet.yml");
         await Doctor.UntilAsync("restart", "skipped", "is larger than");
         Assert.Equal("", await RestartableAsync(1));

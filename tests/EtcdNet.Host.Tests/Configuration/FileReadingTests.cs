@@ -127,7 +127,8 @@ public sealed class FileReadingTests
     public void Bytes_that_are_no_UTF8_do_no_harm_in_a_comment()
     {
         Assert.Equal("x", ReadFile.Of(Encoding.Latin1.GetBytes("# Größe\nname: x\n")).Values.Text("name"));
-        Assert.Equal("line 2: \"Gr\uFFFD\uFFFDe\" is not UTF-8; save the file as UTF-8", ReadFile.Refusal(Encoding.Latin1.GetBytes("name: x\ndata-dir: Größe\n")));
+        Assert.Equal("line 2: the text is not UTF-8; save the file as UTF-8",
+            ReadFile.Refusal(Encoding.Latin1.GetBytes("name: x\ndata-dir: Größe\n")));
     }
 
     [Theory]

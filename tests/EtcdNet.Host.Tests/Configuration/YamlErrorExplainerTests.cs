@@ -16,7 +16,7 @@ public sealed class YamlErrorExplainerTests
     [InlineData("ETCD_NAME=x\nETCD_DATA_DIR=y", "line 1: expected keys with values; write 'key: value'")]
     [InlineData("name: {{ name }}", "line 1: a key must be text; is this a template whose {{ }} were not filled in?")]
     [InlineData("name: x\n<<: y", "line 2: << takes keys with values, or a list of mappings")]
-    [InlineData("name: *x", "line 1: there is no anchor &x before *x; a text that begins with * needs quotes")]
+    [InlineData("name: *x", "line 1: the alias has no anchor before it; a text that begins with * needs quotes")]
     public void A_wrong_value(string text, string message) => Assert.Equal(message, ReadFile.Refusal(text));
 
     [Theory]

@@ -54,6 +54,7 @@ public sealed class SettingsCheckTests
     [Theory]
     [InlineData("flags flags", "Set --peer-trusted-ca-file and --endpoints.")]
     [InlineData("flags variables", "Set --peer-trusted-ca-file and --endpoints.")]
+    [InlineData("variables unknown", "Set --peer-trusted-ca-file and --endpoints.")]
     [InlineData("variables variables", "Set ETCD_PEER_TRUSTED_CA_FILE and --endpoints.")]
     [InlineData("file file", "Set peer-transport-security.trusted-ca-file and --endpoints. The members read their "
         + "settings only from /etc/m.yml.")]
@@ -68,6 +69,7 @@ public sealed class SettingsCheckTests
 
     [Theory]
     [InlineData("variables", "export ETCD_ELECTION_TIMEOUT=5")]
+    [InlineData("file unknown", "export ETCD_ELECTION_TIMEOUT=5")]
     [InlineData("file flags", "export ETCD_ELECTION_TIMEOUT=5")]
     [InlineData("file", "etcdnet config check --config-file /etc/m.yml")]
     public void Variables_are_not_suggested_to_members_that_ignore_them(string sources, string command) =>
@@ -114,7 +116,7 @@ public sealed class SettingsCheckTests
     [
         .. sources.Split(' ').Select(static (source, index) => Up(index + 1) with
         {
-            Settings = source switch { "file" => s_file, "variables" => s_variables, _ => s_flags },
+            Settings = source switch { "file" => s_file, "variables" => s_variables, "flags" => s_flags, _ => null },
         }),
     ]);
 }

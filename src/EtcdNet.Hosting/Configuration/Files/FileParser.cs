@@ -62,8 +62,12 @@ internal sealed class FileParser
 
     private FileNode Node(int depth)
     {
+        // Errors do not quote the text, because it may be a password.
         if (parser.TryConsume<AnchorAlias>(out var alias))
-            return anchors.GetValueOrDefault(alias.Value) ?? throw Error(alias, $"there is no anchor &{alias.Value} before *{alias.Value}; a text that begins with * needs quotes");
+        {
+            return anchors.GetValueOrDefault(alias.Value)
+                ?? throw Error(alias, "the alias has no anchor before it; a text that begins with * needs quotes");
+        }
         var start = parser.Require<NodeEvent>();
         if (depth > DepthMax)
             throw Error(start, "too deep");
@@ -82,7 +86,7 @@ internal sealed class FileParser
     {
         var scalar = parser.Consume<Scalar>();
         if (scalar.Value.Contains(FileText.Unreadable))
-            throw Error(scalar, $"\"{scalar.Value}\" is not UTF-8; save the file as UTF-8");
+            throw Error(scalar, "the text is not UTF-8; save the file as UTF-8");
         // Drop the trailing newline of a block scalar, which is not meant to be part of the value.
         return new FileScalar(scalar.Start.Line, scalar.Value.TrimEnd('\n'), scalar.IsPlainImplicit);
     }

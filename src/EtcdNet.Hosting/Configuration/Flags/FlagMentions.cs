@@ -22,8 +22,9 @@ internal static partial class FlagMentions
             ? $"in {file}, {string.Join(", and ", keys)}"
             : null;
 
-    private static Flag? FlagOf(Match found) =>
-        FlagTable.ByName.GetValueOrDefault(found.Value[2..]) is { YamlPath: not null } flag ? flag : null;
+    // Nobody should be invited to put --force-new-cluster into a file, where it would apply at every start.
+    private static Flag? FlagOf(Match found) => FlagTable.ByName.GetValueOrDefault(found.Value[2..])
+        is { YamlPath: not null, Name: not "force-new-cluster" } flag ? flag : null;
 
     [GeneratedRegex(@"(?<![\w-])--[a-z][a-z0-9-]*")]
     private static partial Regex Mention();
