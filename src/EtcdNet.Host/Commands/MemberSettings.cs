@@ -1,8 +1,11 @@
 using System.Runtime.CompilerServices;
+using System.Text.RegularExpressions;
 using EtcdNet.Hosting.Common;
 using EtcdNet.Hosting.Configuration;
 using EtcdNet.Hosting.Configuration.Flags;
+using EtcdNet.Storage;
 using EtcdNet.Storage.Disk;
+using EtcdNet.Storage.WriteAhead;
 
 namespace EtcdNet.Host.Commands;
 
@@ -20,6 +23,35 @@ internal sealed record MemberSettings(string File, FlagValues Values)
     /// <summary>The flag that names the file.</summary>
     public static Flag Flag { get; } = Command.Flag("config-file", FlagKind.Text, "",
         "The member's configuration file. It supplies the settings that no flag gives, instead of ETCD_* variables.");
+
+    /// <summary>Whether the file enables automatic joining.</summary>
+    public bool HasJoin => Values.Text("etcdnet-join").Length > 0;
+
+    /// <summary>
+    /// Rewords the errors of a command that has read a file. Code that is shared with the server names its flags,
+    /// which a server with a file ignores.
+    /// </summary>
+    public static Func<CommandCall, Task<int>> NamingKeys(Func<CommandCall, Task<int>> run) => async call =>
+    {
+        HashSet<string> keys = [.. FlagTable.ByName.Keys.Where(name => !call.Flags.IsGiven(name))];
+        try
+        {
+            return await run(call).ConfigureAwait(false);
+        }
+        catch (Exception error) when (
+            error is DataDirectoryException or WalCorruptedException or ConfigurationException { ExitCode: 1 }
+            && s_read.TryGetValue(call.Flags, out MemberSettings? settings))
+        {
+            keys.IntersectWith(FlagName.Matches(error.Message).Select(static flag => flag.Groups[1].Value));
+            if (keys.Count == 0)
+                throw;
+            string text = FlagName.Replace(error.Message, flag => keys.Contains(flag.Groups[1].Value)
+                ? flag.Value[2..].Replace("=", ": ", StringComparison.Ordinal)
+                : flag.Value);
+            string names = string.Join(", ", keys.Order(StringComparer.Ordinal));
+            throw new ExitException(1, $"{text}\nThe member reads {names} from {settings.File}");
+        }
+    };
 
     /// <summary>Reads the file. Returns null if the flag is not given.</summary>
     /// <exception cref="ConfigurationException">The file is unreadable or invalid.</exception>
@@ -73,6 +105,8 @@ internal sealed record MemberSettings(string File, FlagValues Values)
     /// <summary>Whether a server with the given settings uses a data directory.</summary>
     public static bool IsDataDirectory(FlagValues server, string path) =>
         Paths.AreEqual(FullPath(path), FullPath(OptionsReader.DataDirectory(server)));
+
+    private static Regex FlagName => field ??= new(@"(?<![^\s(])--([a-z][a-z0-9-]*)=?");
 
     private static string FullPath(string path) => Path.TrimEndingDirectorySeparator(Path.GetFullPath(path));
 

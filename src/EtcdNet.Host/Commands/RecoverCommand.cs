@@ -21,7 +21,7 @@ internal static class RecoverCommand
     [
         .. StoppedMemberFlags.All,
         Command.Flag("yes", FlagKind.Bool, "false", "Do not ask for confirmation."),
-    ], StoppedMemberFlags.Bind(Run));
+    ], MemberSettings.NamingKeys(StoppedMemberFlags.Bind(Run)));
 
     private static int Run(CommandCall call, string data, string? log)
     {

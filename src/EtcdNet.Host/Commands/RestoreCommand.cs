@@ -39,7 +39,7 @@ internal static class RestoreCommand
         Command.Flag("to-revision", FlagKind.UInt, "0", "Replay the log files beside the backup (*.log, from --backup-log) up to this revision."),
         .. LocationRestore.Flags,
         .. RestoreBump.Flags,
-    ], Run);
+    ], MemberSettings.NamingKeys(Run));
 
     private static async Task<int> Run(CommandCall call)
     {

@@ -42,7 +42,8 @@ internal static class RestoreDefaults
             Inherit(flags, server, log, "data-dir", "wal-dir");
         if (flags.IsGiven(Cluster))
             return;
-        RejectDiscovery(server);
+        if (FindDiscovery(server) is { } discovery)
+            throw ClusterRequired($"the server finds its peers by discovery ({server.Origin(discovery)})");
         var members = server.IsGiven(Cluster) ? InitialCluster.Parse(server.Text(Cluster)).Members : null;
         // A copy for a test must not get the identity of a running member, and a replacement must not lose it.
         if (!isForServer && members is { Count: > 1 })
@@ -66,8 +67,12 @@ internal static class RestoreDefaults
         }
         if (!flags.IsGiven(Cluster))
         {
-            RejectDiscovery(settings.Values);
-            if (settings.Values.Text("etcdnet-join").Length > 0)
+            if (FindDiscovery(settings.Values) is { } discovery)
+            {
+                throw CommandArguments.Wrong($"--{Cluster} is required because the server finds its peers by "
+                    + $"discovery ({discovery} in {settings.File}). List all members as NAME=PEER_URL, with commas");
+            }
+            if (settings.HasJoin)
             {
                 throw CommandArguments.Wrong($"--{Cluster} is required because {settings.File} sets etcdnet-join. "
                     + $"Restore only one member, with --{Cluster} NAME=PEER_URL, and start the others empty");
@@ -76,12 +81,8 @@ internal static class RestoreDefaults
         InheritCluster(flags, settings.Values, log);
     }
 
-    private static void RejectDiscovery(FlagValues server)
-    {
-        string[] discovery = ["discovery", "discovery-srv", "discovery-token"];
-        if (Array.Find(discovery, name => server.Text(name).Length > 0) is { } flag)
-            throw ClusterRequired($"the server finds its peers by discovery ({server.Origin(flag)})");
-    }
+    private static string? FindDiscovery(FlagValues server) =>
+        Array.Find(["discovery", "discovery-srv", "discovery-token"], name => server.Text(name).Length > 0);
 
     private static void InheritCluster(FlagValues flags, FlagValues server, ILogger log)
     {
