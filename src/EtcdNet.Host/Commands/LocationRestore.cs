@@ -28,6 +28,10 @@ internal static class LocationRestore
     /// <exception cref="ConfigurationException">The flags are invalid or conflict.</exception>
     public static RestoreTarget? ReadTarget(FlagValues flags, string source)
     {
+        long index = flags.IsGiven("to-index") ? flags.Integer("to-index") : 0;
+        bool expectsLatest = flags.IsGiven("expect-latest") && flags.Bool("expect-latest");
+        if (expectsLatest && index == 0)
+            throw Invalid("--expect-latest requires --to-index; omit it to restore the first member");
         if (!BackupLocation.IsLocation(source))
         {
             if (Array.Find(Flags, flag => flags.IsGiven(flag.Name)) is { } given)
@@ -35,7 +39,6 @@ internal static class LocationRestore
             return null;
         }
         long revision = flags.Integer("to-revision");
-        long index = flags.IsGiven("to-index") ? flags.Integer("to-index") : 0;
         // An empty shell variable must not turn a point-in-time restore into a restore of the latest state.
         if (flags.IsGiven("to-revision") && revision <= 0)
             throw Invalid("--to-revision must be at least 1; omit it to restore the latest state");
@@ -50,6 +53,7 @@ internal static class LocationRestore
         {
             Revision = revision,
             Index = (ulong)index,
+            ExpectsLatest = expectsLatest,
             Time = flags.IsGiven("to-time")
                 ? RestoreTime.Parse(flags.Text("to-time"), DateTimeOffset.UtcNow, TimeZoneInfo.Local)
                 : null,
@@ -72,6 +76,7 @@ internal static class LocationRestore
             output.WriteLine($"The revision was increased to {state.Member.Revision}.");
         output.WriteLine($"Restore the other members with: --cluster-id {history.Cluster:x} "
             + $"--history {history.SelectorAmong(histories)} --to-revision {state.Revision} --to-index {state.Index}"
+            + (state.IsLatest ? " --expect-latest" : "")
             + (state.Bump > 0 ? $" --bump-revision {state.Bump} --mark-compacted" : ""));
     }
 

@@ -37,8 +37,12 @@ internal static class RestoreCommand
         Command.Flag("initial-advertise-peer-urls", FlagKind.Urls, "http://localhost:2380", "Peer URLs advertised to the other members."),
         Command.Flag("skip-hash-check", FlagKind.Bool, "false", "Skip the SHA-256 check; needed for a database copied from an etcd data directory (member/snap/db)."),
         Command.Flag("to-revision", FlagKind.UInt, "0", "Replay the log files beside the backup (*.log, from --backup-log) up to this revision."),
+        Command.Switch("expect-latest",
+            "With --to-index: fail if the backups have later writes. A restore of the latest state prints this flag."),
         .. LocationRestore.Flags,
         .. RestoreBump.Flags,
+        Command.Flag("write-out", FlagKind.Choice, "simple", "Has no effect, as in etcdutl.")
+            with { Choices = ["simple", "table", "json", "fields", "protobuf"] },
     ], MemberSettings.NamingKeys(Run));
 
     private static async Task<int> Run(CommandCall call)
@@ -50,6 +54,7 @@ internal static class RestoreCommand
         var progress = new ProgressMeter();
         using var display = new ProgressDisplay(call.Terminal.ErrorStream, progress, TimeProvider.System);
         using var serverLog = ServerLog.ToWriter(display.CreateLineWriter(), LogEventLevel.Information);
+        bool hasClusterFlag = call.Flags.IsGiven("initial-cluster");
         if (settings is null)
             RestoreDefaults.Apply(call.Flags, call.Terminal.Environment, serverLog.Logger);
         else
@@ -69,12 +74,28 @@ internal static class RestoreCommand
         if (settings is not null)
             FileOwnership.Assign(plan.DataDirectory, plan.LogDirectory, call.Terminal.Error);
         log.With(("cluster-id", $"{member.ClusterId:x}"), ("local-member-id", $"{member.MemberId:x}"), ("revision", member.Revision)).Information("restored snapshot");
+        var warnings = new RestoreWarnings(call, log);
         if (state is not null)
+        {
             LocationRestore.Report(call.Terminal.Output, target!, state, histories);
+            warnings.OfOtherBackups(state);
+        }
+        // With automatic joining, one member is restored alone and the others join it.
+        if (plan.Cluster.Count > 1 || settings?.HasJoin != true)
+            warnings.OfOtherMembers(plan, member, ClusterSetting(call, hasClusterFlag ? null : settings));
         bump.WarnOfReuse(call.Terminal.Error, member, revisions);
         NextStep.Write(call.Terminal.ErrorStream, Advice(plan, state is null ? "file" : "state", settings));
         return 0;
     }
+
+    private static string ClusterSetting(CommandCall call, MemberSettings? settings) =>
+        call.Flags.Origin("initial-cluster") switch
+        {
+            _ when settings is not null => $"initial-cluster in {settings.File}",
+            { Source: ValueSource.File } file => $"initial-cluster in {file.Name}",
+            { Source: ValueSource.Variable } variable => variable.Name,
+            _ => "--initial-cluster",
+        };
 
     /// <summary>Lists the files beside a scheduled backup. They only serve a warning, so errors are ignored.</summary>
     private static string[] Beside(string file)

@@ -67,6 +67,31 @@ public sealed record BackupHistory(ulong Cluster, int Number, IReadOnlyList<Rest
         ?? Sources.SelectMany(static source => source.Log.TakeLast(1)).Concat(LogEnds)
             .FirstOrDefault(file => file.Last > index)?.ToString();
 
+    /// <summary>
+    /// Like <see cref="FindFileAfter"/>, but reads the later entries and ignores those without an effect. Members that
+    /// stop one after another differ by such entries, because of the elections.
+    /// </summary>
+    /// <exception cref="IOException">A file cannot be read.</exception>
+    internal async Task<string?> FindWriteAfterAsync(ulong index, long revision, IBackupTarget target)
+    {
+        ArchiveFileName[] later =
+        [
+            .. Sources.DistinctBy(static source => source.Chain).SelectMany(static source => source.Log)
+                .Concat(LogEnds).Where(file => file.Last > index).OrderBy(static file => file.First),
+        ];
+        foreach (ArchiveFileName name in later)
+        {
+            if (name.First > index + 1 || name.Last <= index
+                || await ArchiveFiles.ReadAsync(target, name, CancellationToken.None).ConfigureAwait(false)
+                    is not { } file)
+                continue;
+            if (file.Entries.Any(entry => entry.Index > index && !TimeCoverage.HasNoEffect(entry)))
+                return name.ToString();
+            index = name.Last;
+        }
+        return FindFileAfter(index, revision);
+    }
+
     private static string OwnerOf(BackupName backup) => $"{backup.Writer}_{backup.Cluster:x}";
 
     private static IEnumerable<BackupHistory> OfCluster(IEnumerable<RestoreSource> sources)

@@ -14,6 +14,9 @@ public sealed record RestoreTarget
     /// </summary>
     public ulong Index { get; init; }
 
+    /// <summary>Whether the history must have no write after <see cref="Index"/>.</summary>
+    public bool ExpectsLatest { get; init; }
+
     /// <summary>The time after which no write may be restored, or null.</summary>
     public DateTimeOffset? Time { get; init; }
 
@@ -31,6 +34,10 @@ public sealed record RestoreTarget
 
     /// <summary>The member whose files to use, or empty for any.</summary>
     public string Member { get; init; } = "";
+
+    /// <summary>Ends the error for a state that another member has restored, but these files do not reach.</summary>
+    internal string Remedy => Index == 0 ? "" : "\nIf the first member was restored from other backups, copy those to "
+        + "this host and use them. Keep the flags";
 
     /// <summary>Formats a time as RFC 3339 in UTC, in whole seconds.</summary>
     public static string Format(DateTimeOffset time) =>
@@ -66,7 +73,7 @@ public sealed record RestoreTarget
             ?? throw Failure(DescribeMiss(selected), selected);
 
         InvalidDataException Failure(string reason, IEnumerable<BackupHistory> histories) =>
-            new($"{reason}:" + string.Concat(histories.Select(history => Describe(history, all))));
+            new($"{reason}:" + string.Concat(histories.Select(history => Describe(history, all))) + Remedy);
     }
 
     /// <summary>Returns whether the names allow a backup and its log to reach <see cref="Revision"/>.</summary>

@@ -83,7 +83,7 @@ internal sealed class TimeCoverage(BackupHistory history, DateTimeOffset time)
     }
 
     /// <summary>Whether an entry is routine work that changes no key, lease, user or role.</summary>
-    private static bool HasNoEffect(Entry entry)
+    public static bool HasNoEffect(Entry entry)
     {
         if (entry.Type != EntryType.Normal || entry.Data.IsEmpty)
             return true;

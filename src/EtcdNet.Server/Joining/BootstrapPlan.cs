@@ -115,6 +115,11 @@ public sealed record BootstrapPlan(string Text)
                     var state = DestinationRestore.Run(plan with { RevisionMin = safe }, target, all, point, log);
                     log.ForContext("skipped-damaged-files", state.HasSkippedFiles)
                         .Warning("the restored data ends at revision {Revision} of the old history", state.Revision);
+                    if (state.AbsentVoters.Count > 0)
+                    {
+                        log.ForContext("members", string.Join(',', state.AbsentVoters)).Warning(
+                            "the destination has no backups of some voters, which may have saved later writes");
+                    }
                     return state.Member;
                 },
             };

@@ -25,6 +25,8 @@ public static class DestinationRestore
         RestorePlan plan, IBackupTarget destination, IReadOnlyList<BackupHistory> histories, RestoreTarget target,
         ILogger log)
     {
+        if (target.ExpectsLatest)
+            RejectLaterWrites(destination, histories, target);
         BackupHistory history = target.SelectFrom(histories);
         // Reject an occupied data directory before downloading anything.
         NewDataDirectory.Begin(FileDisk.Create, plan.DataDirectory, plan.LogDirectory, isForEtcd: false).Dispose();
@@ -39,10 +41,12 @@ public static class DestinationRestore
             try
             {
                 RestoredMember member = attempt.Run();
-                return new RestoredState(member, history, source, attempt.Revision, attempt.Index, hasDamage)
+                var state = new RestoredState(member, history, source, attempt.Revision, attempt.Index, hasDamage)
                 {
                     IsComplete = attempt.IsComplete,
+                    IsLatest = target.ExpectsLatest,
                 };
+                return target is { Revision: 0, Time: null } ? AsLatest(state, histories, target) : state;
             }
             catch (InvalidDataException error) when (attempt.Stage != RestoreStage.Writing)
             {
@@ -57,7 +61,39 @@ public static class DestinationRestore
                     planner.ReportEnd(source, attempt.Index, attempt.Revision);
             }
         }
-        throw new InvalidDataException("no backup can restore the requested state:" + string.Concat(failures));
+        throw new InvalidDataException(
+            "no backup can restore the requested state:" + string.Concat(failures) + target.Remedy);
+    }
+
+    private static void RejectLaterWrites(
+        IBackupTarget destination, IReadOnlyList<BackupHistory> histories, RestoreTarget target)
+    {
+        // Every backup here may be later than the target, so the revision must not narrow the selection.
+        BackupHistory history = (target with { Revision = 0 }).SelectFrom(histories);
+        if (history.FindWriteAfterAsync(target.Index, target.Revision, destination).GetAwaiter().GetResult()
+            is not { } later)
+            return;
+        throw new InvalidDataException($"revision {target.Revision} (entry {target.Index}) is not the latest state: "
+            + $"{later} has later writes. Nothing was changed.\nTo keep those writes, stop the members that are "
+            + "already restored and set their data aside. Then give every host the backups of all members, and "
+            + "restore all members again, the first without the printed flags. See \"Restore to a revision or time\" "
+            + "in docs/operations/backup-restore.md.\nTo lose them, repeat this command without --expect-latest");
+    }
+
+    /// <summary>Adds the reasons to doubt that the last state in the selected files is that of the cluster.</summary>
+    private static RestoredState AsLatest(
+        RestoredState state, IReadOnlyList<BackupHistory> histories, RestoreTarget target)
+    {
+        if (target.Member.Length > 0)
+        {
+            string? later = histories
+                .First(all => all.Cluster == state.History.Cluster && all.Number == state.History.Number)
+                .FindFileAfter(state.Index, state.Revision);
+            return state with { IsLatest = later is null, ExcludedFile = state.IsComplete ? later : null };
+        }
+        IEnumerable<string> absent = state.Member.FormerVoters.Select(static voter => voter.Name)
+            .Where(name => !state.History.Sources.Any(source => source.Backup.IsOf(name)));
+        return state with { IsLatest = state.IsComplete, AbsentVoters = [.. absent] };
     }
 }
 
@@ -74,6 +110,15 @@ public sealed record RestoredState(
 {
     /// <summary>Whether this is the requested state. See <see cref="RestoreTarget.AllowsIncomplete"/>.</summary>
     public bool IsComplete { get; init; }
+
+    /// <summary>Whether the latest state was requested, and the destination shows no later one.</summary>
+    public bool IsLatest { get; init; }
+
+    /// <summary>For the latest state: the voters that have no backup of the history in the destination.</summary>
+    public IReadOnlyList<string> AbsentVoters { get; init; } = [];
+
+    /// <summary>For the latest state of <see cref="RestoreTarget.Member"/>: a later file of another member.</summary>
+    public string? ExcludedFile { get; init; }
 
     /// <summary>The amount by which the revision was increased, or 0.</summary>
     public long Bump => Member.Revision - Revision;

@@ -70,9 +70,10 @@ public static class SnapshotRestore
             Progress = plan.Progress,
         };
         long dataBytes = 0;
+        Member[] former = [];
         StateImage Source(FasterBackend backend)
         {
-            StateImage state = Fill(backend, file, plan, members, last, options.LeaseTtlMin, advance);
+            (StateImage state, former) = Fill(backend, file, plan, members, last, options.LeaseTtlMin, advance);
             dataBytes = backend.AppendedBytes + state.SmallState.Length;
             return state;
         }
@@ -83,7 +84,10 @@ public static class SnapshotRestore
         StateImage image = !plan.SkipHashCheck && advance is null ? file.VerifyChecksumDuring(Build) : Build();
         StartupCheck.Run(options with { Progress = plan.Progress }, FileDisk.Create(), dataBytes);
         made.Complete();
-        return new RestoredMember(identity.MemberId, identity.ClusterId, image.Revision, image.RecordCount);
+        return new RestoredMember(identity.MemberId, identity.ClusterId, image.Revision, image.RecordCount)
+        {
+            FormerMembers = former,
+        };
     }
 
     /// <summary>Returns the path if it is a directory, or else its nearest existing ancestor.</summary>
@@ -109,7 +113,7 @@ public static class SnapshotRestore
         }
     }
 
-    private static StateImage Fill(
+    private static (StateImage State, Member[] FormerMembers) Fill(
         FasterBackend backend, SnapshotFile file, RestorePlan plan, Member[] members, EntryId last, long leaseTtlMin,
         Action<StateMachine.StateMachine>? advance)
     {
@@ -119,6 +123,7 @@ public static class SnapshotRestore
         long newest = reader.CopyKeys(backend);
         if (advance is not null)
             (state, newest) = LogReplay.Run(state, newest, backend, leaseTtlMin, plan.Progress, advance);
+        Member[] former = [.. state.Small.Members.Select(MemberCodec.Read)];
         ResetMembership(state.Small, members);
         if (state.Small.V2 is not { Unknown: false })
             state.Small.V2 = V2Backup.Empty();
@@ -137,7 +142,7 @@ public static class SnapshotRestore
             backend.Put(new Revision(newest, 0), tombstone: false, []);
             state.Small.CompactRevision = Math.Max(state.Small.CompactRevision, newest);
         }
-        return state.ToImage(newest, last.Index, last.Term);
+        return (state.ToImage(newest, last.Index, last.Term), former);
     }
 
     /// <summary>Replaces the membership, and resets the cluster version and the downgrade state.</summary>
@@ -197,4 +202,13 @@ public sealed record RestorePlan
 }
 
 /// <summary>A summary of a restored member: its IDs, its latest revision and its number of key versions.</summary>
-public sealed record RestoredMember(ulong MemberId, ulong ClusterId, long Revision, long Records);
+public sealed record RestoredMember(ulong MemberId, ulong ClusterId, long Revision, long Records)
+{
+    /// <summary>The members of the old cluster in the restored state.</summary>
+    public IReadOnlyList<Member> FormerMembers { get; init; } = [];
+
+    /// <summary>The voters among them by name, without those that never started and so have none.</summary>
+    public IEnumerable<Member> FormerVoters => FormerMembers
+        .Where(static member => !member.IsLearner && member.Name.Length > 0)
+        .OrderBy(static member => member.Name, StringComparer.Ordinal);
+}

@@ -33,7 +33,8 @@ public sealed class ProgressTests : IDisposable
         Assert.DoesNotContain('\e', dumb);
         AssertShows(
             await OnTerminalAsync("xterm", "snapshot", "restore", file, "--data-dir", _directory.At("restored")),
-            "Copying the keys", "Building the key index", " MB in", "etcdnet --name default --data-dir");
+            "Copying the keys", "Building the key index", " MB in", "etcdnet --name default --data-dir",
+            "--initial-cluster differs", "  Restored with: default=http://localhost:2380");
 
         CommandResult piped = await EtcdNetCommand.RunAsync("snapshot", "verify", file);
         Assert.Equal((0, "", 1), (piped.ExitCode, piped.Error, piped.Lines.Length));

@@ -3,6 +3,7 @@ using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Raft;
 using EtcdNet.Server.Backups;
 using EtcdNet.Server.Consensus;
+using EtcdNet.Server.Consensus.Apply;
 using EtcdNet.StateMachine.Errors;
 using EtcdNet.Storage.Disk;
 using EtcdNet.Storage.Records;
@@ -162,6 +163,16 @@ internal sealed class BackupWorld : IAsyncDisposable
         lock (_applier)
             Assert.Null(Machine.Apply(index, 1, request).Error);
         _state.PublishApplied(index, 1);
+    }
+
+    /// <summary>Applies a membership change.</summary>
+    public void ChangeMembers(ConfChange change)
+    {
+        var entry = new Entry(EntryType.ConfChange, 1, Wal.LastIndex + 1, ConfChangeCodec.Encode(change));
+        Wal.Save(new HardState(1, 0, entry.Index), [entry]);
+        lock (_applier)
+            DirectApply.To(Machine, entry);
+        _state.PublishApplied(entry.Index, 1);
     }
 
     /// <summary>Applies the empty entry of a new leader.</summary>
