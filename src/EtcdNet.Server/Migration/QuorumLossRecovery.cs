@@ -1,3 +1,4 @@
+using EtcdNet.Protocol.Etcdnetpb;
 using EtcdNet.Raft;
 using EtcdNet.Server.History;
 using EtcdNet.Server.Options;
@@ -29,6 +30,10 @@ public sealed class QuorumLossRecovery : IDisposable
 
     /// <summary>The cluster ID.</summary>
     public ulong ClusterId => _member.Files.Wal.Metadata.ClusterId;
+
+    /// <summary>The member's history record, or null if its file is missing or damaged.</summary>
+    public HistoryRecord? History =>
+        new HistoryFile(_member.Files.Directory.Root, Serilog.Core.Logger.None).Read(_member.Files.Wal.Metadata);
 
     /// <summary>The cluster's members according to this member's log.</summary>
     public IReadOnlyList<Member> Members => _member.Machine.Members.Members;

@@ -40,6 +40,7 @@ public sealed class RecoverTests : IDisposable
             CommandResult asked = await Command.RunAsync(ServerTarget.EtcdNet.Binary, recover, "no\n");
             Assert.Equal((1, "Nothing was changed.\n"), (asked.ExitCode, asked.Error));
             Assert.Contains($"Member {identity.MemberId:x} of cluster {identity.ClusterId:x}\n", asked.Output, StringComparison.Ordinal);
+            Assert.Matches("\n  history     [0-9a-f]{16}\n", asked.Output);
             Assert.Contains($"  revision    {last}, with ", asked.Output, StringComparison.Ordinal);
             Assert.All(places, place => Assert.Contains($" {place.Name} {place.PeerUrl}", asked.Output, StringComparison.Ordinal));
             CommandResult done = await Command.RunAsync(ServerTarget.EtcdNet.Binary, recover, "y\n");

@@ -11,6 +11,7 @@ public sealed class MemberSettingsTests : IDisposable
     private const string Cluster = "a=http://127.0.0.1:1,b=http://127.0.0.1:2";
     private const string Member =
         $"name: b\ndata-dir: ~/data\nwal-dir: ~/log\ninitial-cluster: {Cluster}\ninitial-cluster-token: orders";
+    private const string Moved = "\ninitial-advertise-peer-urls: http://127.0.0.1:3";
 
     private readonly TempDirectory _directory = new();
 
@@ -28,6 +29,34 @@ public sealed class MemberSettingsTests : IDisposable
         Assert.True(Directory.Exists(_directory.At("data/member")) && Directory.Exists(_directory.At("log/wal")));
         Assert.Contains(member, await RunAsync(0, Member, "recover --yes"));
     }
+
+    [Fact]
+    public async Task Recover_names_the_keys_and_the_file()
+    {
+        await RunAsync(0, Member, Restore);
+        string error = await RunAsync(1, "data-dir: ~/data", "recover --yes");
+        Assert.Contains(Expand("The member reads wal-dir from ~/member.yml"), error);
+        string output = await RunAsync(0, Member + "\netcdnet-join: http://127.0.0.1:1", "recover --yes");
+        Assert.Contains(Expand("Start it with ~/member.yml"), output);
+        Assert.Contains("That file sets etcdnet-join", output);
+        Assert.DoesNotContain("--", error + output);
+    }
+
+    [Fact]
+    public async Task Recover_shows_the_history_or_why_it_is_unknown()
+    {
+        await RunAsync(0, Member, Restore);
+        await File.WriteAllTextAsync(_directory.At("data/member/store/history"), "damaged");
+        string output = await RunAsync(0, Member, "recover --yes");
+        Assert.Contains("history     unknown (member/store/history is missing or damaged)", output);
+        Assert.Contains("revision    201, with 50 keys", output);
+        Assert.DoesNotContain("has no keys", output);
+        Assert.Matches("history     [0-9a-f]{16}", await RunAsync(0, Member, "recover"));
+    }
+
+    [Fact]
+    public async Task A_restore_accepts_the_output_format_like_etcdutl() =>
+        await RunAsync(0, Member, $"{Restore} -w json");
 
     [Fact]
     public async Task A_restore_to_another_directory_warns_and_leaves_those_of_the_member_alone()
@@ -51,6 +80,9 @@ public sealed class MemberSettingsTests : IDisposable
     [InlineData(1, "backup-s3-bucket: b\nbackup-s3-endpoint: file", "snapshot list", "(set to \"file\")")]
     [InlineData(1, "backup-s3-endpoint: file", "snapshot list s3://b --backup-s3-endpoint=flag", "(set to \"flag\")")]
     [InlineData(1, "name: [", Restore, "member.yml")]
+    [InlineData(1, Member + Moved, Restore, "Error: initial-cluster has b=http://127.0.0.1:2 but missing")]
+    [InlineData(1, Member + Moved, Restore, "reads initial-advertise-peer-urls, initial-cluster from ~/member.yml")]
+    [InlineData(1, Member + Moved, $"{Restore} --initial-cluster={Cluster}", "Error: --initial-cluster has")]
     public async Task Unusable_settings_fail_before_any_change(int code, string file, string command, string error)
     {
         Assert.Contains(Expand(error), await RunAsync(code, file, command));
