@@ -1,5 +1,4 @@
 using System.Runtime.CompilerServices;
-using System.Text.RegularExpressions;
 using EtcdNet.Hosting.Common;
 using EtcdNet.Hosting.Configuration;
 using EtcdNet.Hosting.Configuration.Flags;
@@ -42,12 +41,11 @@ internal sealed record MemberSettings(string File, FlagValues Values)
             error is DataDirectoryException or WalCorruptedException or ConfigurationException { ExitCode: 1 }
             && s_read.TryGetValue(call.Flags, out MemberSettings? settings))
         {
-            keys.IntersectWith(FlagName.Matches(error.Message).Select(static flag => flag.Groups[1].Value));
+            keys.IntersectWith(FlagMentions.Find(error.Message).Select(static flag => flag.Name));
             if (keys.Count == 0)
                 throw;
-            string text = FlagName.Replace(error.Message, flag => keys.Contains(flag.Groups[1].Value)
-                ? flag.Value[2..].Replace("=", ": ", StringComparison.Ordinal)
-                : flag.Value);
+            string text =
+                FlagMentions.Replace(error.Message, flag => keys.Contains(flag.Name) ? flag.Name : $"--{flag.Name}");
             string names = string.Join(", ", keys.Order(StringComparer.Ordinal));
             throw new ExitException(1, $"{text}\nThe member reads {names} from {settings.File}");
         }
@@ -105,8 +103,6 @@ internal sealed record MemberSettings(string File, FlagValues Values)
     /// <summary>Whether a server with the given settings uses a data directory.</summary>
     public static bool IsDataDirectory(FlagValues server, string path) =>
         Paths.AreEqual(FullPath(path), FullPath(OptionsReader.DataDirectory(server)));
-
-    private static Regex FlagName => field ??= new(@"(?<![^\s(])--([a-z][a-z0-9-]*)=?");
 
     private static string FullPath(string path) => Path.TrimEndingDirectorySeparator(Path.GetFullPath(path));
 
