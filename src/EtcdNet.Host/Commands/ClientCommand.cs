@@ -1,5 +1,6 @@
 using EtcdNet.Host.Client;
 using EtcdNet.Host.Commands.Etcdctl;
+using EtcdNet.Host.Terminal;
 using EtcdNet.Hosting.Common;
 using EtcdNet.Hosting.Configuration;
 using EtcdNet.Hosting.Configuration.Flags;
@@ -25,6 +26,25 @@ internal static class ClientCommand
         Command.Switch("hex", "Print keys and values in hexadecimal, in the simple format."),
         Command.Switch("debug", "Print the connection settings, without the password, to standard error."),
     ];
+
+    /// <summary>Returns the words of a command with the same connection settings, but without a password.</summary>
+    public static List<string> Suggest(CommandCall call, params string[] command)
+    {
+        List<string> words = ["etcdnet", .. command];
+        foreach (Flag flag in ConnectionFlags())
+        {
+            if (!call.Flags.IsGiven(flag.Name) || flag.Name == "password")
+                continue;
+            string value = call.Flags.Text(flag.Name), variable = ClientEnvironment.VariableOf(flag);
+            bool hasPassword = flag.Name == "user" && call.Flags.Text("password").Length == 0;
+            value = NextStep.Quote(hasPassword ? value.Split(':')[0] : value);
+            if (string.IsNullOrEmpty(call.Terminal.Environment.GetValueOrDefault(variable)))
+                words.Add($"--{flag.Name}={value}");
+            else if (!OperatingSystem.IsWindows())
+                words.Insert(0, $"{variable}={value}");
+        }
+        return words;
+    }
 
     /// <summary>Reads the settings, prompts for a missing password, and returns a client.</summary>
     public static async Task<ClusterClient> CreateClientAsync(CommandCall call) =>

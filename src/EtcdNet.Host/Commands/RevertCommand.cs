@@ -41,8 +41,14 @@ internal static class RevertCommand
     private static async Task RunAsync(BulkCall call)
     {
         using WritePlan plan = call.CreatePlan();
-        long revision = await PlanAsync(call, plan).ConfigureAwait(false);
-        if (!call.Show(plan))
+        (long revision, long? deletion) = await PlanAsync(call, plan).ConfigureAwait(false);
+        bool hasWork = call.Show(plan);
+        if (deletion is not null)
+        {
+            call.Print($"Revision {deletion} is the one that deleted keys with this prefix. For the state before it, "
+                + $"use --to-revision {deletion - 1}{(call.Flags.IsGiven("to-time") ? " without --to-time" : "")}.");
+        }
+        if (!hasWork)
             return;
         call.Print("A large revert is not atomic, so repeat it if it is interrupted. Keys that change are skipped.");
         if (!call.Flags.Bool("yes") && !call.Call.Terminal.Confirms("Apply this plan?"))
@@ -53,8 +59,11 @@ internal static class RevertCommand
         await call.ApplyAsync(plan).ConfigureAwait(false);
     }
 
-    /// <summary>Fills the plan, and returns the revision of the cluster that it is based on.</summary>
-    private static async Task<long> PlanAsync(BulkCall call, WritePlan plan)
+    /// <summary>
+    /// Fills the plan. Returns the revision of the cluster that it is based on, and the target revision if the plan is
+    /// empty and that revision deleted keys.
+    /// </summary>
+    private static async Task<(long Current, long? Deletion)> PlanAsync(BulkCall call, WritePlan plan)
     {
         string source = call.Flags.Text("source");
         long? revision = call.Revision("to-revision");
@@ -101,7 +110,9 @@ internal static class RevertCommand
         IAsyncEnumerable<KeyValue> existing = call.Cluster.ScanAsync(call.Prefix, current);
         await foreach (KeyChange change in KeyChange.BetweenAsync(existing, wanted).ConfigureAwait(false))
             await plan.AddAsync(change).ConfigureAwait(false);
-        return current;
+        bool isDeletion = plan.Counts.Total + plan.LeftOut == 0 && await (
+            state?.IsDeletion() ?? call.Cluster.IsDeletionAsync(call.Prefix, revision!.Value)).ConfigureAwait(false);
+        return (current, isDeletion ? state?.Revision ?? revision : null);
     }
 
     private static async Task<SourceState> RestoreAsync(
@@ -133,7 +144,8 @@ internal static class RevertCommand
         return new SourceState(
             revision, HasSameIds: true,
             () => KeyScan.ReadAsync(request => Task.FromResult(Range(request)), call.Prefix, revision, call.Progress),
-            key => Range(new RangeRequest { Key = key }).Kvs.FirstOrDefault());
+            key => Range(new RangeRequest { Key = key }).Kvs.FirstOrDefault(),
+            () => KeyScan.IsDeletionAsync(request => Task.FromResult(Range(request)), call.Prefix, revision));
 
         RangeResponse Range(RangeRequest request)
         {
@@ -160,25 +172,14 @@ internal static class RevertCommand
             || MemberIds.OfCluster(keys.Members) == cluster.ClusterId
             || (await call.Client.ReadAsync(EtcdMethods.MemberList, new MemberListRequest())
                 .ConfigureAwait(false)).Members.Any(member => keys.Members.Contains(member.ID));
-        return new SourceState(revision, hasSameIds, keys.ReadAsync, key => keys.Others[key]);
+        return new SourceState(revision, hasSameIds, keys.ReadAsync, key => keys.Others[key],
+            () => Task.FromResult(keys.LastDeletion == revision));
     }
 
-    /// <summary>Returns the opposite command, with the same connection settings but without a password.</summary>
+    /// <summary>Returns the opposite command.</summary>
     private static string UndoCommand(BulkCall call, long revision)
     {
-        List<string> words = ["etcdnet", "revert", $"--to-revision={revision}"];
-        foreach (Flag flag in ClientCommand.ConnectionFlags())
-        {
-            if (!call.Flags.IsGiven(flag.Name) || flag.Name == "password")
-                continue;
-            string value = call.Flags.Text(flag.Name), variable = ClientEnvironment.VariableOf(flag);
-            bool hasPassword = flag.Name == "user" && call.Flags.Text("password").Length == 0;
-            value = NextStep.Quote(hasPassword ? value.Split(':')[0] : value);
-            if (string.IsNullOrEmpty(call.Call.Terminal.Environment.GetValueOrDefault(variable)))
-                words.Add($"--{flag.Name}={value}");
-            else if (!OperatingSystem.IsWindows())
-                words.Insert(0, $"{variable}={value}");
-        }
+        List<string> words = ClientCommand.Suggest(call.Call, "revert", $"--to-revision={revision}");
         if (call.Flags.Text("leases") == "skip")
             words.Add("--leases=skip");
         if (call.Call.Words[0] is [] or ['-', ..])

@@ -27,6 +27,25 @@ internal static class KeyScan
         Limit = 1,
     };
 
+    /// <summary>Whether a prefix has fewer keys at a revision than before it; false if that is unreadable.</summary>
+    public static async Task<bool> IsDeletionAsync(
+        Func<RangeRequest, Task<RangeResponse>> range, ByteString prefix, long revision)
+    {
+        try
+        {
+            return revision > 1 && await CountAsync(revision - 1).ConfigureAwait(false)
+                > await CountAsync(revision).ConfigureAwait(false);
+        }
+        catch (Exception error) when (error is IOException or ClientCallException)
+        {
+            // The earlier revision may be compacted.
+            return false;
+        }
+
+        async Task<long> CountAsync(long at) =>
+            (await range(new RangeRequest(First(prefix, at)) { CountOnly = true }).ConfigureAwait(false)).Count;
+    }
+
     /// <summary>Reads all keys with a prefix at one revision.</summary>
     public static async IAsyncEnumerable<KeyValue> ReadAsync(
         Func<RangeRequest, Task<RangeResponse>> range, ByteString prefix, long revision, ProgressMeter progress)

@@ -32,6 +32,10 @@ internal sealed class LiveKeys(ClusterClient client, ProgressMeter progress)
     public IAsyncEnumerable<KeyValue> ScanAsync(ByteString prefix, long revision) =>
         KeyScan.ReadAsync(RangeAsync, prefix, revision, progress);
 
+    /// <summary>Whether a revision is known to have deleted keys with a prefix.</summary>
+    public Task<bool> IsDeletionAsync(ByteString prefix, long revision) =>
+        KeyScan.IsDeletionAsync(RangeAsync, prefix, revision);
+
     /// <summary>Reads the current keys that do not have a prefix.</summary>
     public async IAsyncEnumerable<KeyValue> ScanOutsideAsync(ByteString prefix)
     {

@@ -10,8 +10,10 @@ namespace EtcdNet.Host.Undo;
 /// <param name="HasSameIds">Whether it has the ID of the running cluster, or of one of its members.</param>
 /// <param name="Scan">Reads the keys with the prefix in order.</param>
 /// <param name="Find">Returns its version of a key from <see cref="SourceOrigin.SampleAsync"/>, or null.</param>
+/// <param name="IsDeletion">Returns whether its revision is known to have deleted keys with the prefix.</param>
 internal sealed record SourceState(
-    long Revision, bool HasSameIds, Func<IAsyncEnumerable<KeyValue>> Scan, Func<ByteString, KeyValue?> Find);
+    long Revision, bool HasSameIds, Func<IAsyncEnumerable<KeyValue>> Scan, Func<ByteString, KeyValue?> Find,
+    Func<Task<bool>> IsDeletion);
 
 /// <summary>
 /// Checks that a source is an earlier state of the running cluster. IDs derive from flags, so unrelated and restored

@@ -22,6 +22,9 @@ public sealed class SnapshotKeys : IDisposable
     /// <summary>The IDs of the members in the collected file.</summary>
     public IReadOnlyList<ulong> Members { get; private set; } = [];
 
+    /// <summary>The last revision after the compaction that deleted a collected key; 0 if there is none.</summary>
+    public long LastDeletion { get; private set; }
+
     /// <summary>Verifies a file and collects its keys. Returns the revision, which is the latest by default.</summary>
     /// <exception cref="InvalidDataException">The file is damaged or does not have the revision.</exception>
     public long Collect(SnapshotFile file, ByteString prefix, long? requested)
@@ -53,6 +56,8 @@ public sealed class SnapshotKeys : IDisposable
                 Others[key] = isTombstone ? null : pair;
             if (!key.Span.StartsWith(prefix.Span))
                 continue;
+            if (isTombstone && revision.Main > oldest)
+                LastDeletion = revision.Main;
             _versions.Add((key.ToByteArray(), _records.Position, isTombstone ? 0 : row.Value.Length));
             _records.Write(row.Value.Span);
         }

@@ -4,7 +4,9 @@ using EtcdNet.Host.Client;
 using EtcdNet.Host.Commands.Etcdctl;
 using EtcdNet.Hosting.Client;
 using EtcdNet.Hosting.Configuration.Flags;
+using EtcdNet.Hosting.Diagnostics;
 using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.StateMachine.Errors;
 
 namespace EtcdNet.Host.Commands.Admin;
 
@@ -13,6 +15,8 @@ internal static class MemberCommands
 {
     private static readonly Flag s_peerUrls =
         Command.Flag("peer-urls", FlagKind.List, "", "Comma-separated peer URLs of the member. Required.");
+
+    private static readonly TimeSpan s_adviceTimeout = TimeSpan.FromSeconds(10);
 
     public static IReadOnlyList<Command> All { get; } =
     [
@@ -50,10 +54,64 @@ internal static class MemberCommands
                 member.IsLearner ? "true" : "false",
             })));
 
-    private static Task AddAsync(AdminCall call)
+    private static async Task AddAsync(AdminCall call)
+    {
+        var request = new MemberAddRequest { PeerURLs = { PeerUrlsOf(call) }, IsLearner = call.Flags.Bool("learner") };
+        try
+        {
+            await SendAddAsync(call, request).ConfigureAwait(false);
+        }
+        catch (ClientCallException error) when (!call.Call.IsLink && error.Cause?.Status.Detail is { } detail
+            && (detail == EtcdError.Unhealthy.Message || detail == EtcdError.PeerURLExist.Message))
+        {
+            string[] advice =
+            [
+                .. from member in await FindDisconnectedAsync(call).ConfigureAwait(false)
+                where member.PeerURLs.Intersect(request.PeerURLs).Any()
+                    || (detail == EtcdError.Unhealthy.Message && !member.IsLearner)
+                let id = $"{member.ID:x}"
+                select $"\nMember {(member.Name.Length > 0 ? member.Name : id)} is not connected. Start it, or if it "
+                    + "is permanently lost, remove it first:\n    "
+                    + string.Join(' ', ClientCommand.Suggest(call.Call, "member", "remove", id)),
+            ];
+            throw new ClientCallException(error.StatusCode, error.Message + string.Concat(advice));
+        }
+    }
+
+    /// <summary>
+    /// Returns the members that an endpoint has no connection to. It returns none if that is unknown, or if the
+    /// endpoint reaches no quorum, because then it may be the one that is cut off.
+    /// </summary>
+    private static async Task<Member[]> FindDisconnectedAsync(AdminCall call)
+    {
+        using var limit = new CancellationTokenSource(s_adviceTimeout);
+        try
+        {
+            (EtcdUrl endpoint, MemberListResponse list) = await call.Client.RunAsync(async member => (member.Endpoint,
+                await member.CallAsync(EtcdMethods.MemberList, new(), limit.Token).ConfigureAwait(false)), limit.Token)
+                .ConfigureAwait(false);
+            var probe = new HttpProbe();
+            await probe.ReadAsync(endpoint, call.Client.LoadTls(), s_adviceTimeout, limit.Token).ConfigureAwait(false);
+            string[] connected = probe.Metrics is not { } metrics ? [] :
+            [
+                .. metrics.All(MetricNames.ServerId).Select(static sample => sample.Label("server_id")),
+                .. metrics.All(MetricNames.ActivePeers).Where(static sample => sample.Value > 0)
+                    .Select(static sample => sample.Label("Remote")),
+            ];
+            Member[] others = [.. list.Members.Where(member => !connected.Contains($"{member.ID:x}"))];
+            return 2 * others.Count(IsVoter) < list.Members.Count(IsVoter) ? others : [];
+        }
+        catch (Exception error) when (error is ClientCallException or OperationCanceledException)
+        {
+            return [];
+        }
+
+        static bool IsVoter(Member member) => !member.IsLearner;
+    }
+
+    private static Task SendAddAsync(AdminCall call, MemberAddRequest request)
     {
         string name = call[0];
-        var request = new MemberAddRequest { PeerURLs = { PeerUrlsOf(call) }, IsLearner = call.Flags.Bool("learner") };
         return call.WriteAsync(EtcdMethods.MemberAdd, request, response =>
         [
             Changed(response.Member.ID, "added to", response.Header),
