@@ -63,6 +63,7 @@ internal static partial class SetupCommands
                   {string.Join("\n  ", problems)}
                 Copy the *.crt and *.crl files to each member, and repeat this command. Revoke a member that was
                 removed. To continue without checking a member, add --unchecked NAME.
+                {OutdatedAdvice} instead.
                 """);
         }
         if (skipped.Count > 0)

@@ -10,6 +10,8 @@ namespace EtcdNet.Host.Commands;
 /// <summary><c>etcdnet init</c> and <c>etcdnet cert</c>.</summary>
 internal static partial class SetupCommands
 {
+    private const string OutdatedAdvice = "If this directory is outdated, set --output to the current one";
+
     private static readonly Flag s_output =
         Command.Flag("output", FlagKind.Text, "cluster", "Directory with the CAs and a folder per member and client.");
 
@@ -32,6 +34,10 @@ internal static partial class SetupCommands
             "Writes the certificates and the configuration file of a new or revoked member.", AddMember, s_days),
         Define("cert move", "NAME=HOST",
             "Changes the hosts in a member's certificates and configuration file.", Move, s_days),
+        Define("cert sync", "", """
+            Writes the list of members to each member's initial-cluster and to the targets of Prometheus.
+            The list has the members whose folders are not revoked. Run it after you have added or removed a member.
+            """, Sync),
         Define("cert renew", "[NAME...]", "Renews the certificates of some or all members and clients.", Renew, s_days),
         Define("cert revoke", "NAME", "Revokes all certificates of a member or client.", Revoke),
         new("cert rotate", "trust|reissue|drop|verify", """
@@ -96,6 +102,8 @@ internal static partial class SetupCommands
             PrivateFile.Write(folder.OfMember(member.Name, "etcdnet.yml"), plan.ConfigurationOf(member));
         }
         folder.AddClient("root", days);
+        folder.AddClient(ScrapeFiles.Client, days);
+        ScrapeFiles.Write(folder);
         Print(call, $"""
             Wrote {call.Flags.Text(s_output.Name)}. Keep it private and back it up, because it has the keys of the CAs.
 
@@ -113,6 +121,8 @@ internal static partial class SetupCommands
 
             4. Before {DateTime.UtcNow.AddDays(days):yyyy-MM-dd}, renew the certificates.
                 etcdnet cert renew --output {NextStep.Quote(call.Flags.Text(s_output.Name))}
+
+            {folder.OfClient(ScrapeFiles.Client)} has a certificate and a configuration for Prometheus.
             """);
     }
 
@@ -150,8 +160,14 @@ internal static partial class SetupCommands
 
     private static void AddClient(CommandCall call, ClusterFolder folder)
     {
-        string name = MemberAddress.CheckName(call.Words[0]);
-        folder.AddClient(name, Days(call));
+        string name = call.Words[0];
+        folder.AddClient(name == ScrapeFiles.Client ? name : MemberAddress.CheckName(name), Days(call));
+        if (name == ScrapeFiles.Client)
+        {
+            UpdateTargets(call, folder);
+            Print(call, $"Wrote {folder.OfClient(name)}, with a configuration for Prometheus. It needs no user.");
+            return;
+        }
         Print(call, $"""
             Wrote {folder.OfClient(name)}. The certificate has the roles of the user {name}, or full access while
             authentication is disabled. If the user does not exist, run: etcdnet user add {name} --no-password
@@ -182,7 +198,8 @@ internal static partial class SetupCommands
                     etcdnet member add {member.Name} --learner --peer-urls {urls}
                 2. Install the folder on {member.Hosts[0]} as for the other members, and start the member.
                 3. Run 'etcdnet member promote' with the ID from step 1.
-                4. Set the same initial-cluster on the other members, because a restore reads it. They need no restart.
+                4. Update the other members' initial-cluster, because a restore reads it, and copy their etcdnet.yml.
+                    etcdnet cert sync --output {NextStep.Quote(call.Flags.Text(s_output.Name))}
                 5. Add the member's client URL to ca/endpoints in this folder, and to each client.env.
                 """);
         }
@@ -204,15 +221,50 @@ internal static partial class SetupCommands
             1. Register the address, with the ID from 'etcdnet member list'.
                 etcdnet member update ID --peer-urls {NextStep.Quote(moved.PeerUrls)}
             2. Install the folder on {member.Hosts[0]}, and restart the member there with its data.
-            3. Give the clients the endpoint {moved.ClientUrl}.
+            3. Copy each other member's etcdnet.yml to its host. Its initial-cluster now has the new address, which a
+               restore needs. They need no restart.
+            4. Give the clients the endpoint {moved.ClientUrl}.
             """);
+        if (UpdateTargets(call, folder))
+            Print(call, $"5. Copy {ScrapeFiles.TargetsOf(folder)} to Prometheus.");
+    }
+
+    private static void Sync(CommandCall call, ClusterFolder folder)
+    {
+        Print(call, $"""
+            Set initial-cluster: {folder.WriteInitialCluster()}
+            This must match 'etcdnet member list'. If a member was removed, revoke it and repeat this command.
+            Copy each member's etcdnet.yml to its host, because a restore reads it. Members need no restart.
+            """);
+        if (UpdateTargets(call, folder))
+            Print(call, $"Copy {ScrapeFiles.TargetsOf(folder)} to Prometheus.");
+    }
+
+    /// <summary>Updates the files for Prometheus if it has a folder, and returns whether it did.</summary>
+    private static bool UpdateTargets(CommandCall call, ClusterFolder folder)
+    {
+        if (!folder.Clients.Contains(ScrapeFiles.Client))
+            return false;
+        try
+        {
+            ScrapeFiles.Write(folder);
+            return true;
+        }
+        catch (Exception error) when (error is ConfigurationException or FileNotFoundException)
+        {
+            Warn(call, $"list the members in {ScrapeFiles.TargetsOf(folder)} yourself: {error.Message}");
+            return false;
+        }
     }
 
     private static void Renew(CommandCall call, ClusterFolder folder)
     {
         string[] known = [.. folder.Members, .. folder.Clients];
         if (call.Words.Except(known).FirstOrDefault() is { } unknown)
-            throw new IOException($"\"{unknown}\" has no folder; the names are: {string.Join(", ", known)}");
+        {
+            throw new IOException(
+                $"\"{unknown}\" has no folder; the names are: {string.Join(", ", known)}. {OutdatedAdvice}");
+        }
         if (known.Length == 0)
             throw new IOException("there is no folder of a member or client to renew");
         foreach (string name in call.Words.Count > 0 ? call.Words : known)
@@ -231,7 +283,10 @@ internal static partial class SetupCommands
     private static void Revoke(CommandCall call, ClusterFolder folder)
     {
         if (folder.Revoke(call.Words[0], call.Terminal.Error) == 0)
-            throw new IOException($"no certificate was issued to \"{call.Words[0]}\"");
+        {
+            throw new IOException($"no certificate was issued to \"{call.Words[0]}\". {OutdatedAdvice}. If that is "
+                + "lost, a rotation invalidates unrecorded certificates; see 'etcdnet cert rotate --help'");
+        }
         Print(call, $"""
             Added the certificates of {call.Words[0]} to the *.crl files in the members' folders. A member rejects them
             once you have copied those files to it. Open connections remain until the member restarts.

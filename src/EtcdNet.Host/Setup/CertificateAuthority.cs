@@ -1,5 +1,6 @@
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
+using EtcdNet.Hosting.Diagnostics;
 using EtcdNet.Hosting.Tls;
 
 namespace EtcdNet.Host.Setup;
@@ -70,7 +71,15 @@ internal sealed partial class CertificateAuthority(string stem, DateTimeOffset n
         using X509Certificate2 issuer = ReadIssuer(), old = Read(target + ".crt");
         using X509Certificate2? known = ReadRecord(old.SerialNumber);
         if (known is null || !known.RawDataMemory.Span.SequenceEqual(old.RawDataMemory.Span))
-            throw new IOException($"{target}.crt is not among the certificates in {Issued}, so it is not renewed");
+        {
+            // A rotation would trust the CAs again that were dropped since the records were current.
+            string root = ShellCommand.Quote(Path.GetDirectoryName(Path.GetDirectoryName(stem))!);
+            throw new IOException($"{target}.crt is not among the certificates in {Issued}, so it is not renewed.\n"
+                + "If this directory is outdated, set --output to the current one. If that is lost, " + (HasSigned(old)
+                ? $"start a rotation, which records the certificates:\n    etcdnet cert rotate trust --output {root}"
+                : "treat this one as lost too, because another CA issued the certificate; see "
+                    + "docs/operations/secure-maintenance.md"));
+        }
         var request = new CertificateRequest(old.SubjectName, old.PublicKey, HashAlgorithmName.SHA256);
         foreach (X509Extension extension in old.Extensions)
         {

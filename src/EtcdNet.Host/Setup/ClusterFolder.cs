@@ -48,6 +48,11 @@ internal sealed class ClusterFolder(string root, DateTimeOffset now)
             ? new MemberConfiguration(File.ReadAllText(path), path)
             : null;
 
+    /// <summary>Reads a member's configuration file, which must exist.</summary>
+    public MemberConfiguration RequireConfiguration(string name) => ConfigurationOf(name)
+        ?? throw new FileNotFoundException(
+            $"{OfMember(name, MemberConfiguration.FileName)} is missing; copy it from the member's host");
+
     /// <summary>Creates the CAs, unless something that the members need already exists.</summary>
     public void Create(ClusterPlan plan)
     {
@@ -95,15 +100,29 @@ internal sealed class ClusterFolder(string root, DateTimeOffset now)
         return joining.InitialCluster;
     }
 
+    /// <summary>Lists the active members in each of their files that sets initial-cluster. Returns the list.</summary>
+    public string WriteInitialCluster()
+    {
+        string[] names = ActiveMembers;
+        MemberConfiguration[] all = Array.ConvertAll(names, RequireConfiguration);
+        string list = MemberConfiguration.ListOf(all);
+        // No file is written unless all can be changed.
+        MemberConfiguration[] changed = Array.ConvertAll(all, member => member.Listing(list));
+        foreach ((string name, MemberConfiguration member) in names.Zip(changed))
+            PrivateFile.Write(OfMember(name, MemberConfiguration.FileName), member.Text);
+        return list;
+    }
+
     /// <summary>Gives a member other hosts, in its certificates and wherever the folder has its URLs.</summary>
     public MemberConfiguration Move(MemberAddress member, int days)
     {
         if (!ActiveMembers.Contains(member.Name))
-            throw new IOException($"{member.Name} has no folder or is revoked; use 'etcdnet cert member'");
+        {
+            throw new IOException($"{member.Name} has no folder or is revoked; use 'etcdnet cert member', or set "
+                + "--output to the current directory if this one is outdated");
+        }
         string own = OfMember(member.Name, MemberConfiguration.FileName);
-        MemberConfiguration before = ConfigurationOf(member.Name)
-            ?? throw new IOException($"{own} is missing; copy it from the member's host");
-        MemberConfiguration after = before.For(member);
+        MemberConfiguration before = RequireConfiguration(member.Name), after = before.For(member);
         string[] others = [.. ActiveMembers.Except([member.Name])];
         if (Array.Find(others, name => ConfigurationOf(name)?.PeerUrls == after.PeerUrls) is { } taken)
             throw new IOException($"{taken} already has {after.PeerUrls}; move or revoke it first");

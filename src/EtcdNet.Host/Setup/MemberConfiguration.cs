@@ -58,14 +58,19 @@ internal sealed class MemberConfiguration
         return result;
     }
 
+    /// <summary>Returns the value of initial-cluster that lists some members.</summary>
+    public static string ListOf(IEnumerable<MemberConfiguration> members) => string.Join(',',
+        members.SelectMany(static member => member.UrlsOf(PeerKey), static (member, url) => $"{member.Name}={url}"));
+
     /// <summary>Returns the settings with which the member joins the others.</summary>
-    public MemberConfiguration Joining(IEnumerable<MemberConfiguration> others)
-    {
-        var entries = others.Append(this)
-            .SelectMany(static member => member.UrlsOf(PeerKey), static (member, url) => $"{member.Name}={url}");
-        return With("initial-cluster", string.Join(',', entries)).With("initial-cluster-state", "existing")
+    public MemberConfiguration Joining(IEnumerable<MemberConfiguration> others) =>
+        With("initial-cluster", ListOf(others.Append(this))).With("initial-cluster-state", "existing")
             .With("force-new-cluster", "false");
-    }
+
+    /// <summary>Returns the settings with another initial-cluster, unless the member finds its peers without.</summary>
+    public MemberConfiguration Listing(string members) => PeerUrls.Length == 0
+        ? throw new ConfigurationException($"{_path} does not set {PeerKey}")
+        : _values.IsGiven("initial-cluster") ? With("initial-cluster", members) : this;
 
     /// <summary>Changes the host of this member's advertised URLs wherever a text has them.</summary>
     public string ReplaceUrls(string text, MemberAddress moved) => Url.Replace(text, found =>

@@ -70,12 +70,16 @@ public sealed class SecureMaintenanceTests : IAsyncLifetime, IDisposable
         await UntilServingAsync(5);
 
         string[] add = string.Join('\n', Blocks("Add a member")).Replace(" ID ", " $(id_of 4) ").Split('\n');
-        Assert.Contains(add[1], await RunAsync(add[0]));
+        string added = await RunAsync(add[0]);
+        Assert.Contains(add[1], added);
         await RetryAsync(add[1]);
         await RunAsync(string.Join('\n', add[2..^1]));
         Start(4);
         await RetryAsync(add[^1]);
         await UntilServingAsync(4);
+        string[] update = Blocks("Update the list of members");
+        Assert.Contains(update[0], added);
+        await RunAsync($"{string.Join('\n', update)}\ngrep '^initial-cluster:.*0.5:.*0.4:' hosts/etcd1/etcdnet.yml");
         foreach (int host in (int[])[1, 2, 4, 5])
         {
             Assert.Equal($"{_written}\n", await RunAsync(

@@ -22,6 +22,7 @@ public sealed class ArchiveTests : IDisposable
         Assert.Equal(
             [
                 "LICENSE", "copyright", "etcdnet", "etcdnet.service", "etcdnet.yml", "share/bash-completion/completions/etcdnet",
+                "share/etcdnet/alerts.yml", "share/etcdnet/dashboard.json",
                 "share/fish/vendor_completions.d/etcdnet.fish", "share/man/man8/etcdnet.8.gz", "share/zsh/site-functions/_etcdnet",
             ],
             files.Where(static file => !file.StartsWith("docs/", StringComparison.Ordinal)));

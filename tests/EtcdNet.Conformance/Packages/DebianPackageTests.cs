@@ -18,6 +18,7 @@ public sealed class DebianPackageTests
         await root.SucceedAsync("dpkg", "--install", package);
         Assert.Equal("700 etcdnet etcdnet\n", await root.SucceedAsync("stat", "-c", "%a %U %G", "/var/lib/etcdnet"));
         Assert.Equal("", await root.SucceedAsync("systemd-analyze", "verify", "/lib/systemd/system/etcdnet.service"));
+        await root.SucceedAsync("ls", "/usr/share/etcdnet/alerts.yml", "/usr/share/etcdnet/dashboard.json");
         Assert.True(await IsEnabledAsync(root));
         await KeepsDataAsync(root, package);
 

@@ -183,6 +183,76 @@ public sealed partial class SetupCommandTests
         Assert.Contains("write the member's configuration file yourself", await SucceedAsync("cert member b=::1"));
     }
 
+    [Fact]
+    public async Task The_other_members_get_the_new_list_after_a_move_or_a_sync()
+    {
+        await SucceedAsync("init a=192.0.2.1 b=192.0.2.2 c=192.0.2.3");
+        Assert.Contains("initial-cluster", await SucceedAsync("cert move c=2001:db8::3"));
+        AssertListed("a b c", "192.0.2.1 192.0.2.2 [2001:db8::3]");
+        // The others may not have bootstrapped yet, and the new member is not registered.
+        Assert.Contains("etcdnet cert sync --output '", await SucceedAsync("cert member d=192.0.2.4"));
+        AssertListed("a b c", "192.0.2.1 192.0.2.2 [2001:db8::3]");
+        await SucceedAsync("cert revoke b", "cert sync");
+        AssertListed("a c d", "192.0.2.1 [2001:db8::3] 192.0.2.4");
+
+        File.Delete($"{Root}/c/etcdnet.yml");
+        await FailAsync("cert sync", "etcdnet.yml is missing");
+        Assert.Contains("targets.yml yourself", await SucceedAsync("cert move a=192.0.2.9"));
+
+        void AssertListed(string names, string hosts)
+        {
+            var members = names.Split(' ').Zip(hosts.Split(' '), static (name, host) => $"{name}=https://{host}:2380");
+            var folder = new ClusterFolder(Root, DateTimeOffset.UtcNow);
+            Assert.All(names.Split(' '), name =>
+                Assert.Equal(string.Join(',', members), folder.RequireConfiguration(name).InitialCluster));
+            Assert.EndsWith($"[\"{hosts.Replace(" ", ":2379\", \"")}:2379\"]\n",
+                ReadFiles()[ScrapeFiles.TargetsOf(folder)], StringComparison.Ordinal);
+        }
+    }
+
+    [Fact]
+    public async Task Prometheus_has_a_client_of_its_own_which_an_older_folder_can_get()
+    {
+        const string Client = "clients/_prometheus";
+        await SucceedAsync("init a=127.0.0.1", "cert client prometheus");
+        Directory.Delete($"{Root}/{Client}", recursive: true);
+        Assert.DoesNotContain("Prometheus", await SucceedAsync("cert move a=127.0.0.2"));
+        await SucceedAsync("cert client _prometheus");
+        Assert.Contains("127.0.0.2:2379", ReadFiles()[$"{Root}/{Client}/targets.yml"]);
+
+        await File.AppendAllTextAsync($"{Root}/{Client}/prometheus.yml", "# edited\n");
+        await SucceedAsync("cert revoke _prometheus", "cert client _prometheus", "cert sync", Trust, Reissue, Drop);
+        Assert.Contains("# edited", ReadFiles()[$"{Root}/{Client}/prometheus.yml"]);
+        Assert.True(IsTrusted(Certificates($"{Client}/client")[0], "a/ca"));
+        Assert.True(IsTrusted(Certificates("a/server")[0], $"{Client}/ca"));
+    }
+
+    [Theory]
+    [InlineData("cert renew")]
+    [InlineData("cert move a=127.0.0.2")]
+    public async Task An_outdated_folder_with_the_certificates_of_its_hosts_names_a_remedy(string command)
+    {
+        await SucceedAsync("init a=127.0.0.1", "cert renew");
+        File.Delete($"{Root}/ca/ca.issued/{Certificates("a/server")[0].SerialNumber}.crt");
+        await FailAsync(command, $"etcdnet {Trust} --output '{Root}'");
+        await SucceedAsync(Trust, command);
+
+        // This stands for a certificate from a later rotation.
+        await RunAsync("init", "a=127.0.0.1", "--output", _directory.At("new"));
+        File.Copy(_directory.At("new/a/server.crt"), $"{Root}/a/server.crt", overwrite: true);
+        await FailAsync(command, "treat this one as lost");
+    }
+
+    [Theory]
+    [InlineData("cert renew later")]
+    [InlineData("cert revoke later")]
+    [InlineData("cert move later=127.0.0.2")]
+    public async Task An_unknown_name_may_mean_an_outdated_folder(string command)
+    {
+        await SucceedAsync("init a=127.0.0.1");
+        await FailAsync(command, "set --output to the current");
+    }
+
     private X509Certificate2[] Certificates(string stem) => PemFile.ReadCertificates($"{Root}/{stem}.crt");
 
     private bool IsTrusted(X509Certificate2 certificate, string ca) => CertificateChain.Judge(
