@@ -34,6 +34,7 @@ job clients Conformance 8 threads=2 EtcdCtl. Patroni. LanguageClients. Kubernete
 job commands Conformance 8 threads=2 Commands. Takeover. StoredData.
 job conformance Conformance 12 threads=2
 job cluster Cluster.Tests 12 threads=2 hang=15m
+job procedures Cluster.Tests 15 threads=1 hang=15m Procedures.
 job packages Conformance 8 threads=1 online Packages. Documentation.
 job operations Conformance 8 threads=2 Maintenance. Startup. Telemetry. Observing. Inspection. V2.
 job console Conformance 8 threads=1 WebConsole.
@@ -62,7 +63,7 @@ extra_job long-model Model.Tests idle ETCDNET_MODEL_OPERATIONS=1000000 ModelTest
 extra_job long-matrix Cluster.Tests 6 hang=40m ETCDNET_MATRIX=leader,follower Faults.FaultMatrixTests.
 extra_job long-kubernetes Containers.Tests 6 hang=40m ETCDNET_KUBERNETES=full,moves KubernetesTests.
 extra_job release-containers Containers.Tests 6 hang=25m only=tier=release
-extra_job release-cluster Cluster.Tests 4 only=tier=release
+extra_job release-cluster Cluster.Tests 4 hang=15m only=tier=release
 extra_job release-conformance Conformance 8 only=tier=release
 extra_job long-frames Conformance 12 hang=20m ETCDNET_FRAME_SEEDS=2000 Protocol.Frames.
 extra_job long-aging Cluster.Tests 15 hang=40m ETCDNET_AGING_ROUNDS=200 Growth.Aging.

@@ -21,13 +21,11 @@ internal sealed class PrometheusServer : IAsyncDisposable
             - job_name: etcd
               static_configs: [{targets: [{{list}}]}]
             """);
-        int port = FreePorts.Take(1)[0];
-        _http = new HttpClient { BaseAddress = new Uri($"http://127.0.0.1:{port}") };
-        _process = Command.Start("prometheus",
-        [
-            $"--config.file={_directory.At("prometheus.yml")}", $"--storage.tsdb.path={_directory.At("data")}", $"--web.listen-address=127.0.0.1:{port}",
-        ]);
+        (_http, _process) = Start(_directory.At("prometheus.yml"));
     }
+
+    /// <summary>Starts Prometheus with a configuration file, which also sets the interval.</summary>
+    public PrometheusServer(string configuration) => (_http, _process) = Start(configuration);
 
     /// <summary>Returns the current values of a query's series, or null if Prometheus is not ready.</summary>
     public async Task<double[]?> QueryAsync(string expression)
@@ -54,5 +52,16 @@ internal sealed class PrometheusServer : IAsyncDisposable
         _http.Dispose();
         await _process.DisposeAsync();
         _directory.Dispose();
+    }
+
+    private (HttpClient Http, Command Process) Start(string configuration)
+    {
+        string address = $"127.0.0.1:{FreePorts.Take(1)[0]}";
+        Command process = Command.Start("prometheus",
+        [
+            $"--config.file={configuration}", $"--storage.tsdb.path={_directory.At("data")}",
+            $"--web.listen-address={address}",
+        ]);
+        return (new HttpClient { BaseAddress = new Uri($"http://{address}") }, process);
     }
 }
