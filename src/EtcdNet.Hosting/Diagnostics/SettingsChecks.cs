@@ -40,7 +40,8 @@ internal static class SettingsChecks
                 $"On {Wording.Names(stale)}, --initial-cluster does not list the current members.",
                 "A running member ignores it, but a restore reads it and would create separate clusters.",
                 $"On those hosts, set --initial-cluster to {list}, unless a membership change is in progress. A change "
-                + "to a configuration file needs no restart. Then check again.", CheckAgain(report)));
+                + "to a configuration file needs no restart. If the init command created the files, see "
+                + "'etcdnet cert sync --help'. Then check again.", CheckAgain(report)));
         }
         return findings.Count > 0
             ? findings

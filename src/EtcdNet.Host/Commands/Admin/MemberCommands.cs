@@ -2,6 +2,7 @@ using System.Globalization;
 using System.Text.RegularExpressions;
 using EtcdNet.Host.Client;
 using EtcdNet.Host.Commands.Etcdctl;
+using EtcdNet.Host.Terminal;
 using EtcdNet.Hosting.Client;
 using EtcdNet.Hosting.Configuration.Flags;
 using EtcdNet.Hosting.Diagnostics;
@@ -60,6 +61,11 @@ internal static class MemberCommands
         try
         {
             await SendAddAsync(call, request).ConfigureAwait(false);
+            if (!call.Call.IsLink && !ClientCommand.WantsJson(call.Call))
+            {
+                NextStep.Write(call.Call.Terminal.ErrorStream, "Start the member with these settings. One that has a "
+                    + "configuration file ignores variables, so set initial-cluster and initial-cluster-state there.");
+            }
         }
         catch (ClientCallException error) when (!call.Call.IsLink && error.Cause?.Status.Detail is { } detail
             && (detail == EtcdError.Unhealthy.Message || detail == EtcdError.PeerURLExist.Message))
