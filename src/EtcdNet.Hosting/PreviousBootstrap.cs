@@ -57,7 +57,9 @@ internal sealed class PreviousBootstrap(EtcdOptions options, ILogger log)
         _log.ForContext("data-dir", options.DataDir).ForContext("cluster-id", $"{clusterId:x}")
             .ForContext("members", members.Select(static member => $"{member.Id:x}={string.Join(',', member.PeerUrls)}").ToArray())
             .ForContext("initial-cluster", options.InitialCluster.ToString()).ForContext("initial-cluster-id", $"{ClusterOfFlags:x}")
-            .Warning("ignoring --initial-cluster: the data directory belongs to a member of another cluster; to start a member of the cluster that the flag describes, give it an empty data directory");
+            .Warning("ignoring --initial-cluster: the data directory belongs to a member of another cluster; to start "
+                + "a member of the cluster that the flag describes, give it an empty data directory. "
+                + "If this member has only moved, keep its data and run 'etcdnet member update' instead");
     }
 
     /// <summary>

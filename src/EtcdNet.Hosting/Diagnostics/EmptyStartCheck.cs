@@ -36,8 +36,9 @@ internal static class EmptyStartCheck
             + "mounted, or a restore wrote to another directory.",
             $"If that is intended, move the files {files} out of each member's backup destination, and check again "
             + "after 30 seconds. Otherwise stop the members. If the old data directories still exist, or other members "
-            + "have the data, use those. If not, move the empty data directories away, run the command on each host "
-            + "with the same backups and the member's own configuration file or settings, and start the members. See "
+            + "have the data, use those. If not, copy the backups of all members to one LOCATION, and check with "
+            + "'etcdnet snapshot list LOCATION' that this history has your data. Move the empty data directories away, "
+            + "run the command on each host with those backups and the member's own settings, and start them. See "
             + "\"Restore to a revision or time\" in docs/operations/backup-restore.md.",
             $"etcdnet snapshot restore LOCATION --config-file {LocalAdvice.ConfigurationFile(empty[0])} "
             + $"--history {ShellCommand.Quote(history)} --bump-revision auto");

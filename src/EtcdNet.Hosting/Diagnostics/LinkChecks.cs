@@ -30,7 +30,9 @@ internal static class LinkChecks
             {
                 "dns" => ("the host name does not resolve", "Restore the DNS record of the peer URL"),
                 "tls" => ("TLS fails", "Correct the peer certificates and --peer-trusted-ca-file"),
-                _ => ("the peer URL accepts no connection", "Check the listener, firewall or proxy at the peer URL"),
+                _ => ("the peer URL accepts no connection",
+                    "Register the new URL of a moved member with 'etcdnet member update', or check the "
+                    + "listener, firewall or proxy at the peer URL"),
             };
             MemberReport from = failing.First().From;
             findings.Add(Finding.Problem("new-link-fails", Severity(failing),

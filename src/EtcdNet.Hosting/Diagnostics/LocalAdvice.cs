@@ -40,9 +40,8 @@ internal static class LocalAdvice
         if (members.All(static member => member.Settings is { SystemdUnit: "" })
             && ShellCommand.NeedsService(finding.Command))
         {
-            finding.Fix += " The members are not systemd services, so use the tool that starts them and keeps their "
-                + "logs, such as docker or kubectl. Then check with the command.";
-            finding.Command = ShellCommand.Etcdnet(report, "status");
+            finding.Fix += " The members are not systemd services, so instead of the command, use the tool that starts "
+                + "them and keeps their logs, such as docker or kubectl.";
         }
     }
 
@@ -56,7 +55,9 @@ internal static class LocalAdvice
     private static void RenameSettings(DoctorFinding finding, MemberReport[] members)
     {
         MemberReport[] configured = Array.FindAll(members, HasFile);
-        string files = string.Join(" or ", configured.Select(static member => member.Settings!.ConfigFile).Distinct());
+        string files = configured.Select(static member => member.Settings!.ConfigFile).Distinct().ToArray() is [var one]
+            ? one
+            : "their configuration files";
         string? keys = FlagMentions.KeysHint(finding.Fix, files);
         Func<Flag, string>? name = configured.Length == members.Length ? static flag => flag.YamlPath!
             : members.All(static m => m.Settings?.UsesVariables == true) ? static flag => flag.EnvironmentName

@@ -85,7 +85,7 @@ internal static class QuorumChecks
                 + $"enough members to work.{Causes(hidden)}",
                 "These members were not checked, so the fault tolerance is unknown. Their clients may fail too.",
                 "Add an address that works from here for each member to --endpoints, or correct the members' "
-                + "--advertise-client-urls.",
+                + "--advertise-client-urls. If only some members fail the certificate check, reinstall their files.",
                 ShellCommand.Etcdnet(report, "member list --consistency s -w table")));
         }
         MemberReport[] isolated = [.. report.Members.Where(static m => m.HasLeader() == false && !m.IsStalled())];
@@ -142,7 +142,8 @@ internal static class QuorumChecks
     private static DoctorFinding NoResponse(ClusterReport report) => Finding.Problem("no-response", Finding.Error,
         "No endpoint responds." + Causes(report.Members),
         "Either the members are down, or the endpoints or TLS flags are wrong.",
-        "Check --endpoints, --cacert, --cert and --key. Then check on each host that the server is running.",
+        "Check --endpoints, --cacert, --cert and --key. Then check on each host that the server is running. "
+        + "The command does that for a systemd service.",
         "systemctl status etcdnet etcd");
 
     private static DoctorFinding Down(MemberReport member, int spare, bool isSplit, ClusterReport report)

@@ -39,9 +39,10 @@ internal static class SettingsChecks
             findings.Add(Finding.Problem("initial-cluster-stale", Finding.Warning,
                 $"On {Wording.Names(stale)}, --initial-cluster does not list the current members.",
                 "A running member ignores it, but a restore reads it and would create separate clusters.",
-                $"On those hosts, set --initial-cluster to {list}, unless a membership change is in progress. A change "
-                + "to a configuration file needs no restart. If the init command created the files, see "
-                + "'etcdnet cert sync --help'. Then check again.", CheckAgain(report)));
+                "First finish any move or replacement of a member; a move needs 'etcdnet member update'. If the list "
+                + $"of members is as intended, set --initial-cluster to {list}, on those hosts. A change to a "
+                + "configuration file needs no restart. If the init command created the files, see 'etcdnet cert sync "
+                + "--help'. Then check again.", CheckAgain(report)));
         }
         return findings.Count > 0
             ? findings
@@ -58,6 +59,14 @@ internal static class SettingsChecks
             .. all.Where(static each => each.Setting.Undone.Length > 0)
                 .Select(each => Reverted(each.Member, each.Setting, report)),
         ];
+        // A member would be rejected by every peer that trusts the same CAs as it does.
+        findings.AddRange(all.Where(each => each.Setting.RejectsOwn.Length > 0 && all.Any(other => other != each
+                && (other.Setting.Flag, other.Setting.Digest) == (each.Setting.Flag, each.Setting.Digest)))
+            .Select(each => Finding.Problem("peer-certificate-rejected", Finding.Error,
+                Wording.Sentence($"Peers reject the certificate of {each.Member.Name()}: {each.Setting.RejectsOwn}"),
+                "The existing connections hide this. The member cannot rejoin after a restart.",
+                $"Install its current certificate and key on the host of {each.Member.Name()}. Then check again.",
+                CheckAgain(report))));
         foreach (var flag in all.GroupBy(static each => each.Setting.Flag))
         {
             string[] variants =
@@ -81,7 +90,7 @@ internal static class SettingsChecks
                 "A member that lacks a revocation still accepts that certificate.",
                 $"Give every member the current list in --{flag}. {WhenToRestart}", CheckAgain(report))
             : Finding.Problem("setting-differs", Finding.Warning, $"The members differ in --{flag}. {variants}.",
-                "Whether a client, a token or a change is accepted depends on the member that receives it.",
+                "A connection, a request or a restore that works with some members can fail with the others.",
                 $"Unless you are changing it right now, give every member the same --{flag}. {WhenToRestart}",
                 CheckAgain(report));
 

@@ -49,6 +49,8 @@ internal sealed class NextStart(EtcdOptions running, ConfigurationSource? source
             {
                 bool isUsed = next is { Join: null, Discovery: null, DiscoverySrv: "", OldDiscoveryUrl: "" };
                 report.InitialCluster = isUsed ? Redactor.Of(next.InitialCluster.ToString()) : "";
+                if (isUsed)
+                    report.Shared.Add(SharedSettings.Of("initial-cluster-token", "set", [next.InitialClusterToken]));
             }
         }
         catch (ConfigurationException error)

@@ -112,8 +112,8 @@ internal sealed class SettingsReporter : IDisposable
         SettingsResponse report = NewReport("");
         try
         {
-            _nextStart.Check(report);
             report.Shared.Add(_shared.Describe());
+            _nextStart.Check(report);
         }
         catch (Exception error) when (error is not OutOfMemoryException)
         {

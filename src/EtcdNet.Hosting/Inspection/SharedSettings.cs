@@ -36,12 +36,16 @@ internal sealed class SharedSettings(EtcdOptions options, MemberTls tls, TrustRe
         List<SharedSetting> settings = [];
         foreach ((string prefix, TransportSecurity port) in tls.Ports.Where(static p => !p.Security.Options.IsEmpty))
         {
+            bool isPeerPort = prefix.Length > 0;
+            if (isPeerPort && !options.ListenPeerUrls.Any(static url => url.IsTls))
+                continue;
             string[] authorities = port.Trusted is null
                 ? []
                 : [.. port.Trusted.Current.All.Select(static ca => ca.GetCertHashString(HashAlgorithmName.SHA256))];
             SharedSetting trusted =
                 Of(prefix + "trusted-ca-file", Wording.Count(authorities.Length, "CA"), authorities);
             trusted.Undone = port.Trusted is { } cas ? record.Note(trusted.Flag, () => cas.Current) : "";
+            trusted.RejectsOwn = (isPeerPort ? port.JudgeOwnCertificate()?.Reason : null) ?? "";
             IReadOnlySet<string> serials = port.Revoked?.Current.Serials ?? new HashSet<string>();
             string summary = port.Revoked is null ? "not set" : Wording.Count(serials.Count, "revoked certificate");
             SharedSetting revoked = Of(TransportSecurity.CrlFlag(prefix), summary, serials);
@@ -51,7 +55,8 @@ internal sealed class SharedSettings(EtcdOptions options, MemberTls tls, TrustRe
         return settings;
     }
 
-    private static SharedSetting Of(string flag, string summary, IEnumerable<string> entries)
+    /// <summary>Describes a setting whose meaning is a set of entries.</summary>
+    public static SharedSetting Of(string flag, string summary, IEnumerable<string> entries)
     {
         using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
         foreach (string entry in entries.Distinct().Order(StringComparer.Ordinal))

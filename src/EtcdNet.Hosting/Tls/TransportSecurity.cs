@@ -67,6 +67,12 @@ internal sealed class TransportSecurity
     /// <summary>Returns the flag of the revocation list in the section whose flags have a prefix.</summary>
     public static string CrlFlag(string prefix) => (prefix == "" ? "client-" : prefix) + "crl-file";
 
+    /// <summary>Returns why the trusted CAs reject the certificate for outgoing connections, or null.</summary>
+    public Refusal? JudgeOwnCertificate() => CallerCertificate is { } own && _trusted is not null
+        ? CertificateChain.Judge(
+            own.TargetCertificate, [.. own.IntermediateCertificates], _trusted.Current, CertificateChain.ClientPurpose)
+        : null;
+
     /// <summary>Returns the loaded files, for monitoring their expiry.</summary>
     /// <param name="prefix">The prefix of the section's flags: empty or <c>peer-</c>.</param>
     public IEnumerable<ExpiringFile> ExpiringFiles(string prefix) =>

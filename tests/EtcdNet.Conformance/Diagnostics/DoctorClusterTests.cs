@@ -16,7 +16,7 @@ public sealed class DoctorClusterTests
         "alarms", "backup-age", "backup-log", "certificate-expiry", "clock-offset", "compaction", "coverage",
         "divergence", "empty-start", "fault-tolerance", "fsync-latency", "hash", "history", "join", "leader-changes",
         "learners", "limits", "open-access", "peer-latency", "peer-links", "progress", "quorum", "quota",
-        "slow-watchers", "store-integrity", "version-skew",
+        "restart", "shared-files", "slow-watchers", "store-integrity", "version-skew",
     ];
 
     [Theory]
@@ -82,9 +82,7 @@ public sealed class DoctorClusterTests
             overview.Members is [_, _, { Role: "unreachable", Error: "no response within 2s" }]);
         await impatient.CureAsync("member-silent", async fix =>
         {
-            // Only EtcdNet reports that it is not a systemd service.
-            Assert.Equal(
-                product == "etcd" ? "systemctl restart etcd" : "etcdnet status", fix.Finding.Command.Split(" --")[0]);
+            Assert.StartsWith("systemctl restart etcd", fix.Finding.Command, StringComparison.Ordinal);
             await fix.RunAsync();
             await group[2].KillAsync();
             await group[2].StartAsync();
@@ -97,8 +95,7 @@ public sealed class DoctorClusterTests
         await group[1].KillAsync();
         await impatient.CureAsync("majority-down member-down", async fix =>
         {
-            Assert.Equal(
-                product == "etcd" ? "systemctl start etcd" : "etcdnet status", fix.Finding.Command.Split(" --")[0]);
+            Assert.Equal($"systemctl start {product}", fix.Finding.Command);
             await doctor.UntilLineAsync("status", @"^m1 +\w+ +unreachable ");
             await fix.RunAsync();
             await Task.WhenAll(group[1].StartAsync(), group[2].StartAsync());

@@ -96,7 +96,7 @@ public sealed class DoctorSettingsTests : IAsyncLifetime, IDisposable
         await RunAsync("sed -i '/^initial-cluster:/s/127.0.0.3/127.0.0.9/' hosts/m1/etcdnet.yml");
         await Doctor.CureAsync("initial-cluster-stale", async fix =>
         {
-            Assert.Contains(_directory.At("hosts/m1/etcdnet.yml"), fix.Finding.Fix, StringComparison.Ordinal);
+            Assert.StartsWith("On m1, initial-cluster", fix.Finding.Measured, StringComparison.Ordinal);
             string list = fix.Finding.Fix.Split("set initial-cluster to ")[1].Split(", ")[0];
             await RunAsync($"sed -i 's#^initial-cluster:.*#initial-cluster: {list}#' hosts/m1/etcdnet.yml");
             await fix.RunAsync();
@@ -142,17 +142,26 @@ public sealed class DoctorSettingsTests : IAsyncLifetime, IDisposable
             await fix.RunAsync();
         });
 
+        await RunAsync("etcdnet init m2=127.0.0.2 --output foreign; cp foreign/m2/peer.* hosts/m2");
+        await Doctor.CureAsync("peer-certificate-rejected", async fix =>
+        {
+            await RunAsync("cp cluster/m2/peer.* hosts/m2");
+            await Doctor.UntilHealthyAsync();
+            await fix.RunAsync();
+        });
+
         // The same policy in another form is not a difference.
         await RunAsync("""printf '{"default": {"leases": 100,\r\n "watches": 100}}\r\n' > hosts/m1/policy.yml""");
         await Doctor.UntilAsync("shared-files", "ok");
         (string File, string Text, string Found)[] differences =
         [
             ("policy.yml", "default: {watches: 99, leases: 100}", "differ in etcdnet-policy-file"),
+            ("etcdnet.yml", "initial-cluster-token: other", "differ in initial-cluster-token"),
             ("jwt.key", Secret + " either", "differ in auth-token"),
         ];
         foreach ((string file, string text, string found) in differences)
         {
-            await RunAsync($"echo '{text}' > hosts/m2/{file}");
+            await RunAsync($"echo '{text}' {(file == "etcdnet.yml" ? ">>" : ">")} hosts/m2/{file}");
             await Doctor.CureAsync("setting-differs", async fix =>
             {
                 Assert.Contains(found, fix.Finding.Measured, StringComparison.Ordinal);

@@ -87,7 +87,7 @@ public sealed class DoctorStoreTests
     }
 
     [Fact]
-    public async Task An_empty_start_is_reported_only_if_the_backups_of_the_same_cluster_have_keys()
+    public async Task An_empty_start_is_reported_only_if_earlier_backups_of_the_member_have_keys()
     {
         await using var cluster = await ProcessCluster.CreateAsync(new() { Target = ServerTarget.EtcdNet, Size = 1 });
         (ClusterMember member, DoctorClient doctor) = (cluster.Members[0], cluster.Doctor);
@@ -98,9 +98,10 @@ public sealed class DoctorStoreTests
         await member.StartAsync(flags);
         await doctor.UntilAsync("empty-start", "ok");
         await StartEmptyAsync("ok");
-        // The only backup of this history is empty, so the key is only in its archived log.
+        // The only backup of this history is empty, so the key is only in its archived log. Another token changes the
+        // cluster ID, as a moved member does.
         await cluster.EtcdctlAsync("put key value");
-        await StartEmptyAsync("ok", "--initial-cluster-token=another");
+        await StartEmptyAsync("error", "--initial-cluster-token=another");
         await StartEmptyAsync("error");
 
         await doctor.CureAsync("started-empty", async fix =>

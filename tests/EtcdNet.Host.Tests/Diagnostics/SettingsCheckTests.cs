@@ -76,12 +76,13 @@ public sealed class SettingsCheckTests
         Assert.Equal(command, LocalAdvice.Change(ClusterOf(sources), ("election-timeout", "5")).Command);
 
     [Theory]
-    [InlineData("file file", "systemctl start store")]
-    [InlineData("flags flags", "etcdnet status --endpoints https://m1:2379")]
-    public void A_stopped_member_is_started_in_the_way_that_the_others_run(string sources, string command)
+    [InlineData("file file", "systemctl start store", false)]
+    [InlineData("flags flags", "systemctl start etcdnet", true)]
+    public void A_stopped_member_is_assumed_to_run_like_the_others(string sources, string command, bool hasNote)
     {
         MemberReport stopped = Down(3) with { Error = "Connection refused" };
-        Assert.Equal(command, Of([.. ClusterOf(sources).Members, stopped]).Check("fault-tolerance").Command);
+        DoctorFinding finding = Of([.. ClusterOf(sources).Members, stopped]).Check("fault-tolerance");
+        Assert.Equal((command, hasNote), (finding.Command, finding.Fix.Contains("not systemd services")));
     }
 
     [Theory]
