@@ -47,7 +47,9 @@ internal static class MemberOptionsFactory
             SessionScale = options.Transport.SessionScale,
             AutoRecovery = options.AutoRecovery,
             LeaseCheckpoints = options.FeatureGates.Enabled["LeaseCheckpoint"],
-            Backups = BackupTargets.Plan(options.Name, options.Backups, log),
+            Backups = BackupTargets.Plan(options.Name, options.Backups, log) is { } plan
+                ? plan with { IsEmptyStartChosen = options.Join is not null }
+                : null,
             AutoCompactionPeriod = options.AutoCompaction.Period,
             AutoCompactionRevisions = options.AutoCompaction.Revisions,
             CompactionBatch = checked((int)options.CompactionBatchLimit),

@@ -105,6 +105,11 @@ internal sealed class ClusterFolder(string root, DateTimeOffset now)
     {
         string[] names = ActiveMembers;
         MemberConfiguration[] all = Array.ConvertAll(names, RequireConfiguration);
+        if (all.GroupBy(static member => member.Name).FirstOrDefault(static same => same.Count() > 1) is { } twice)
+        {
+            throw new IOException($"several {MemberConfiguration.FileName} files have the name \"{twice.Key}\"; "
+                + "copy each member's own file from its host into its folder");
+        }
         string list = MemberConfiguration.ListOf(all);
         // No file is written unless all can be changed.
         MemberConfiguration[] changed = Array.ConvertAll(all, member => member.Listing(list));

@@ -39,7 +39,8 @@ internal sealed class MemberConfiguration
     /// <summary>The value of initial-cluster.</summary>
     public string InitialCluster => _values.Text("initial-cluster");
 
-    private string Name => _values.Text("name");
+    /// <summary>The member's name.</summary>
+    public string Name => _values.Text("name");
 
     private MemberAddress Address => UrlsOf(PeerKey) is [var first, ..]
         ? new MemberAddress(Name, [first.Host.Trim('[', ']')])

@@ -27,6 +27,7 @@ internal static class EmptyStartCheck
     {
         // Files without a history ID are selected by their number in the listing.
         string history = Unrestored(empty[0])!.Label("history") is { Length: > 0 } id ? id : "NUMBER";
+        string cluster = Unrestored(empty[0])!.Label("cluster_id");
         bool isInUse = report.Members.Any(static member => member.Status?.Header?.Revision > 1);
         string files = history == "NUMBER" ? "without a history ID" : $"with .h{history} in their names";
         return Finding.Problem("started-empty", Finding.Error,
@@ -34,13 +35,16 @@ internal static class EmptyStartCheck
                 + (isInUse ? " Clients have written keys since, which a restore would lose." : ""),
             "The earlier keys, users and roles are missing, and authentication may be off. A volume is lost or not "
             + "mounted, or a restore wrote to another directory.",
-            $"If that is intended, move the files {files} out of each member's backup destination, and check again "
-            + "after 30 seconds. Otherwise stop the members. If the old data directories still exist, or other members "
-            + "have the data, use those. If not, copy the backups of all members to one LOCATION, and check with "
-            + "'etcdnet snapshot list LOCATION' that this history has your data. Move the empty data directories away, "
-            + "run the command on each host with those backups and the member's own settings, and start them. See "
-            + "\"Restore to a revision or time\" in docs/operations/backup-restore.md.",
+            (cluster.Length == 0 ? "" : $"The backups have the cluster ID {cluster}. If that cluster still runs, keep "
+                + "its files, because this error ends after its next backup. ")
+            + $"If the empty start is intended, move the files {files} out of each member's backup destination, and "
+            + "check again after 30 seconds. Otherwise stop the members. If the old data directories still exist, or "
+            + "other members have the data, use those. If not, copy the backups of all members to one LOCATION, and "
+            + "check with 'etcdnet snapshot list LOCATION' that this history has your data. Move the empty data "
+            + "directories away, run the command on each host with those backups and the member's own settings, and "
+            + "start them. See \"Restore to a revision or time\" in docs/operations/backup-restore.md.",
             $"etcdnet snapshot restore LOCATION --config-file {LocalAdvice.ConfigurationFile(empty[0])} "
+            + (cluster.Length == 0 ? "" : $"--cluster-id {ShellCommand.Quote(cluster)} ")
             + $"--history {ShellCommand.Quote(history)} --bump-revision auto");
     }
 }

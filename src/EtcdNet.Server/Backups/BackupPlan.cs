@@ -13,6 +13,9 @@ public sealed record BackupPlan(
     /// <summary>Whether new backups are compressed with gzip. Log files never are.</summary>
     public bool Compress { get; init; }
 
+    /// <summary>Whether a member starts empty beside backups only after an operator has discarded those.</summary>
+    public bool IsEmptyStartChosen { get; init; }
+
     /// <summary>Returns the names of the cluster's members. If null, only the member's own backups expire.</summary>
     internal Func<IReadOnlyList<string>>? ClusterMembers { get; init; }
 

@@ -14,6 +14,7 @@ internal sealed class BackupSchedule
 
     private readonly TimeSpan _interval;
     private readonly bool _compress;
+    private readonly bool _isEmptyStartChosen;
     private readonly BackupOwner _owner;
     private readonly TimeProvider _time;
     private readonly ILogger _log;
@@ -32,7 +33,7 @@ internal sealed class BackupSchedule
         BackupPlan plan, BackupOwner owner, IBackupTarget target, LogArchive? archive, TimeProvider time, ILogger log)
     {
         (_interval, _owner, Target, Archive, _time) = (plan.Interval, owner, target, archive, time);
-        _compress = plan.Compress;
+        (_compress, _isEmptyStartChosen) = (plan.Compress, plan.IsEmptyStartChosen);
         _log = log.ForContext<BackupSchedule>().ForContext("target", target.Location);
         _catalog = new BackupCatalog(plan, owner, target, time, _log);
         _pruner = new BackupPruner(plan, owner, target, _catalog, archive, time, _log);
@@ -94,7 +95,7 @@ internal sealed class BackupSchedule
                 _retry.Reset();
                 LastError = null;
                 await Unrestored.SearchAsync(_catalog.Files, Memory, cancellation).ConfigureAwait(false);
-                if (Unrestored.HasFound)
+                if (Unrestored.HasFound && !_isEmptyStartChosen)
                     pause = Backoff.Min(pause, UnrestoredBackups.RecheckInterval);
             }
             catch (Exception error) when (!cancellation.IsCancellationRequested)

@@ -13,6 +13,7 @@ internal sealed class UnrestoredBackups(BackupOwner owner, IBackupTarget target,
     // A history in which no key was written has few log files.
     private const int LogFilesMax = 256;
 
+    private readonly Dictionary<BackupName, bool> _hasLoggedWrite = [];
     private bool _isDone;
     private BackupName? _found;
 
@@ -77,7 +78,10 @@ internal sealed class UnrestoredBackups(BackupOwner owner, IBackupTarget target,
             // A later history was abandoned in favor of this one, as when the right volumes are mounted again.
             if (!HasStartedEmpty && history.Last().Time.ToUnixTimeSeconds() >= BeganEmptyAt)
                 continue;
-            if (!history.Any(backup => backup.Revision > 1 || backup == _found)
+            // The history with more writes is the likelier one to be missed.
+            if (history.First().Revision < found?.Revision)
+                continue;
+            if (!history.Any(static backup => backup.Revision > 1)
                 && !await HasLoggedWriteAsync(history.First(), memory, cancellation).ConfigureAwait(false))
                 continue;
             found = history.First();
@@ -101,8 +105,7 @@ internal sealed class UnrestoredBackups(BackupOwner owner, IBackupTarget target,
             target, name => name.Member == owner.Member && name.Cluster != owner.Cluster, time, cancellation)
             .ConfigureAwait(false);
         return listing.Names().GroupBy(static name => BackupName.OfFile(name)!.Cluster)
-            .Where(cluster => cluster.Max(TimeOf)
-                .ToUnixTimeSeconds() <= BeganEmptyAt)
+            .Where(cluster => cluster.Max(TimeOf).ToUnixTimeSeconds() <= BeganEmptyAt)
             .SelectMany(static cluster => cluster.Select(BackupName.Parse).OfType<BackupName>());
 
         static DateTimeOffset TimeOf(string name) => BackupName.Parse(name)?.Time ?? ArchiveFileName.Parse(name)!.Time;
@@ -112,6 +115,8 @@ internal sealed class UnrestoredBackups(BackupOwner owner, IBackupTarget target,
     private async Task<bool> HasLoggedWriteAsync(
         BackupName backup, BackupMemory memory, CancellationToken cancellation)
     {
+        if (_hasLoggedWrite.TryGetValue(backup, out bool hasWrite))
+            return hasWrite;
         List<ArchiveFileName> files = [];
         await target.VisitAsync(name =>
         {
@@ -120,13 +125,12 @@ internal sealed class UnrestoredBackups(BackupOwner owner, IBackupTarget target,
                 files.Add(file);
         }, cancellation).ConfigureAwait(false);
         using IDisposable held = await memory.HoldAsync(3L * memory.LogFileBytes, cancellation).ConfigureAwait(false);
-        bool hasWrite = false;
         for (int i = 0; i < files.Count && !hasWrite; i++)
         {
             if (await ArchiveFiles.ReadAsync(target, files[i], cancellation)
                 .ConfigureAwait(false) is { Entries: var entries })
                 LargeStackThread.Run(() => hasWrite = entries.Any(IsWrite));
         }
-        return hasWrite;
+        return _hasLoggedWrite[backup] = hasWrite;
     }
 }

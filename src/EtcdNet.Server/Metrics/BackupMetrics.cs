@@ -7,7 +7,7 @@ namespace EtcdNet.Server.Metrics;
 public sealed class BackupMetrics(IMetricFactory factory)
 {
     private static readonly string[] s_labels = ["target"];
-    private static readonly string[] s_historyLabels = ["target", "history"];
+    private static readonly string[] s_historyLabels = ["target", "history", "cluster_id"];
 
     private readonly Counter _backups = factory.CreateCounter("etcdnet_backups_total", "Backups that were saved and read back.", s_labels);
     private readonly Counter _failures = factory.CreateCounter("etcdnet_backup_failures_total", "Backups that failed, and will be tried again.", s_labels);
@@ -47,7 +47,8 @@ public sealed class BackupMetrics(IMetricFactory factory)
         schedule.Unrestored.Finished = backup =>
         {
             unrestored?.Remove();
-            unrestored = _unrestored.WithLabels(target, backup is { History: not 0 } ? $"{backup.History:x16}" : "");
+            unrestored = _unrestored.WithLabels(target, backup is { History: not 0 } ? $"{backup.History:x16}" : "",
+                backup is null || backup.Cluster == schedule.Owner.Cluster ? "" : $"{backup.Cluster:x}");
             unrestored.Set(backup is null ? 0 : 1);
         };
         if (schedule.Archive is not { } archive)

@@ -84,16 +84,15 @@ public static class DestinationRestore
     private static RestoredState AsLatest(
         RestoredState state, IReadOnlyList<BackupHistory> histories, RestoreTarget target)
     {
-        if (target.Member.Length > 0)
-        {
-            string? later = histories
-                .First(all => all.Cluster == state.History.Cluster && all.Number == state.History.Number)
-                .FindFileAfter(state.Index, state.Revision);
-            return state with { IsLatest = later is null, ExcludedFile = state.IsComplete ? later : null };
-        }
+        BackupHistory whole =
+            histories.First(all => all.Cluster == state.History.Cluster && all.Number == state.History.Number);
         IEnumerable<string> absent = state.Member.FormerVoters.Select(static voter => voter.Name)
-            .Where(name => !state.History.Sources.Any(source => source.Backup.IsOf(name)));
-        return state with { IsLatest = state.IsComplete, AbsentVoters = [.. absent] };
+            .Where(name => !whole.Sources.Any(source => source.Backup.IsOf(name)));
+        state = state with { AbsentVoters = [.. absent] };
+        if (target.Member.Length == 0)
+            return state with { IsLatest = state.IsComplete };
+        string? later = whole.FindFileAfter(state.Index, state.Revision);
+        return state with { IsLatest = later is null, ExcludedFile = state.IsComplete ? later : null };
     }
 }
 

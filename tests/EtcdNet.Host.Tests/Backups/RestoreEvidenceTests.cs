@@ -108,6 +108,7 @@ public sealed class RestoreEvidenceTests : IAsyncLifetime, IDisposable
         Assert.DoesNotContain(Claim, member.Flags);
         Assert.Contains("Warning: --member excludes b.h", member.Error);
         Assert.DoesNotContain("Warning", (await RestoreAsync(0, "~/all --member b")).Error);
+        Assert.Contains("no backups of b, c.", (await RestoreAsync(0, "~/a --member a")).Error);
         Assert.Contains("requires --to-index", (await RestoreAsync(2, $"~/a --to-revision 3{Claim}")).Error);
     }
 

@@ -96,6 +96,15 @@ public sealed partial class SetupCommandTests
     }
 
     [Fact]
+    public async Task The_member_list_is_not_written_from_the_file_of_another_member()
+    {
+        await SucceedAsync("init a=127.0.0.1 b=127.0.0.2 c=127.0.0.3");
+        File.Copy($"{Root}/a/etcdnet.yml", $"{Root}/b/etcdnet.yml", overwrite: true);
+        await FailAsync("cert sync", "have the name \"a\"");
+        Assert.Contains("b=https://127.0.0.2:2380", ReadFiles()[$"{Root}/c/etcdnet.yml"]);
+    }
+
+    [Fact]
     public async Task A_certificate_with_another_name_is_signed_again_only_if_it_is_recorded()
     {
         await SucceedAsync("init a=127.0.0.1", "cert client before");
