@@ -13,10 +13,10 @@
 #                test, and the job without a class runs all other tests of its project.
 
 # Unit tests, which run while the native executable is compiled.
-job server Server.Tests 10
+job core Core.Tests 10
 job host Host.Tests 7
 job grpc Grpc.Tests 7
-job http2 Http2.Tests 7
+job epoll-server Epoll.Tests 7
 job peer Peer.Tests 7
 job storage Storage.Tests 7
 job repo-rules RepoRules.Tests 7

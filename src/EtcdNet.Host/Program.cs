@@ -1,15 +1,15 @@
 using System.Collections;
 using System.Runtime.InteropServices;
 using System.Text;
-using EtcdNet.Host.Commands;
-using EtcdNet.Host.Commands.Etcdctl;
-using EtcdNet.Host.Migration;
-using EtcdNet.Host.Terminal;
-using EtcdNet.Hosting;
-using EtcdNet.Hosting.Common;
-using EtcdNet.Hosting.Configuration.Options;
-using EtcdNet.Hosting.Observability;
-using EtcdNet.Hosting.Platform;
+using EtcdNet.AspNetCore;
+using EtcdNet.AspNetCore.Common;
+using EtcdNet.AspNetCore.Configuration.Options;
+using EtcdNet.AspNetCore.Observability;
+using EtcdNet.AspNetCore.Platform;
+using EtcdNet.Cli.Commands;
+using EtcdNet.Cli.Commands.Etcdctl;
+using EtcdNet.Cli.Migration;
+using EtcdNet.Cli.Terminal;
 using Serilog.Events;
 
 var environment = new Dictionary<string, string>(StringComparer.Ordinal);

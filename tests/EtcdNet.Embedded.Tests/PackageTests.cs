@@ -109,7 +109,7 @@ public sealed partial class PackageTests : IDisposable
         [
             .. Directory.GetDirectories(Path.Combine(Root, "src"), "EtcdNet.*")
                 .Select(static folder => Path.GetFileName(folder))
-                .Where(static project => project != "EtcdNet.Host")
+                .Where(static project => project is not ("EtcdNet.Host" or "EtcdNet.Cli"))
                 .Order(StringComparer.Ordinal),
         ];
         Assert.Equal(own.Select(static name => $"lib/net10.0/{name}.dll"), Names("lib/").Where(static name => name.EndsWith(".dll", StringComparison.Ordinal)));
@@ -142,7 +142,7 @@ public sealed partial class PackageTests : IDisposable
     /// Returns the package references of the packaged projects, except build tools and ASP.NET Core's own.
     /// </summary>
     private static IEnumerable<string> PackagesOfTheSource() => Directory.GetFiles(Path.Combine(Root, "src"), "*.csproj", SearchOption.AllDirectories)
-        .Where(static path => Path.GetFileNameWithoutExtension(path) != "EtcdNet.Host")
+        .Where(static path => Path.GetFileNameWithoutExtension(path) is not ("EtcdNet.Host" or "EtcdNet.Cli"))
         .SelectMany(static path => XDocument.Load(path).Descendants("PackageReference"))
         .Where(static reference => reference.Attribute("Include") is not null && reference.Attribute("PrivateAssets") is null)
         .Select(static reference => reference.Attribute("Include")!.Value)

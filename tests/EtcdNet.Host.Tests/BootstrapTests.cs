@@ -1,10 +1,10 @@
 using System.Net;
 using System.Net.Sockets;
 using System.Text;
-using EtcdNet.Hosting;
-using EtcdNet.Hosting.Common;
-using EtcdNet.Hosting.Configuration.Options;
-using EtcdNet.Server.Options;
+using EtcdNet.AspNetCore;
+using EtcdNet.AspNetCore.Common;
+using EtcdNet.AspNetCore.Configuration.Options;
+using EtcdNet.Core.Options;
 using EtcdNet.StateMachine.Cluster;
 using EtcdNet.Storage.WriteAhead;
 using Serilog.Core;

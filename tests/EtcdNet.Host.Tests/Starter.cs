@@ -1,5 +1,5 @@
-using EtcdNet.Hosting;
-using EtcdNet.Hosting.Configuration.Options;
+using EtcdNet.AspNetCore;
+using EtcdNet.AspNetCore.Configuration.Options;
 
 namespace EtcdNet.Host.Tests;
 

@@ -11,7 +11,7 @@ public sealed partial class FolderCycleTests
     /// In these projects, the root folder wires the other folders together, so they must not use it. In the remaining
     /// projects, it holds the types that all folders share.
     /// </summary>
-    private static readonly string[] s_wiredAtRoot = ["EtcdNet.Server", "EtcdNet.Hosting", "EtcdNet.Host"];
+    private static readonly string[] s_wiredAtRoot = ["EtcdNet.Core", "EtcdNet.AspNetCore"];
 
     [Fact]
     public void No_project_has_a_cycle()
@@ -24,16 +24,16 @@ public sealed partial class FolderCycleTests
     }
 
     [Theory]
-    [InlineData("using EtcdNet.Server.A;", 3)]
-    [InlineData("class C { EtcdNet.Server.A.Inner.Type _field; }", 3)]
+    [InlineData("using EtcdNet.Core.A;", 3)]
+    [InlineData("class C { EtcdNet.Core.A.Inner.Type _field; }", 3)]
     [InlineData("class C { Wiring _field; }", 4)]
     [InlineData("// Wiring\nclass C { }", 0)]
     public void A_cycle_is_found(string lowest, int edges) => Assert.Equal(edges, FindCycles(
     [
-        new("src/EtcdNet.Server/Wiring.cs", "using EtcdNet.Server.A;\ninternal sealed class Wiring { }"),
-        new("src/EtcdNet.Server/A/Inner/A.cs", "using EtcdNet.Server.B;"),
-        new("src/EtcdNet.Server/B/B.cs", "using EtcdNet.Server.C;"),
-        new("src/EtcdNet.Server/C/C.cs", lowest),
+        new("src/EtcdNet.Core/Wiring.cs", "using EtcdNet.Core.A;\ninternal sealed class Wiring { }"),
+        new("src/EtcdNet.Core/A/Inner/A.cs", "using EtcdNet.Core.B;"),
+        new("src/EtcdNet.Core/B/B.cs", "using EtcdNet.Core.C;"),
+        new("src/EtcdNet.Core/C/C.cs", lowest),
     ]).Count());
 
     /// <summary>Describes each dependency that is part of a cycle.</summary>

@@ -16,27 +16,28 @@ public sealed class ProjectDependencyTests
         { "EtcdNet.Storage", ["EtcdNet.Raft", "EtcdNet.StateMachine"], ["Microsoft.FASTER.Core"] },
         { "EtcdNet.Memory", [], [] },
         {
-            "EtcdNet.Server", ["EtcdNet.Memory", "EtcdNet.StateMachine", "EtcdNet.Storage"],
+            "EtcdNet.Core", ["EtcdNet.Memory", "EtcdNet.StateMachine", "EtcdNet.Storage"],
             [
                 "BCrypt.Net-Next", "Microsoft.Extensions.Http", "Microsoft.IdentityModel.JsonWebTokens", "Serilog",
                 "prometheus-net",
             ]
         },
-        { "EtcdNet.Http2", ["EtcdNet.Memory"], [] },
-        { "EtcdNet.Grpc", ["EtcdNet.Http2", "EtcdNet.Memory"], ["Google.Protobuf", "Grpc.AspNetCore"] },
-        { "EtcdNet.Peer", ["EtcdNet.Server"], [] },
+        { "EtcdNet.Epoll", ["EtcdNet.Memory"], [] },
+        { "EtcdNet.Grpc", ["EtcdNet.Epoll", "EtcdNet.Memory"], ["Google.Protobuf", "Grpc.AspNetCore"] },
+        { "EtcdNet.Peer", ["EtcdNet.Core"], [] },
         {
-            "EtcdNet.Hosting", ["EtcdNet.Grpc", "EtcdNet.Peer", "EtcdNet.Server"],
+            "EtcdNet.AspNetCore", ["EtcdNet.Core", "EtcdNet.Grpc", "EtcdNet.Peer"],
             [
                 "AWSSDK.S3", "AWSSDK.SSO", "AWSSDK.SSOOIDC", "AWSSDK.SecurityToken",
                 "DnsClient", "Grpc.AspNetCore.Server.Reflection", "Grpc.Net.Client", "Serilog", "YamlDotNet",
                 "prometheus-net.AspNetCore",
             ]
         },
-        { "EtcdNet.Host", ["EtcdNet.Hosting"], ["Spectre.Console"] },
+        { "EtcdNet.Cli", ["EtcdNet.AspNetCore"], ["Spectre.Console"] },
+        { "EtcdNet.Host", ["EtcdNet.Cli"], [] },
         // The NuGet package contains all libraries, so it must list their dependencies.
         {
-            "EtcdNet.Embedded", ["EtcdNet.Hosting"],
+            "EtcdNet.Embedded", ["EtcdNet.AspNetCore"],
             [
                 "AWSSDK.S3", "AWSSDK.SSO", "AWSSDK.SSOOIDC", "AWSSDK.SecurityToken",
                 "BCrypt.Net-Next", "DnsClient", "Google.Protobuf", "Grpc.AspNetCore",

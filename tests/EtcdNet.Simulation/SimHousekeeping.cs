@@ -1,6 +1,6 @@
-using EtcdNet.Server.Consensus;
-using EtcdNet.Server.Consensus.Apply;
-using EtcdNet.Server.Consensus.Loop;
+using EtcdNet.Core.Consensus;
+using EtcdNet.Core.Consensus.Apply;
+using EtcdNet.Core.Consensus.Loop;
 
 namespace EtcdNet.Simulation;
 

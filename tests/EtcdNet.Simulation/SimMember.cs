@@ -1,10 +1,10 @@
+using EtcdNet.Core.Consensus;
+using EtcdNet.Core.Consensus.Apply;
+using EtcdNet.Core.Consensus.Entries;
+using EtcdNet.Core.Consensus.Loop;
+using EtcdNet.Core.Consensus.Proposals;
+using EtcdNet.Core.Corruption;
 using EtcdNet.Raft;
-using EtcdNet.Server.Consensus;
-using EtcdNet.Server.Consensus.Apply;
-using EtcdNet.Server.Consensus.Entries;
-using EtcdNet.Server.Consensus.Loop;
-using EtcdNet.Server.Consensus.Proposals;
-using EtcdNet.Server.Corruption;
 using EtcdNet.Storage.Disk;
 using EtcdNet.Storage.WriteAhead;
 using EtcdNet.Testing;

@@ -1,6 +1,6 @@
+using EtcdNet.Core.Consensus;
+using EtcdNet.Core.Consensus.Snapshots;
 using EtcdNet.Raft;
-using EtcdNet.Server.Consensus;
-using EtcdNet.Server.Consensus.Snapshots;
 
 namespace EtcdNet.Simulation;
 

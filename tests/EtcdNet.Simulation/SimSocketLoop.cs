@@ -1,4 +1,4 @@
-using EtcdNet.Server.Consensus.Proposals;
+using EtcdNet.Core.Consensus.Proposals;
 
 namespace EtcdNet.Simulation;
 

@@ -1,7 +1,7 @@
+using EtcdNet.Core.Consensus.Entries;
+using EtcdNet.Core.Consensus.Snapshots;
+using EtcdNet.Core.Persistence;
 using EtcdNet.Raft;
-using EtcdNet.Server.Consensus.Entries;
-using EtcdNet.Server.Consensus.Snapshots;
-using EtcdNet.Server.Persistence;
 using EtcdNet.Simulation.Mutations;
 using EtcdNet.StateMachine;
 using EtcdNet.Storage.Checkpoints;

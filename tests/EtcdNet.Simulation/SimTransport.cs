@@ -1,6 +1,6 @@
+using EtcdNet.Core.Consensus.Peers;
+using EtcdNet.Core.Consensus.Snapshots;
 using EtcdNet.Raft;
-using EtcdNet.Server.Consensus.Peers;
-using EtcdNet.Server.Consensus.Snapshots;
 using EtcdNet.StateMachine.Cluster;
 
 namespace EtcdNet.Simulation;

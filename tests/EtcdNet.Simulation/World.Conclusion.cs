@@ -1,8 +1,8 @@
+using EtcdNet.Core.Consensus.Apply;
+using EtcdNet.Core.Consensus.Entries;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Raft;
 using EtcdNet.Raft.Membership;
-using EtcdNet.Server.Consensus.Apply;
-using EtcdNet.Server.Consensus.Entries;
 using EtcdNet.StateMachine.Mvcc;
 using EtcdNet.Testing.Simulated;
 

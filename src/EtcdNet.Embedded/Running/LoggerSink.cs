@@ -1,4 +1,4 @@
-using EtcdNet.Hosting.Logging;
+using EtcdNet.AspNetCore.Logging;
 using Microsoft.Extensions.Logging;
 using Serilog.Core;
 using Serilog.Events;

@@ -1,7 +1,7 @@
-using EtcdNet.Hosting.Common;
-using EtcdNet.Hosting.Configuration;
-using EtcdNet.Hosting.Configuration.Flags;
-using EtcdNet.Hosting.Configuration.Options;
+using EtcdNet.AspNetCore.Common;
+using EtcdNet.AspNetCore.Configuration;
+using EtcdNet.AspNetCore.Configuration.Flags;
+using EtcdNet.AspNetCore.Configuration.Options;
 using Serilog;
 
 namespace EtcdNet.Embedded.Running;

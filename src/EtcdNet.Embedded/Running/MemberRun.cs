@@ -1,10 +1,10 @@
-using EtcdNet.Hosting;
-using EtcdNet.Hosting.Common;
-using EtcdNet.Hosting.Configuration.Flags;
-using EtcdNet.Hosting.Configuration.Options;
-using EtcdNet.Hosting.Http;
-using EtcdNet.Hosting.Observability;
-using EtcdNet.Server;
+using EtcdNet.AspNetCore;
+using EtcdNet.AspNetCore.Common;
+using EtcdNet.AspNetCore.Configuration.Flags;
+using EtcdNet.AspNetCore.Configuration.Options;
+using EtcdNet.AspNetCore.Http;
+using EtcdNet.AspNetCore.Observability;
+using EtcdNet.Core;
 
 namespace EtcdNet.Embedded.Running;
 

@@ -2,11 +2,11 @@ using System.Net;
 using System.Net.Sockets;
 using System.Security.Cryptography;
 using System.Text;
+using EtcdNet.Core.Joining;
+using EtcdNet.Core.Membership;
 using EtcdNet.Peer.Endpoints;
 using EtcdNet.Peer.Transport;
 using EtcdNet.Protocol.Etcdnetpb;
-using EtcdNet.Server.Joining;
-using EtcdNet.Server.Membership;
 using Google.Protobuf;
 using Microsoft.AspNetCore.Http;
 

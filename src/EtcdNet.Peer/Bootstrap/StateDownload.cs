@@ -1,8 +1,8 @@
 using System.Net;
 using System.Net.Security;
+using EtcdNet.Core.Consensus.Snapshots;
 using EtcdNet.Peer.Endpoints;
 using EtcdNet.Peer.Transport;
-using EtcdNet.Server.Consensus.Snapshots;
 using Microsoft.AspNetCore.Http;
 
 namespace EtcdNet.Peer.Bootstrap;

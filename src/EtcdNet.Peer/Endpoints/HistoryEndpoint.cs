@@ -1,6 +1,6 @@
+using EtcdNet.Core.History;
 using EtcdNet.Peer.Transport;
 using EtcdNet.Protocol.Etcdnetpb;
-using EtcdNet.Server.History;
 using Google.Protobuf;
 using Microsoft.AspNetCore.Http;
 

@@ -1,10 +1,10 @@
 using System.Globalization;
 using System.Text.Json;
+using EtcdNet.Core.Consensus.Peers;
 using EtcdNet.Peer.Transport;
 using EtcdNet.Peer.Wire;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.Leasepb;
-using EtcdNet.Server.Consensus.Peers;
 using EtcdNet.StateMachine.Cluster;
 using EtcdNet.StateMachine.Errors;
 using Google.Protobuf;

@@ -1,8 +1,8 @@
 using System.Globalization;
 using System.Text.Json;
+using EtcdNet.Core.Versioning;
 using EtcdNet.Peer.Transport;
 using EtcdNet.Peer.Wire;
-using EtcdNet.Server.Versioning;
 using EtcdNet.StateMachine.Cluster;
 using Microsoft.AspNetCore.Http;
 

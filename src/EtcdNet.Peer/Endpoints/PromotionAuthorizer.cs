@@ -1,7 +1,7 @@
 using System.Net;
+using EtcdNet.Core.Auth;
+using EtcdNet.Core.Consensus.Entries;
 using EtcdNet.Peer.Transport;
-using EtcdNet.Server.Auth;
-using EtcdNet.Server.Consensus.Entries;
 using EtcdNet.StateMachine.Cluster;
 using EtcdNet.StateMachine.Errors;
 using Microsoft.AspNetCore.Http;

@@ -1,10 +1,10 @@
 using System.Buffers;
+using EtcdNet.Core.Consensus.Peers;
+using EtcdNet.Core.Metrics;
 using EtcdNet.Memory;
 using EtcdNet.Peer.Transport;
 using EtcdNet.Peer.Wire;
 using EtcdNet.Raft;
-using EtcdNet.Server.Consensus.Peers;
-using EtcdNet.Server.Metrics;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 using Microsoft.AspNetCore.Server.Kestrel.Core.Features;

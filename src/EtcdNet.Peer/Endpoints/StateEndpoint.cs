@@ -1,5 +1,5 @@
+using EtcdNet.Core.Consensus.Snapshots;
 using EtcdNet.Peer.Transport;
-using EtcdNet.Server.Consensus.Snapshots;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 

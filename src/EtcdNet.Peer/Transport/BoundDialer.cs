@@ -1,7 +1,7 @@
 using System.Net;
 using System.Net.Security;
 using System.Net.Sockets;
-using EtcdNet.Server.Membership;
+using EtcdNet.Core.Membership;
 
 namespace EtcdNet.Peer.Transport;
 

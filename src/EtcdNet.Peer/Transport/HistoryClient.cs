@@ -1,7 +1,7 @@
 using System.Net;
 using System.Text.Json;
+using EtcdNet.Core.History;
 using EtcdNet.Protocol.Etcdnetpb;
-using EtcdNet.Server.History;
 using EtcdNet.StateMachine.Cluster;
 using Google.Protobuf;
 

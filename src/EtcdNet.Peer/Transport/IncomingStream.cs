@@ -1,6 +1,6 @@
 using System.Net;
+using EtcdNet.Core.Consensus.Peers;
 using EtcdNet.Peer.Wire;
-using EtcdNet.Server.Consensus.Peers;
 
 namespace EtcdNet.Peer.Transport;
 

@@ -1,9 +1,9 @@
 using System.Diagnostics.CodeAnalysis;
 using System.IO.Pipelines;
 using System.Threading.Channels;
+using EtcdNet.Core.Consensus;
 using EtcdNet.Peer.Wire;
 using EtcdNet.Raft;
-using EtcdNet.Server.Consensus;
 
 namespace EtcdNet.Peer.Transport;
 

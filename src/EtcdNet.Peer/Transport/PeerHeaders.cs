@@ -1,6 +1,6 @@
 using System.Globalization;
+using EtcdNet.Core.Versioning;
 using EtcdNet.Peer.Wire;
-using EtcdNet.Server.Versioning;
 
 namespace EtcdNet.Peer.Transport;
 

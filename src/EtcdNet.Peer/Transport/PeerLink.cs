@@ -1,6 +1,6 @@
 using System.Globalization;
 using System.Net.Sockets;
-using EtcdNet.Server.Consensus.Peers;
+using EtcdNet.Core.Consensus.Peers;
 using Prometheus;
 using Serilog;
 

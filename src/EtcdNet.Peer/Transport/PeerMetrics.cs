@@ -1,5 +1,5 @@
 using System.Collections.Concurrent;
-using EtcdNet.Server.Metrics;
+using EtcdNet.Core.Metrics;
 using Prometheus;
 
 namespace EtcdNet.Peer.Transport;

@@ -1,8 +1,8 @@
 using System.Net.Sockets;
+using EtcdNet.Core.Consensus.Peers;
+using EtcdNet.Core.Consensus.Snapshots;
+using EtcdNet.Core.Metrics;
 using EtcdNet.Raft;
-using EtcdNet.Server.Consensus.Peers;
-using EtcdNet.Server.Consensus.Snapshots;
-using EtcdNet.Server.Metrics;
 using EtcdNet.StateMachine.Cluster;
 using Prometheus;
 using Serilog;

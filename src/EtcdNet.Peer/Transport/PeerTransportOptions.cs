@@ -1,9 +1,9 @@
 using System.Net;
 using System.Net.Security;
 using System.Net.Sockets;
+using EtcdNet.Core.History;
+using EtcdNet.Core.Versioning;
 using EtcdNet.Raft;
-using EtcdNet.Server.History;
-using EtcdNet.Server.Versioning;
 
 namespace EtcdNet.Peer.Transport;
 

@@ -1,5 +1,5 @@
 using System.Text;
-using EtcdNet.Server.Membership;
+using EtcdNet.Core.Membership;
 
 namespace EtcdNet.Peer.Transport;
 

@@ -1,9 +1,9 @@
 using System.Net;
 using System.Net.Http.Headers;
 using System.Threading.Channels;
+using EtcdNet.Core.Consensus;
 using EtcdNet.Peer.Wire;
 using EtcdNet.Raft;
-using EtcdNet.Server.Consensus;
 
 namespace EtcdNet.Peer.Transport;
 

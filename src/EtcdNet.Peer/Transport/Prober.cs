@@ -1,7 +1,7 @@
 using System.Net.Sockets;
 using System.Security.Authentication;
 using System.Text.Json;
-using EtcdNet.Server.Metrics;
+using EtcdNet.Core.Metrics;
 using Prometheus;
 
 namespace EtcdNet.Peer.Transport;

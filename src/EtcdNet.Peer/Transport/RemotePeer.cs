@@ -1,6 +1,6 @@
+using EtcdNet.Core.Consensus.Snapshots;
 using EtcdNet.Peer.Wire;
 using EtcdNet.Raft;
-using EtcdNet.Server.Consensus.Snapshots;
 
 namespace EtcdNet.Peer.Transport;
 

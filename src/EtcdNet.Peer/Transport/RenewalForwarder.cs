@@ -1,7 +1,7 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Net;
+using EtcdNet.Core.Leases;
 using EtcdNet.Peer.Wire;
-using EtcdNet.Server.Leases;
 using EtcdNet.StateMachine.Errors;
 
 namespace EtcdNet.Peer.Transport;

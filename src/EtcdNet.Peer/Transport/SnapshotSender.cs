@@ -1,10 +1,10 @@
 using System.Buffers;
 using System.Net;
 using System.Net.Http.Headers;
+using EtcdNet.Core.Consensus.Snapshots;
+using EtcdNet.Core.Metrics;
 using EtcdNet.Peer.Wire;
 using EtcdNet.Raft;
-using EtcdNet.Server.Consensus.Snapshots;
-using EtcdNet.Server.Metrics;
 
 namespace EtcdNet.Peer.Transport;
 

@@ -1,6 +1,6 @@
 using System.Buffers;
+using EtcdNet.Core.Consensus.Entries;
 using EtcdNet.Raft;
-using EtcdNet.Server.Consensus.Entries;
 
 namespace EtcdNet.Peer.Wire;
 

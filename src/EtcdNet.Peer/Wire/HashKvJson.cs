@@ -1,8 +1,8 @@
 using System.Globalization;
 using System.Text;
 using System.Text.Json;
+using EtcdNet.Core.Consensus.Peers;
 using EtcdNet.Protocol.Etcdserverpb;
-using EtcdNet.Server.Consensus.Peers;
 
 namespace EtcdNet.Peer.Wire;
 

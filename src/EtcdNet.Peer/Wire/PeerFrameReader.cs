@@ -1,6 +1,6 @@
 using System.Buffers.Binary;
+using EtcdNet.Core.Consensus.Entries;
 using EtcdNet.Memory;
-using EtcdNet.Server.Consensus.Entries;
 
 namespace EtcdNet.Peer.Wire;
 

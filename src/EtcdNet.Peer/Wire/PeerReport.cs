@@ -18,7 +18,7 @@ public sealed record PeerReport(StatusResponse Status, string Metrics, string Ve
     /// <summary>The route on the peer port.</summary>
     internal const string Path = "/etcdnet/report";
 
-    /// <inheritdoc cref="Server.Consensus.Peers.MemberCondition.SpaceShortage"/>
+    /// <inheritdoc cref="Core.Consensus.Peers.MemberCondition.SpaceShortage"/>
     public string? SpaceShortage { get; init; }
 
     /// <summary>Whether the member serves the v2 API; null if its version does not report that.</summary>

@@ -1,6 +1,6 @@
 using System.Text.Json;
-using EtcdNet.Server.Consensus.Peers;
-using EtcdNet.Server.Versioning;
+using EtcdNet.Core.Consensus.Peers;
+using EtcdNet.Core.Versioning;
 
 namespace EtcdNet.Peer.Wire;
 

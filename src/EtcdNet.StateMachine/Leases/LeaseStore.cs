@@ -4,7 +4,7 @@ using EtcdNet.StateMachine.Errors;
 namespace EtcdNet.StateMachine.Leases;
 
 /// <summary>
-/// Holds the leases and their attached keys: the replicated part of etcd's lessor. Expiry is decided in EtcdNet.Server,
+/// Holds the leases and their attached keys: the replicated part of etcd's lessor. Expiry is decided in EtcdNet.Core,
 /// by the leader's clock. Only the applier thread modifies the store; any thread may read it.
 /// </summary>
 /// <remarks>

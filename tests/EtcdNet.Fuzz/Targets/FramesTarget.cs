@@ -1,8 +1,8 @@
 using System.Buffers;
 using System.Buffers.Binary;
 using System.IO.Pipelines;
-using EtcdNet.Http2;
-using EtcdNet.Http2.Protocol;
+using EtcdNet.Epoll;
+using EtcdNet.Epoll.Protocol;
 using EtcdNet.Testing;
 using Microsoft.AspNetCore.Connections;
 
@@ -39,7 +39,7 @@ internal sealed class FramesTarget : IFuzzTarget
         };
     }
 
-    public IEnumerable<string> Assemblies => ["EtcdNet.Http2"];
+    public IEnumerable<string> Assemblies => ["EtcdNet.Epoll"];
 
     public static ReadOnlySpan<byte> Preface => "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"u8;
 

@@ -1,11 +1,11 @@
-using EtcdNet.Http2.Protocol;
+using EtcdNet.Epoll.Protocol;
 
 namespace EtcdNet.Fuzz.Targets;
 
 /// <summary>The HPACK decoder. The parts of the input are the header blocks of one connection.</summary>
 internal sealed class HpackTarget : IFuzzTarget
 {
-    public IEnumerable<string> Assemblies => ["EtcdNet.Http2"];
+    public IEnumerable<string> Assemblies => ["EtcdNet.Epoll"];
 
     public IEnumerable<byte[]> Seeds()
     {

@@ -1,10 +1,10 @@
 using System.Buffers;
 using System.IO.Pipelines;
 using System.Net;
+using EtcdNet.Epoll.Protocol;
 using EtcdNet.Grpc;
 using EtcdNet.Grpc.Transport;
 using EtcdNet.Grpc.Transport.Kestrel;
-using EtcdNet.Http2.Protocol;
 using EtcdNet.Testing;
 
 namespace EtcdNet.Fuzz.Targets;
@@ -15,7 +15,7 @@ namespace EtcdNet.Fuzz.Targets;
 /// </summary>
 internal sealed class KestrelFilterTarget : IFuzzTarget
 {
-    public IEnumerable<string> Assemblies => ["EtcdNet.Grpc", "EtcdNet.Http2"];
+    public IEnumerable<string> Assemblies => ["EtcdNet.Grpc", "EtcdNet.Epoll"];
 
     public IEnumerable<byte[]> Seeds() => FramesTarget.Connections();
 

@@ -1,6 +1,6 @@
 using System.Buffers;
+using EtcdNet.Epoll.Protocol;
 using EtcdNet.Grpc.Transport.Kestrel;
-using EtcdNet.Http2.Protocol;
 
 namespace EtcdNet.Fuzz.Targets;
 

@@ -1,5 +1,5 @@
 using System.Text;
-using EtcdNet.Http2.Protocol;
+using EtcdNet.Epoll.Protocol;
 
 namespace EtcdNet.Fuzz.Targets;
 

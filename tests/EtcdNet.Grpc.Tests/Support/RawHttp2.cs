@@ -3,7 +3,7 @@ using System.Net;
 using System.Net.Security;
 using System.Net.Sockets;
 using System.Text;
-using EtcdNet.Http2.Protocol;
+using EtcdNet.Epoll.Protocol;
 using EtcdNet.Protocol.Etcdserverpb;
 using Google.Protobuf;
 

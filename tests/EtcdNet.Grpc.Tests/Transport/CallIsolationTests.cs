@@ -1,5 +1,5 @@
 using System.Net;
-using EtcdNet.Http2.Protocol;
+using EtcdNet.Epoll.Protocol;
 using EtcdNet.Memory;
 using EtcdNet.Testing;
 using static EtcdNet.Grpc.Tests.Transport.WatchedConnection;

@@ -1,9 +1,9 @@
-using EtcdNet.Host.Commands;
-using EtcdNet.Host.Undo;
+using EtcdNet.Cli.Commands;
+using EtcdNet.Cli.Undo;
+using EtcdNet.Core.Backups;
+using EtcdNet.Core.Migration;
+using EtcdNet.Core.Tests.Backups;
 using EtcdNet.Protocol.Etcdserverpb;
-using EtcdNet.Server.Backups;
-using EtcdNet.Server.Migration;
-using EtcdNet.Server.Tests.Backups;
 using EtcdNet.Storage.Progress;
 using EtcdNet.Testing;
 using Google.Protobuf;

@@ -1,9 +1,9 @@
 using System.Text.Json;
-using EtcdNet.Host.Commands;
+using EtcdNet.Cli.Commands;
+using EtcdNet.Core.Backups;
+using EtcdNet.Core.Tests.Backups;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Raft;
-using EtcdNet.Server.Backups;
-using EtcdNet.Server.Tests.Backups;
 using EtcdNet.StateMachine.Cluster;
 using Member = EtcdNet.StateMachine.Cluster.Member;
 using TempDirectory = EtcdNet.Testing.Processes.TempDirectory;

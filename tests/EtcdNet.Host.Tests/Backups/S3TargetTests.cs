@@ -1,5 +1,5 @@
-using EtcdNet.Hosting.Backups;
-using EtcdNet.Server.Backups;
+using EtcdNet.AspNetCore.Backups;
+using EtcdNet.Core.Backups;
 using Microsoft.AspNetCore.Http.Features;
 
 namespace EtcdNet.Host.Tests.Backups;

@@ -1,8 +1,8 @@
 using System.Runtime.CompilerServices;
 using Amazon.Runtime;
-using EtcdNet.Hosting.Backups;
-using EtcdNet.Hosting.Configuration.Options;
-using EtcdNet.Server.Backups;
+using EtcdNet.AspNetCore.Backups;
+using EtcdNet.AspNetCore.Configuration.Options;
+using EtcdNet.Core.Backups;
 using Serilog;
 using Serilog.Core;
 

@@ -1,4 +1,4 @@
-using EtcdNet.Host.Checks;
+using EtcdNet.Cli.Checks;
 
 namespace EtcdNet.Host.Tests.Checks;
 

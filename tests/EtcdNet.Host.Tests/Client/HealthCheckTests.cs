@@ -1,7 +1,7 @@
 using System.Net;
 using System.Net.Security;
-using EtcdNet.Host.Client;
-using EtcdNet.Hosting.Configuration.Options;
+using EtcdNet.AspNetCore.Configuration.Options;
+using EtcdNet.Cli.Client;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Http;

@@ -1,4 +1,4 @@
-using EtcdNet.Hosting.Client;
+using EtcdNet.AspNetCore.Client;
 using EtcdNet.Protocol.Etcdserverpb;
 using Grpc.Core;
 using Grpc.Net.Client;

@@ -1,6 +1,6 @@
-using EtcdNet.Host.Commands;
-using EtcdNet.Host.Terminal;
-using EtcdNet.Hosting.Configuration.Flags;
+using EtcdNet.AspNetCore.Configuration.Flags;
+using EtcdNet.Cli.Commands;
+using EtcdNet.Cli.Terminal;
 using EtcdNet.Protocol.Etcdserverpb;
 
 namespace EtcdNet.Host.Tests.Commands;

@@ -1,12 +1,12 @@
 using System.Net;
 using System.Net.Sockets;
 using System.Text.Json;
-using EtcdNet.Host.Client;
-using EtcdNet.Host.Commands;
-using EtcdNet.Hosting;
-using EtcdNet.Hosting.Client;
-using EtcdNet.Hosting.Configuration;
-using EtcdNet.Hosting.Configuration.Flags;
+using EtcdNet.AspNetCore;
+using EtcdNet.AspNetCore.Client;
+using EtcdNet.AspNetCore.Configuration;
+using EtcdNet.AspNetCore.Configuration.Flags;
+using EtcdNet.Cli.Client;
+using EtcdNet.Cli.Commands;
 
 namespace EtcdNet.Host.Tests.Commands;
 

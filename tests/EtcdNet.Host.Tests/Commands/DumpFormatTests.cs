@@ -1,6 +1,6 @@
 using System.IO.Compression;
 using System.Text;
-using EtcdNet.Host.Undo;
+using EtcdNet.Cli.Undo;
 using EtcdNet.Protocol.Mvccpb;
 using Google.Protobuf;
 

@@ -1,6 +1,6 @@
 using System.Diagnostics;
-using EtcdNet.Host.Commands;
-using EtcdNet.Hosting.Configuration.Flags;
+using EtcdNet.AspNetCore.Configuration.Flags;
+using EtcdNet.Cli.Commands;
 using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Host.Tests.Commands;

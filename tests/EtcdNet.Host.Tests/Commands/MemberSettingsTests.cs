@@ -1,4 +1,4 @@
-using EtcdNet.Host.Commands;
+using EtcdNet.Cli.Commands;
 using EtcdNet.Host.Tests.Snapshots;
 using EtcdNet.Testing.Processes;
 

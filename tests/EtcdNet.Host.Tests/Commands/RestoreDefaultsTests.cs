@@ -1,6 +1,6 @@
-using EtcdNet.Host.Commands;
-using EtcdNet.Hosting.Common;
-using EtcdNet.Hosting.Configuration.Flags;
+using EtcdNet.AspNetCore.Common;
+using EtcdNet.AspNetCore.Configuration.Flags;
+using EtcdNet.Cli.Commands;
 using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Host.Tests.Commands;

@@ -1,6 +1,6 @@
-using EtcdNet.Host.Commands;
-using EtcdNet.Server.Backups;
-using EtcdNet.Server.Migration;
+using EtcdNet.Cli.Commands;
+using EtcdNet.Core.Backups;
+using EtcdNet.Core.Migration;
 
 namespace EtcdNet.Host.Tests.Commands;
 

@@ -1,6 +1,6 @@
 using System.Globalization;
-using EtcdNet.Host.Commands;
-using EtcdNet.Hosting.Common;
+using EtcdNet.AspNetCore.Common;
+using EtcdNet.Cli.Commands;
 using EtcdNet.Testing;
 
 namespace EtcdNet.Host.Tests.Commands;

@@ -1,5 +1,5 @@
-using EtcdNet.Host.Client;
-using EtcdNet.Hosting.Client;
+using EtcdNet.AspNetCore.Client;
+using EtcdNet.Cli.Client;
 using EtcdNet.Protocol.Etcdserverpb;
 using Grpc.Core;
 

@@ -1,6 +1,6 @@
 using System.Security.Cryptography.X509Certificates;
-using EtcdNet.Host.Setup;
-using EtcdNet.Hosting.Tls;
+using EtcdNet.AspNetCore.Tls;
+using EtcdNet.Cli.Setup;
 using EtcdNet.Storage.Disk;
 
 namespace EtcdNet.Host.Tests.Commands;

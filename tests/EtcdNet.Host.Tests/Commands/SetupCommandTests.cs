@@ -1,8 +1,8 @@
 using System.Security.Cryptography.X509Certificates;
-using EtcdNet.Host.Commands;
-using EtcdNet.Host.Setup;
-using EtcdNet.Hosting.Common;
-using EtcdNet.Hosting.Tls;
+using EtcdNet.AspNetCore.Common;
+using EtcdNet.AspNetCore.Tls;
+using EtcdNet.Cli.Commands;
+using EtcdNet.Cli.Setup;
 using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Host.Tests.Commands;

@@ -1,8 +1,8 @@
 using System.Text;
-using EtcdNet.Host.Commands;
-using EtcdNet.Hosting.Common;
-using EtcdNet.Hosting.Configuration.Flags;
-using EtcdNet.Hosting.Http.Gateway;
+using EtcdNet.AspNetCore.Common;
+using EtcdNet.AspNetCore.Configuration.Flags;
+using EtcdNet.AspNetCore.Http.Gateway;
+using EtcdNet.Cli.Commands;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Testing;
 

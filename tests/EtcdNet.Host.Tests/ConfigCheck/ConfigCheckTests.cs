@@ -2,10 +2,10 @@ using System.Net;
 using System.Net.Sockets;
 using System.Runtime.Versioning;
 using System.Text.Json;
-using EtcdNet.Host.Commands;
-using EtcdNet.Host.ConfigCheck;
-using EtcdNet.Hosting.Configuration;
-using EtcdNet.Hosting.Configuration.Flags;
+using EtcdNet.AspNetCore.Configuration;
+using EtcdNet.AspNetCore.Configuration.Flags;
+using EtcdNet.Cli.Commands;
+using EtcdNet.Cli.ConfigCheck;
 using EtcdNet.Testing.Certificates;
 using EtcdNet.Testing.Processes;
 

@@ -1,8 +1,8 @@
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
-using EtcdNet.Host.ConfigCheck;
-using EtcdNet.Hosting.Configuration;
-using EtcdNet.Hosting.Configuration.Flags;
+using EtcdNet.AspNetCore.Configuration;
+using EtcdNet.AspNetCore.Configuration.Flags;
+using EtcdNet.Cli.ConfigCheck;
 using EtcdNet.Testing.Certificates;
 using Serilog.Core;
 

@@ -1,4 +1,4 @@
-using EtcdNet.Server.Options;
+using EtcdNet.Core.Options;
 
 namespace EtcdNet.Host.Tests.Configuration;
 

@@ -1,5 +1,5 @@
-using EtcdNet.Hosting.Configuration.Options;
-using EtcdNet.Server.Backups;
+using EtcdNet.AspNetCore.Configuration.Options;
+using EtcdNet.Core.Backups;
 
 namespace EtcdNet.Host.Tests.Configuration;
 

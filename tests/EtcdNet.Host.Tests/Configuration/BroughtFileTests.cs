@@ -1,4 +1,4 @@
-using EtcdNet.Hosting.Configuration.Options;
+using EtcdNet.AspNetCore.Configuration.Options;
 using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Host.Tests.Configuration;

@@ -1,5 +1,5 @@
 using System.Text.Json;
-using EtcdNet.Hosting.Configuration.Options;
+using EtcdNet.AspNetCore.Configuration.Options;
 
 namespace EtcdNet.Host.Tests.Configuration;
 

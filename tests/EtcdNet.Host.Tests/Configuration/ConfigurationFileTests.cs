@@ -1,6 +1,6 @@
-using EtcdNet.Hosting.Configuration.Files;
-using EtcdNet.Hosting.Configuration.Flags;
-using EtcdNet.Hosting.Configuration.Options;
+using EtcdNet.AspNetCore.Configuration.Files;
+using EtcdNet.AspNetCore.Configuration.Flags;
+using EtcdNet.AspNetCore.Configuration.Options;
 using Serilog;
 
 namespace EtcdNet.Host.Tests.Configuration;

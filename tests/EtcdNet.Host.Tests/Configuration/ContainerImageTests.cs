@@ -1,8 +1,8 @@
-using EtcdNet.Hosting.Common;
-using EtcdNet.Hosting.Configuration;
-using EtcdNet.Hosting.Configuration.Flags;
-using EtcdNet.Hosting.Configuration.Options;
-using EtcdNet.Hosting.Observability;
+using EtcdNet.AspNetCore.Common;
+using EtcdNet.AspNetCore.Configuration;
+using EtcdNet.AspNetCore.Configuration.Flags;
+using EtcdNet.AspNetCore.Configuration.Options;
+using EtcdNet.AspNetCore.Observability;
 using EtcdNet.Storage;
 using EtcdNet.Storage.Disk;
 using EtcdNet.Testing.Processes;

@@ -1,6 +1,6 @@
-using EtcdNet.Hosting.Configuration.Flags;
-using EtcdNet.Hosting.Configuration.Options;
-using EtcdNet.Hosting.Discovery;
+using EtcdNet.AspNetCore.Configuration.Flags;
+using EtcdNet.AspNetCore.Configuration.Options;
+using EtcdNet.AspNetCore.Discovery;
 
 namespace EtcdNet.Host.Tests.Configuration;
 

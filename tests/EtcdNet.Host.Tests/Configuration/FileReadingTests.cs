@@ -1,5 +1,5 @@
 using System.Text;
-using EtcdNet.Hosting.Configuration.Flags;
+using EtcdNet.AspNetCore.Configuration.Flags;
 
 namespace EtcdNet.Host.Tests.Configuration;
 

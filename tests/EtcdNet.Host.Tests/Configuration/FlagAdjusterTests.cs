@@ -1,6 +1,6 @@
-using EtcdNet.Host.ConfigCheck;
-using EtcdNet.Hosting.Configuration;
-using EtcdNet.Hosting.Configuration.Flags;
+using EtcdNet.AspNetCore.Configuration;
+using EtcdNet.AspNetCore.Configuration.Flags;
+using EtcdNet.Cli.ConfigCheck;
 using Serilog;
 using Serilog.Core;
 

@@ -1,5 +1,5 @@
-using EtcdNet.Hosting.Configuration;
-using EtcdNet.Hosting.Configuration.Flags;
+using EtcdNet.AspNetCore.Configuration;
+using EtcdNet.AspNetCore.Configuration.Flags;
 
 namespace EtcdNet.Host.Tests.Configuration;
 

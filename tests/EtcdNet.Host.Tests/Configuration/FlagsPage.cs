@@ -1,5 +1,5 @@
-using EtcdNet.Hosting.Configuration.Flags;
-using EtcdNet.Hosting.Configuration.Options;
+using EtcdNet.AspNetCore.Configuration.Flags;
+using EtcdNet.AspNetCore.Configuration.Options;
 
 namespace EtcdNet.Host.Tests.Configuration;
 

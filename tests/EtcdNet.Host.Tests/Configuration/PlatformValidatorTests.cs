@@ -1,6 +1,6 @@
 using System.Runtime.InteropServices;
-using EtcdNet.Hosting.Configuration;
-using EtcdNet.Hosting.Configuration.Options;
+using EtcdNet.AspNetCore.Configuration;
+using EtcdNet.AspNetCore.Configuration.Options;
 
 namespace EtcdNet.Host.Tests.Configuration;
 

@@ -1,9 +1,9 @@
 using System.Globalization;
 using System.Text;
-using EtcdNet.Hosting.Common;
-using EtcdNet.Hosting.Configuration.Files;
-using EtcdNet.Hosting.Configuration.Flags;
-using EtcdNet.Hosting.Observability;
+using EtcdNet.AspNetCore.Common;
+using EtcdNet.AspNetCore.Configuration.Files;
+using EtcdNet.AspNetCore.Configuration.Flags;
+using EtcdNet.AspNetCore.Observability;
 using EtcdNet.Testing.Processes;
 using Serilog.Events;
 

@@ -1,7 +1,7 @@
 using System.Globalization;
 using System.Text;
-using EtcdNet.Hosting.Common;
-using EtcdNet.Hosting.Configuration.Flags;
+using EtcdNet.AspNetCore.Common;
+using EtcdNet.AspNetCore.Configuration.Flags;
 
 namespace EtcdNet.Host.Tests.Configuration;
 

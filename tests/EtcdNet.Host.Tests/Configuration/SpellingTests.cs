@@ -1,7 +1,7 @@
 using System.Globalization;
-using EtcdNet.Hosting.Common;
-using EtcdNet.Hosting.Configuration.Files;
-using EtcdNet.Hosting.Configuration.Flags;
+using EtcdNet.AspNetCore.Common;
+using EtcdNet.AspNetCore.Configuration.Files;
+using EtcdNet.AspNetCore.Configuration.Flags;
 using EtcdNet.Testing;
 using Serilog.Core;
 using Xunit.Abstractions;

@@ -1,4 +1,4 @@
-using EtcdNet.Hosting;
+using EtcdNet.AspNetCore;
 
 namespace EtcdNet.Host.Tests.Configuration;
 

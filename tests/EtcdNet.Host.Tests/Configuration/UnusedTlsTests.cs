@@ -1,5 +1,5 @@
-using EtcdNet.Hosting.Configuration.Options;
-using EtcdNet.Hosting.Tls;
+using EtcdNet.AspNetCore.Configuration.Options;
+using EtcdNet.AspNetCore.Tls;
 using EtcdNet.Testing.Processes;
 using Serilog;
 

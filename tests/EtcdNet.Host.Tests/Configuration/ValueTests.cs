@@ -1,4 +1,4 @@
-using EtcdNet.Hosting.Common;
+using EtcdNet.AspNetCore.Common;
 using EtcdNet.Testing;
 
 namespace EtcdNet.Host.Tests.Configuration;

@@ -1,7 +1,7 @@
-using EtcdNet.Host.Client;
-using EtcdNet.Host.Commands;
-using EtcdNet.Host.Terminal;
-using EtcdNet.Hosting.Diagnostics;
+using EtcdNet.AspNetCore.Diagnostics;
+using EtcdNet.Cli.Client;
+using EtcdNet.Cli.Commands;
+using EtcdNet.Cli.Terminal;
 using EtcdNet.Protocol.Etcdnetpb;
 using EtcdNet.Protocol.Etcdserverpb;
 using static EtcdNet.Host.Tests.Diagnostics.SampleCluster;

@@ -1,6 +1,6 @@
-using EtcdNet.Host.Commands;
-using EtcdNet.Host.Terminal;
-using EtcdNet.Hosting.Diagnostics;
+using EtcdNet.AspNetCore.Diagnostics;
+using EtcdNet.Cli.Commands;
+using EtcdNet.Cli.Terminal;
 using EtcdNet.Protocol.Etcdnetpb;
 using static EtcdNet.Host.Tests.Diagnostics.SampleCluster;
 

@@ -1,4 +1,4 @@
-using EtcdNet.Hosting.Diagnostics;
+using EtcdNet.AspNetCore.Diagnostics;
 using static EtcdNet.Host.Tests.Diagnostics.SampleCluster;
 
 namespace EtcdNet.Host.Tests.Diagnostics;

@@ -1,5 +1,5 @@
 using System.Text;
-using EtcdNet.Hosting.Diagnostics;
+using EtcdNet.AspNetCore.Diagnostics;
 using EtcdNet.Testing;
 using Xunit.Abstractions;
 

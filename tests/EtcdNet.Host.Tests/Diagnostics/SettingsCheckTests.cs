@@ -1,5 +1,5 @@
-using EtcdNet.Hosting.Diagnostics;
-using EtcdNet.Hosting.Platform;
+using EtcdNet.AspNetCore.Diagnostics;
+using EtcdNet.AspNetCore.Platform;
 using EtcdNet.Protocol.Etcdnetpb;
 using static EtcdNet.Host.Tests.Diagnostics.SampleCluster;
 

@@ -1,10 +1,10 @@
 using System.Net;
-using EtcdNet.Hosting;
-using EtcdNet.Hosting.Common;
-using EtcdNet.Hosting.Configuration.Options;
-using EtcdNet.Hosting.Observability;
-using EtcdNet.Hosting.Platform;
-using EtcdNet.Hosting.Tls;
+using EtcdNet.AspNetCore;
+using EtcdNet.AspNetCore.Common;
+using EtcdNet.AspNetCore.Configuration.Options;
+using EtcdNet.AspNetCore.Observability;
+using EtcdNet.AspNetCore.Platform;
+using EtcdNet.AspNetCore.Tls;
 using Serilog.Core;
 using Serilog.Events;
 

@@ -1,8 +1,8 @@
 using System.Text;
-using EtcdNet.Hosting.Http;
-using EtcdNet.Hosting.Http.WebConsole;
-using EtcdNet.Server.Metrics;
-using EtcdNet.Server.Serving;
+using EtcdNet.AspNetCore.Http;
+using EtcdNet.AspNetCore.Http.WebConsole;
+using EtcdNet.Core.Metrics;
+using EtcdNet.Core.Serving;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 using Prometheus;

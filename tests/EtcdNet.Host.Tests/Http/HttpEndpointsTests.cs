@@ -1,9 +1,9 @@
 using System.Text;
-using EtcdNet.Hosting.Configuration;
-using EtcdNet.Hosting.Http;
-using EtcdNet.Hosting.Observability;
-using EtcdNet.Server.Metrics;
-using EtcdNet.Server.Serving;
+using EtcdNet.AspNetCore.Configuration;
+using EtcdNet.AspNetCore.Http;
+using EtcdNet.AspNetCore.Observability;
+using EtcdNet.Core.Metrics;
+using EtcdNet.Core.Serving;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 using Prometheus;

@@ -1,4 +1,4 @@
-using EtcdNet.Hosting.Http;
+using EtcdNet.AspNetCore.Http;
 
 namespace EtcdNet.Host.Tests.Http;
 

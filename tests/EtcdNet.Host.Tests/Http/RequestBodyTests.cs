@@ -1,9 +1,9 @@
 using System.IO.Pipelines;
 using System.Net;
 using System.Text;
+using EtcdNet.AspNetCore.Http;
+using EtcdNet.AspNetCore.Http.Gateway;
 using EtcdNet.Host.Tests.Http.Gateway;
-using EtcdNet.Hosting.Http;
-using EtcdNet.Hosting.Http.Gateway;
 using EtcdNet.Memory;
 using EtcdNet.Protocol.Etcdserverpb;
 

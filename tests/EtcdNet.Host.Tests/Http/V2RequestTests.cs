@@ -1,6 +1,6 @@
 using System.Text;
 using System.Text.Json;
-using EtcdNet.Hosting.Http.V2;
+using EtcdNet.AspNetCore.Http.V2;
 
 namespace EtcdNet.Host.Tests.Http;
 

@@ -1,7 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
-using EtcdNet.Host.LocalCluster;
-using EtcdNet.Hosting.Common;
+using EtcdNet.AspNetCore.Common;
+using EtcdNet.Cli.LocalCluster;
 
 namespace EtcdNet.Host.Tests.LocalCluster;
 

@@ -1,7 +1,7 @@
-using EtcdNet.Host.Commands;
-using EtcdNet.Host.LocalCluster;
-using EtcdNet.Hosting.Common;
-using EtcdNet.Hosting.Configuration.Flags;
+using EtcdNet.AspNetCore.Common;
+using EtcdNet.AspNetCore.Configuration.Flags;
+using EtcdNet.Cli.Commands;
+using EtcdNet.Cli.LocalCluster;
 
 namespace EtcdNet.Host.Tests.LocalCluster;
 

@@ -2,7 +2,7 @@ using System.Buffers.Binary;
 using System.Net.Sockets;
 using System.Text;
 using System.Text.Json;
-using EtcdNet.Hosting.Logging;
+using EtcdNet.AspNetCore.Logging;
 using Serilog;
 
 namespace EtcdNet.Host.Tests.Logging;

@@ -1,4 +1,4 @@
-using EtcdNet.Hosting.Observability;
+using EtcdNet.AspNetCore.Observability;
 
 namespace EtcdNet.Host.Tests.Logging;
 

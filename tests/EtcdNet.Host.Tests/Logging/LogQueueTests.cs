@@ -1,7 +1,7 @@
 using System.Text;
 using System.Text.Json;
-using EtcdNet.Hosting.Logging;
-using EtcdNet.Hosting.Observability;
+using EtcdNet.AspNetCore.Logging;
+using EtcdNet.AspNetCore.Observability;
 using EtcdNet.Testing.Processes;
 using Serilog.Core;
 using Serilog.Events;

@@ -1,8 +1,8 @@
 using System.IO.Compression;
 using System.Text;
-using EtcdNet.Hosting.Common;
-using EtcdNet.Hosting.Configuration.Flags;
-using EtcdNet.Hosting.Logging;
+using EtcdNet.AspNetCore.Common;
+using EtcdNet.AspNetCore.Configuration.Flags;
+using EtcdNet.AspNetCore.Logging;
 using EtcdNet.Testing;
 
 namespace EtcdNet.Host.Tests.Logging;

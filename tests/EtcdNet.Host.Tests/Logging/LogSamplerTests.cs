@@ -1,4 +1,4 @@
-using EtcdNet.Hosting.Logging;
+using EtcdNet.AspNetCore.Logging;
 using EtcdNet.Testing;
 
 namespace EtcdNet.Host.Tests.Logging;

@@ -1,7 +1,7 @@
-using EtcdNet.Host.Migration;
-using EtcdNet.Hosting.Diagnostics;
+using EtcdNet.AspNetCore.Diagnostics;
+using EtcdNet.Cli.Migration;
+using EtcdNet.Core.Versioning;
 using EtcdNet.Protocol.Etcdserverpb;
-using EtcdNet.Server.Versioning;
 using EtcdNet.Storage.WriteAhead;
 using EtcdNet.Testing;
 

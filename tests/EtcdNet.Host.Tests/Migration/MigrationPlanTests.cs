@@ -1,7 +1,7 @@
 using System.Text.Json;
-using EtcdNet.Host.Migration;
-using EtcdNet.Host.Terminal;
-using EtcdNet.Hosting.Diagnostics;
+using EtcdNet.AspNetCore.Diagnostics;
+using EtcdNet.Cli.Migration;
+using EtcdNet.Cli.Terminal;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Testing;
 

@@ -1,6 +1,6 @@
-using EtcdNet.Host.Migration;
-using EtcdNet.Hosting.Configuration.Flags;
-using EtcdNet.Hosting.Diagnostics;
+using EtcdNet.AspNetCore.Configuration.Flags;
+using EtcdNet.AspNetCore.Diagnostics;
+using EtcdNet.Cli.Migration;
 using EtcdNet.Storage.Etcd;
 using EtcdNet.Testing;
 using EtcdNet.Testing.Processes;

@@ -1,4 +1,4 @@
-using EtcdNet.Host.Migration;
+using EtcdNet.Cli.Migration;
 
 namespace EtcdNet.Host.Tests.Migration;
 

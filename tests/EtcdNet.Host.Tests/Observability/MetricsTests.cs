@@ -1,7 +1,7 @@
-using EtcdNet.Hosting.Configuration.Options;
-using EtcdNet.Hosting.Observability;
+using EtcdNet.AspNetCore.Configuration.Options;
+using EtcdNet.AspNetCore.Observability;
+using EtcdNet.Core.Metrics;
 using EtcdNet.Protocol;
-using EtcdNet.Server.Metrics;
 using Prometheus;
 
 namespace EtcdNet.Host.Tests.Observability;

@@ -1,8 +1,8 @@
 using System.Net;
 using System.Net.Sockets;
-using EtcdNet.Hosting.Observability;
+using EtcdNet.AspNetCore.Observability;
+using EtcdNet.Core.Metrics;
 using EtcdNet.Protocol.Otlp;
-using EtcdNet.Server.Metrics;
 using EtcdNet.Testing;
 using Prometheus;
 using Serilog.Core;

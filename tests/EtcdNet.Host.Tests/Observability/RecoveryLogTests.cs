@@ -1,4 +1,4 @@
-using EtcdNet.Hosting.Observability;
+using EtcdNet.AspNetCore.Observability;
 using EtcdNet.Storage.Progress;
 using EtcdNet.Testing;
 using Serilog.Events;

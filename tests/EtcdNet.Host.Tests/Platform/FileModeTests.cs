@@ -1,8 +1,8 @@
 using System.Runtime.Versioning;
 using System.Text.Json;
-using EtcdNet.Hosting.Logging;
-using EtcdNet.Hosting.Observability;
-using EtcdNet.Hosting.Platform;
+using EtcdNet.AspNetCore.Logging;
+using EtcdNet.AspNetCore.Observability;
+using EtcdNet.AspNetCore.Platform;
 using Serilog.Events;
 
 namespace EtcdNet.Host.Tests.Platform;

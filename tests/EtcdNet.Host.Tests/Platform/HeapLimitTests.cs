@@ -1,4 +1,4 @@
-using EtcdNet.Hosting.Platform;
+using EtcdNet.AspNetCore.Platform;
 using EtcdNet.Testing;
 using EtcdNet.Testing.Processes;
 using Serilog;

@@ -1,7 +1,7 @@
 using System.Net;
 using System.Security.Cryptography.X509Certificates;
-using EtcdNet.Hosting.Platform;
-using EtcdNet.Hosting.Tls;
+using EtcdNet.AspNetCore.Platform;
+using EtcdNet.AspNetCore.Tls;
 using EtcdNet.Testing.Certificates;
 
 namespace EtcdNet.Host.Tests.Platform;

@@ -1,4 +1,4 @@
-using EtcdNet.Hosting.Platform;
+using EtcdNet.AspNetCore.Platform;
 using EtcdNet.Testing;
 
 namespace EtcdNet.Host.Tests.Platform;

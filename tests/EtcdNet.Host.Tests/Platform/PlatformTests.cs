@@ -1,6 +1,6 @@
 using System.Net.Sockets;
 using System.Text;
-using EtcdNet.Hosting.Platform;
+using EtcdNet.AspNetCore.Platform;
 
 namespace EtcdNet.Host.Tests.Platform;
 

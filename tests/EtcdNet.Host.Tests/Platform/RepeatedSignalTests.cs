@@ -1,6 +1,6 @@
 using System.Runtime.InteropServices;
-using EtcdNet.Hosting.Platform;
-using EtcdNet.Server.Migration;
+using EtcdNet.AspNetCore.Platform;
+using EtcdNet.Core.Migration;
 using EtcdNet.Testing;
 using EtcdNet.Testing.Processes;
 

@@ -1,5 +1,5 @@
-using EtcdNet.Hosting;
-using EtcdNet.Hosting.Platform;
+using EtcdNet.AspNetCore;
+using EtcdNet.AspNetCore.Platform;
 using Serilog.Core;
 
 namespace EtcdNet.Host.Tests.Platform;

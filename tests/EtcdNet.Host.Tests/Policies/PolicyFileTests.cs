@@ -1,8 +1,8 @@
 using System.Text;
+using EtcdNet.AspNetCore.Common;
+using EtcdNet.AspNetCore.Policies;
+using EtcdNet.Core.Policies;
 using EtcdNet.Host.Tests.Diagnostics;
-using EtcdNet.Hosting.Common;
-using EtcdNet.Hosting.Policies;
-using EtcdNet.Server.Policies;
 using EtcdNet.Testing;
 using EtcdNet.Testing.Processes;
 using Prometheus;

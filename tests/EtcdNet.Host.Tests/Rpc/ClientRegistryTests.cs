@@ -1,9 +1,9 @@
 using System.Net;
+using EtcdNet.AspNetCore.Rpc;
+using EtcdNet.Core.Calls;
 using EtcdNet.Grpc;
-using EtcdNet.Hosting.Rpc;
 using EtcdNet.Protocol.Etcdnetpb;
 using EtcdNet.Protocol.Etcdserverpb;
-using EtcdNet.Server.Calls;
 using Google.Protobuf;
 
 namespace EtcdNet.Host.Tests.Rpc;

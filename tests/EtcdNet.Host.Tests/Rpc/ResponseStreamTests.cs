@@ -1,7 +1,7 @@
 using System.Net;
 using System.Net.Http.Headers;
+using EtcdNet.AspNetCore.Rpc;
 using EtcdNet.Grpc;
-using EtcdNet.Hosting.Rpc;
 using EtcdNet.Protocol.Etcdserverpb;
 using Google.Protobuf;
 

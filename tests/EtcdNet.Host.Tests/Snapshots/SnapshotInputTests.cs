@@ -1,7 +1,7 @@
 using System.Formats.Tar;
 using System.IO.Compression;
 using System.Text;
-using EtcdNet.Host.Commands;
+using EtcdNet.Cli.Commands;
 using EtcdNet.Storage.Bolt;
 using EtcdNet.Storage.Snapshots;
 using EtcdNet.Testing;

@@ -1,4 +1,4 @@
-using EtcdNet.Host.Client;
+using EtcdNet.Cli.Client;
 using EtcdNet.Storage.Bolt;
 using EtcdNet.Storage.Snapshots;
 using Google.Protobuf;

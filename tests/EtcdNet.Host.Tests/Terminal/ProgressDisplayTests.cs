@@ -1,4 +1,4 @@
-using EtcdNet.Host.Terminal;
+using EtcdNet.Cli.Terminal;
 using EtcdNet.Storage.Progress;
 using EtcdNet.Testing;
 

@@ -1,4 +1,4 @@
-using EtcdNet.Host.Terminal;
+using EtcdNet.Cli.Terminal;
 
 namespace EtcdNet.Host.Tests.Terminal;
 

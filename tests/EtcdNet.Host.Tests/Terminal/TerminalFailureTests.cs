@@ -1,5 +1,5 @@
 using System.Text;
-using EtcdNet.Host.Terminal;
+using EtcdNet.Cli.Terminal;
 using EtcdNet.Storage.Progress;
 using EtcdNet.Testing;
 

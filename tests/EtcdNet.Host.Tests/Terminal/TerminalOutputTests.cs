@@ -1,6 +1,6 @@
 using System.Text;
 using System.Text.Json;
-using EtcdNet.Host.Terminal;
+using EtcdNet.Cli.Terminal;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Testing;
 

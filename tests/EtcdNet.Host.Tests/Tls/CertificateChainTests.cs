@@ -3,8 +3,8 @@ using System.Globalization;
 using System.Net;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
-using EtcdNet.Hosting.Tls;
-using EtcdNet.Hosting.Tls.Validation;
+using EtcdNet.AspNetCore.Tls;
+using EtcdNet.AspNetCore.Tls.Validation;
 using EtcdNet.Testing.Certificates;
 
 namespace EtcdNet.Host.Tests.Tls;

@@ -1,6 +1,6 @@
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
-using EtcdNet.Hosting.Tls;
+using EtcdNet.AspNetCore.Tls;
 
 namespace EtcdNet.Host.Tests.Tls;
 

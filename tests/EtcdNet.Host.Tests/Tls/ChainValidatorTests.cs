@@ -1,7 +1,7 @@
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
-using EtcdNet.Hosting.Tls;
-using EtcdNet.Hosting.Tls.Validation;
+using EtcdNet.AspNetCore.Tls;
+using EtcdNet.AspNetCore.Tls.Validation;
 using EtcdNet.Testing;
 using EtcdNet.Testing.Certificates;
 

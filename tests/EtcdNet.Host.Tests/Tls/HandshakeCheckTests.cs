@@ -1,10 +1,10 @@
 using System.Security.Authentication;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
-using EtcdNet.Host.Commands;
-using EtcdNet.Hosting.Configuration.Options;
-using EtcdNet.Hosting.Observability;
-using EtcdNet.Hosting.Tls;
+using EtcdNet.AspNetCore.Configuration.Options;
+using EtcdNet.AspNetCore.Observability;
+using EtcdNet.AspNetCore.Tls;
+using EtcdNet.Cli.Commands;
 using EtcdNet.Testing.Processes;
 using Serilog.Events;
 

@@ -1,6 +1,6 @@
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
-using EtcdNet.Hosting.Tls;
+using EtcdNet.AspNetCore.Tls;
 using EtcdNet.Testing.Certificates;
 
 namespace EtcdNet.Host.Tests.Tls;

@@ -1,9 +1,9 @@
 using System.Net.Security;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
-using EtcdNet.Hosting.Client;
-using EtcdNet.Hosting.Configuration.Options;
-using EtcdNet.Hosting.Tls;
+using EtcdNet.AspNetCore.Client;
+using EtcdNet.AspNetCore.Configuration.Options;
+using EtcdNet.AspNetCore.Tls;
 using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Host.Tests.Tls;

@@ -1,8 +1,8 @@
 using System.Net;
-using EtcdNet.Hosting.Common;
-using EtcdNet.Hosting.Observability;
-using EtcdNet.Hosting.Tls;
-using EtcdNet.Server.Auth;
+using EtcdNet.AspNetCore.Common;
+using EtcdNet.AspNetCore.Observability;
+using EtcdNet.AspNetCore.Tls;
+using EtcdNet.Core.Auth;
 using EtcdNet.Testing;
 using EtcdNet.Testing.Certificates;
 using EtcdNet.Testing.Processes;

@@ -1,7 +1,7 @@
 using System.Runtime.Versioning;
 using System.Security.Cryptography.X509Certificates;
 using System.Text;
-using EtcdNet.Hosting.Tls;
+using EtcdNet.AspNetCore.Tls;
 using EtcdNet.Storage.Disk;
 using EtcdNet.Testing;
 using EtcdNet.Testing.Processes;

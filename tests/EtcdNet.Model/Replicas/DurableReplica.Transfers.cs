@@ -1,5 +1,5 @@
+using EtcdNet.Core.Consensus.Snapshots;
 using EtcdNet.Raft;
-using EtcdNet.Server.Consensus.Snapshots;
 using EtcdNet.StateMachine;
 using EtcdNet.Storage;
 using EtcdNet.Storage.Bolt;

@@ -1,7 +1,7 @@
 using System.Threading.Channels;
+using EtcdNet.Core.Calls;
+using EtcdNet.Core.Services;
 using EtcdNet.Protocol.Etcdserverpb;
-using EtcdNet.Server.Calls;
-using EtcdNet.Server.Services;
 
 namespace EtcdNet.Model.Replicas;
 

@@ -1,11 +1,11 @@
+using EtcdNet.Core.Calls;
+using EtcdNet.Core.Services;
+using EtcdNet.Core.Watch;
 using EtcdNet.Memory;
 using EtcdNet.Model.Naive;
 using EtcdNet.Model.Script;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.Mvccpb;
-using EtcdNet.Server.Calls;
-using EtcdNet.Server.Services;
-using EtcdNet.Server.Watch;
 using Google.Protobuf;
 
 namespace EtcdNet.Model.Replicas;

@@ -1,7 +1,7 @@
 using System.Net;
+using EtcdNet.Core.Joining;
 using EtcdNet.Peer.Bootstrap;
 using EtcdNet.Protocol.Etcdnetpb;
-using EtcdNet.Server.Joining;
 using Google.Protobuf;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;

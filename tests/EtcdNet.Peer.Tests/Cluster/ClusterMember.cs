@@ -1,12 +1,12 @@
 using System.Net;
+using EtcdNet.Core;
+using EtcdNet.Core.Calls;
+using EtcdNet.Core.Options;
 using EtcdNet.Peer.Endpoints;
 using EtcdNet.Peer.Tests.Support;
 using EtcdNet.Peer.Transport;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Raft;
-using EtcdNet.Server;
-using EtcdNet.Server.Calls;
-using EtcdNet.Server.Options;
 using EtcdNet.StateMachine.Errors;
 using EtcdNet.Storage.Faster;
 using EtcdNet.Testing.Processes;

@@ -1,11 +1,11 @@
 using System.Net;
+using EtcdNet.Core.Calls;
+using EtcdNet.Core.Consensus.Entries;
+using EtcdNet.Core.Services;
 using EtcdNet.Peer.Tests.Support;
 using EtcdNet.Peer.Transport;
 using EtcdNet.Protocol.Authpb;
 using EtcdNet.Protocol.Etcdserverpb;
-using EtcdNet.Server.Calls;
-using EtcdNet.Server.Consensus.Entries;
-using EtcdNet.Server.Services;
 using EtcdNet.StateMachine.Errors;
 using EtcdNet.Testing.Processes;
 using Serilog.Events;

@@ -1,8 +1,8 @@
 using System.Text;
+using EtcdNet.Core.Consensus.Entries;
 using EtcdNet.Peer.Tests.Support;
 using EtcdNet.Peer.Transport;
 using EtcdNet.Protocol.Etcdserverpb;
-using EtcdNet.Server.Consensus.Entries;
 using EtcdNet.StateMachine.Errors;
 using Member = EtcdNet.StateMachine.Cluster.Member;
 

@@ -1,8 +1,8 @@
 using System.Text;
+using EtcdNet.Core.Consensus.Peers;
 using EtcdNet.Peer.Bootstrap;
 using EtcdNet.Peer.Tests.Support;
 using EtcdNet.Peer.Transport;
-using EtcdNet.Server.Consensus.Peers;
 using EtcdNet.Testing;
 using Serilog.Events;
 

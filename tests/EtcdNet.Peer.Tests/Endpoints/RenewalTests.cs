@@ -1,7 +1,7 @@
 using System.Collections.Concurrent;
+using EtcdNet.Core.Leases;
 using EtcdNet.Peer.Tests.Support;
 using EtcdNet.Peer.Transport;
-using EtcdNet.Server.Leases;
 using EtcdNet.StateMachine.Errors;
 using EtcdNet.Testing;
 

@@ -1,11 +1,11 @@
 using System.Net;
 using System.Net.Sockets;
+using EtcdNet.Core.Consensus.Snapshots;
 using EtcdNet.Peer.Bootstrap;
 using EtcdNet.Peer.Endpoints;
 using EtcdNet.Peer.Tests.Support;
 using EtcdNet.Peer.Transport;
 using EtcdNet.Raft;
-using EtcdNet.Server.Consensus.Snapshots;
 using EtcdNet.StateMachine.Cluster;
 using EtcdNet.Testing.Processes;
 using Microsoft.AspNetCore.Builder;

@@ -1,8 +1,8 @@
 using System.Net;
 using System.Net.Sockets;
+using EtcdNet.Core.Consensus.Snapshots;
 using EtcdNet.Peer.Bootstrap;
 using EtcdNet.Peer.Tests.Support;
-using EtcdNet.Server.Consensus.Snapshots;
 
 namespace EtcdNet.Peer.Tests.Endpoints;
 

@@ -1,7 +1,7 @@
 using System.Collections.Concurrent;
+using EtcdNet.Core.Consensus.Peers;
 using EtcdNet.Peer.Transport;
 using EtcdNet.Raft;
-using EtcdNet.Server.Consensus.Peers;
 
 namespace EtcdNet.Peer.Tests.Support;
 

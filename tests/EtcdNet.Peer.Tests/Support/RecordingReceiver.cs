@@ -1,6 +1,6 @@
 using System.Collections.Concurrent;
+using EtcdNet.Core.Consensus.Peers;
 using EtcdNet.Raft;
-using EtcdNet.Server.Consensus.Peers;
 
 namespace EtcdNet.Peer.Tests.Support;
 

@@ -1,8 +1,8 @@
+using EtcdNet.Core.Consensus.Entries;
+using EtcdNet.Core.Consensus.Peers;
+using EtcdNet.Core.Consensus.Snapshots;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Raft;
-using EtcdNet.Server.Consensus.Entries;
-using EtcdNet.Server.Consensus.Peers;
-using EtcdNet.Server.Consensus.Snapshots;
 using EtcdNet.StateMachine;
 using EtcdNet.StateMachine.Errors;
 using Member = EtcdNet.StateMachine.Cluster.Member;

@@ -1,8 +1,8 @@
 using System.Net;
+using EtcdNet.Core.Consensus.Peers;
 using EtcdNet.Peer.Endpoints;
 using EtcdNet.Peer.Transport;
 using EtcdNet.Peer.Wire;
-using EtcdNet.Server.Consensus.Peers;
 using EtcdNet.StateMachine.Cluster;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;

@@ -1,5 +1,5 @@
+using EtcdNet.Core.Metrics;
 using EtcdNet.Peer.Transport;
-using EtcdNet.Server.Metrics;
 using Prometheus;
 
 namespace EtcdNet.Peer.Tests.Transport;

@@ -1,8 +1,8 @@
 using System.Text;
+using EtcdNet.Core.Consensus.Peers;
 using EtcdNet.Peer.Tests.Support;
 using EtcdNet.Peer.Transport;
 using EtcdNet.Raft;
-using EtcdNet.Server.Consensus.Peers;
 
 namespace EtcdNet.Peer.Tests.Transport;
 

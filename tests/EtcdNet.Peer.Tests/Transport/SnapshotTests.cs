@@ -1,8 +1,8 @@
 using System.Text;
+using EtcdNet.Core.Consensus.Peers;
+using EtcdNet.Core.Consensus.Snapshots;
 using EtcdNet.Peer.Tests.Support;
 using EtcdNet.Raft;
-using EtcdNet.Server.Consensus.Peers;
-using EtcdNet.Server.Consensus.Snapshots;
 
 namespace EtcdNet.Peer.Tests.Transport;
 

@@ -1,5 +1,5 @@
+using EtcdNet.Core.History;
 using EtcdNet.Protocol.Etcdnetpb;
-using EtcdNet.Server.History;
 using EtcdNet.Simulation.Tests.Replicas;
 
 namespace EtcdNet.Simulation.Tests.CarelessOperator;

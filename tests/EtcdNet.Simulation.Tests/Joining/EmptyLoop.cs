@@ -1,5 +1,5 @@
+using EtcdNet.Core.Joining;
 using EtcdNet.Protocol.Etcdnetpb;
-using EtcdNet.Server.Joining;
 
 namespace EtcdNet.Simulation.Tests.Joining;
 

@@ -1,6 +1,6 @@
+using EtcdNet.Core.Joining;
 using EtcdNet.Protocol.Etcdnetpb;
 using EtcdNet.Raft;
-using EtcdNet.Server.Joining;
 using EtcdNet.Simulation.Tests.Replicas;
 using EtcdNet.StateMachine.Cluster;
 

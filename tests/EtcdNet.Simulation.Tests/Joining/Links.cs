@@ -1,6 +1,6 @@
+using EtcdNet.Core.History;
 using EtcdNet.Protocol.Etcdnetpb;
 using EtcdNet.Raft;
-using EtcdNet.Server.History;
 using EtcdNet.StateMachine.Cluster;
 
 namespace EtcdNet.Simulation.Tests.Joining;

@@ -1,7 +1,7 @@
 using System.Collections.Immutable;
+using EtcdNet.Core.History;
 using EtcdNet.Protocol.Etcdnetpb;
 using EtcdNet.Raft;
-using EtcdNet.Server.History;
 using EtcdNet.Storage.WriteAhead;
 
 namespace EtcdNet.Simulation.Tests.Replicas;

@@ -1,9 +1,9 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Net;
 using System.Net.Sockets;
-using EtcdNet.Http2;
-using EtcdNet.Http2.Protocol;
-using EtcdNet.Http2.Sockets;
+using EtcdNet.Epoll;
+using EtcdNet.Epoll.Protocol;
+using EtcdNet.Epoll.Sockets;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Hosting.Server;
 using Microsoft.Extensions.DependencyInjection;
@@ -11,7 +11,7 @@ using Microsoft.Net.Http.Headers;
 
 namespace EtcdNet.Grpc.Transport.Epoll;
 
-/// <summary>The socket loop and HTTP/2 server of EtcdNet.Http2.</summary>
+/// <summary>The socket loop and HTTP/2 server of EtcdNet.Epoll.</summary>
 internal sealed class EpollTransport() : GrpcTransport("epoll")
 {
     public override bool IsSupported => OperatingSystem.IsLinux();

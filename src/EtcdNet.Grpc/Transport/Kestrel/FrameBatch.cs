@@ -1,6 +1,6 @@
 using System.Buffers;
 using System.Buffers.Binary;
-using EtcdNet.Http2.Protocol;
+using EtcdNet.Epoll.Protocol;
 
 namespace EtcdNet.Grpc.Transport.Kestrel;
 

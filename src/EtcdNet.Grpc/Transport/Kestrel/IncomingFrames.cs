@@ -1,7 +1,7 @@
 using System.Buffers;
 using System.IO.Pipelines;
 using System.Runtime.CompilerServices;
-using EtcdNet.Http2.Protocol;
+using EtcdNet.Epoll.Protocol;
 
 namespace EtcdNet.Grpc.Transport.Kestrel;
 

@@ -1,6 +1,6 @@
 using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
-using EtcdNet.Http2.Protocol;
+using EtcdNet.Epoll.Protocol;
 using EtcdNet.Memory;
 
 namespace EtcdNet.Grpc.Transport.Kestrel;

@@ -2,7 +2,7 @@ using System.Buffers;
 using System.Buffers.Binary;
 using System.IO.Pipelines;
 using System.Security.Cryptography;
-using EtcdNet.Http2.Protocol;
+using EtcdNet.Epoll.Protocol;
 
 namespace EtcdNet.Grpc.Transport.Kestrel;
 

@@ -1,7 +1,7 @@
 using System.Buffers;
 using System.Globalization;
 using System.Text;
-using EtcdNet.Http2.Protocol;
+using EtcdNet.Epoll.Protocol;
 using EtcdNet.Memory;
 
 namespace EtcdNet.Grpc.Transport.Kestrel;

@@ -1,9 +1,9 @@
 using System.Buffers;
 using System.IO.Pipelines;
 using System.Net;
+using EtcdNet.Epoll.Protocol;
 using EtcdNet.Grpc.Transport;
 using EtcdNet.Grpc.Transport.Kestrel;
-using EtcdNet.Http2.Protocol;
 using EtcdNet.Testing;
 
 namespace EtcdNet.Grpc.Tests.Transport.Kestrel;

@@ -1,7 +1,7 @@
 using Amazon.Runtime;
-using EtcdNet.Hosting.Backups;
-using EtcdNet.Hosting.Backups.S3;
-using EtcdNet.Server.Backups;
+using EtcdNet.AspNetCore.Backups;
+using EtcdNet.AspNetCore.Backups.S3;
+using EtcdNet.Core.Backups;
 using EtcdNet.Testing;
 
 namespace EtcdNet.Host.Tests.Backups.S3;

@@ -1,4 +1,4 @@
-using EtcdNet.Hosting.Backups;
+using EtcdNet.AspNetCore.Backups;
 using EtcdNet.Testing;
 using Microsoft.AspNetCore.Http;
 

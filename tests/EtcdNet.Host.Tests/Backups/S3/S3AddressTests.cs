@@ -1,8 +1,8 @@
 using Amazon.Runtime.Endpoints;
 using Amazon.S3;
 using Amazon.S3.Model;
-using EtcdNet.Hosting.Backups.S3;
-using EtcdNet.Hosting.Configuration.Options;
+using EtcdNet.AspNetCore.Backups.S3;
+using EtcdNet.AspNetCore.Configuration.Options;
 
 namespace EtcdNet.Host.Tests.Backups.S3;
 

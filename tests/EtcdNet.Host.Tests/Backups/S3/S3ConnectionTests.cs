@@ -2,8 +2,8 @@ using System.Net;
 using System.Net.Sockets;
 using System.Xml.Linq;
 using Amazon.Runtime;
-using EtcdNet.Hosting.Backups;
-using EtcdNet.Server.Backups;
+using EtcdNet.AspNetCore.Backups;
+using EtcdNet.Core.Backups;
 using EtcdNet.Testing;
 using Microsoft.AspNetCore.Http;
 

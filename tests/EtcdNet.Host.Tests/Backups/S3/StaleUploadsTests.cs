@@ -1,6 +1,6 @@
-using EtcdNet.Hosting.Backups;
-using EtcdNet.Server.Backups;
-using EtcdNet.Server.Tests.Backups;
+using EtcdNet.AspNetCore.Backups;
+using EtcdNet.Core.Backups;
+using EtcdNet.Core.Tests.Backups;
 using EtcdNet.Testing;
 
 namespace EtcdNet.Host.Tests.Backups.S3;

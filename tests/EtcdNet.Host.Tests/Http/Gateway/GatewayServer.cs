@@ -1,8 +1,8 @@
 using System.Net;
 using System.Net.WebSockets;
 using System.Security.Cryptography.X509Certificates;
+using EtcdNet.AspNetCore.Http.Gateway;
 using EtcdNet.Grpc;
-using EtcdNet.Hosting.Http.Gateway;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Testing.Certificates;
 using Microsoft.AspNetCore.Server.Kestrel.Https;

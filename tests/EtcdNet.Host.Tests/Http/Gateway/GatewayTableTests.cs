@@ -1,5 +1,5 @@
+using EtcdNet.AspNetCore.Http.Gateway;
 using EtcdNet.Grpc;
-using EtcdNet.Hosting.Http.Gateway;
 using EtcdNet.Protocol.Etcdserverpb;
 using Microsoft.AspNetCore.Http;
 

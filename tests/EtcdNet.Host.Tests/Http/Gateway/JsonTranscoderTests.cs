@@ -1,6 +1,6 @@
 using System.Buffers;
 using System.Text;
-using EtcdNet.Hosting.Http.Gateway;
+using EtcdNet.AspNetCore.Http.Gateway;
 using EtcdNet.Protocol.Etcdnetpb;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.Mvccpb;

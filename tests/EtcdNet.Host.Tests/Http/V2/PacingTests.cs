@@ -1,9 +1,9 @@
-using EtcdNet.Hosting.Http.V2.Auth;
-using EtcdNet.Hosting.Rpc;
+using EtcdNet.AspNetCore.Http.V2.Auth;
+using EtcdNet.AspNetCore.Rpc;
+using EtcdNet.Core;
+using EtcdNet.Core.Calls;
+using EtcdNet.Core.Policies;
 using EtcdNet.Protocol.Etcdserverpb;
-using EtcdNet.Server;
-using EtcdNet.Server.Calls;
-using EtcdNet.Server.Policies;
 using EtcdNet.StateMachine.Errors;
 using EtcdNet.Testing;
 using EtcdNet.Testing.Processes;

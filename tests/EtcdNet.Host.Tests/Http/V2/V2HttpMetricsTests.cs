@@ -1,7 +1,7 @@
 using System.Diagnostics;
-using EtcdNet.Hosting.Http.V2;
-using EtcdNet.Server.Metrics;
-using EtcdNet.Server.V2;
+using EtcdNet.AspNetCore.Http.V2;
+using EtcdNet.Core.Metrics;
+using EtcdNet.Core.V2;
 using Microsoft.AspNetCore.Http;
 using Prometheus;
 using Request = EtcdNet.Protocol.Etcdserverpb.Request;

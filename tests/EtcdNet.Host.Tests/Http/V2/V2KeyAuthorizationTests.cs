@@ -1,12 +1,12 @@
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
+using EtcdNet.AspNetCore.Http.V2;
+using EtcdNet.AspNetCore.Http.V2.Auth;
+using EtcdNet.Core;
+using EtcdNet.Core.Metrics;
+using EtcdNet.Core.Options;
 using EtcdNet.Grpc;
-using EtcdNet.Hosting.Http.V2;
-using EtcdNet.Hosting.Http.V2.Auth;
 using EtcdNet.Memory;
-using EtcdNet.Server;
-using EtcdNet.Server.Metrics;
-using EtcdNet.Server.Options;
 using EtcdNet.Storage.Faster;
 using EtcdNet.Testing.Processes;
 using Microsoft.AspNetCore.Http;

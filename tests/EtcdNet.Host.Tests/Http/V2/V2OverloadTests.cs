@@ -1,5 +1,5 @@
-using EtcdNet.Hosting.Http.V2;
-using EtcdNet.Hosting.Http.V2.Auth;
+using EtcdNet.AspNetCore.Http.V2;
+using EtcdNet.AspNetCore.Http.V2.Auth;
 using EtcdNet.Protocol;
 using EtcdNet.Protocol.Etcdnetpb;
 using EtcdNet.StateMachine.Errors;

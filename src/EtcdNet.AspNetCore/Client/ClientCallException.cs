@@ -1,0 +1,17 @@
+using Grpc.Core;
+
+namespace EtcdNet.AspNetCore.Client;
+
+/// <summary>A failed client call whose status detail is a complete message for the user.</summary>
+internal sealed class ClientCallException(StatusCode code, string message)
+    : RpcException(new Status(code, message), message)
+{
+    /// <summary>The error of the last attempt, without advice; null if no call failed.</summary>
+    public RpcException? Cause { get; init; }
+
+    /// <summary>Whether the client failed while it logged in.</summary>
+    public bool IsLogin { get; init; }
+
+    /// <summary>Whether the call can be repeated safely, and may succeed once a member is available.</summary>
+    public bool IsTransient { get; init; }
+}

@@ -1,0 +1,89 @@
+using System.Net.Security;
+using System.Security.Authentication;
+using System.Security.Cryptography;
+using System.Security.Cryptography.X509Certificates;
+using EtcdNet.AspNetCore.Common;
+using EtcdNet.AspNetCore.Configuration.Options;
+using EtcdNet.AspNetCore.Tls;
+
+namespace EtcdNet.AspNetCore.Client;
+
+/// <summary>Loads a client's TLS settings from PEM files. Certificate validation never uses the network.</summary>
+internal static class ClientTls
+{
+    /// <summary>Returns the TLS settings for all connections.</summary>
+    /// <exception cref="ConfigurationException">A file is unusable. The message names the flag.</exception>
+    public static SslClientAuthenticationOptions Load(ClientOptions options)
+    {
+        var tls = new SslClientAuthenticationOptions
+        {
+            EnabledSslProtocols = SslProtocols.Tls12 | SslProtocols.Tls13,
+            // Disable resumption, because a resumed session does not include the server's intermediate certificates.
+            AllowTlsResume = false,
+            CertificateChainPolicy = OfflineChainPolicy.Create(),
+        };
+        TrustStore? trusted = options.TrustedCaFile.Length > 0
+            ? new TrustStore(ReadCertificates(options.FlagPrefix + "cacert", options.TrustedCaFile))
+            : null;
+        if (options.CertFile.Length > 0)
+            tls.ClientCertificateContext = ReadIdentity(options);
+        tls.RemoteCertificateValidationCallback = (connection, certificate, chain, _) => options.SkipVerify
+            || VerifyServer(options.ServerName ?? ((SslStream)connection).TargetHostName, certificate, chain, trusted);
+        return tls;
+    }
+
+    /// <summary>
+    /// Verifies the server's certificate chain and host name as etcdctl does. Throws instead of returning false, so
+    /// that the user sees the reason.
+    /// </summary>
+    private static bool VerifyServer(string host, X509Certificate? shown, X509Chain? chain, TrustStore? trusted)
+    {
+        if (shown is not X509Certificate2 certificate)
+            throw new AuthenticationException("tls: server didn't provide a certificate");
+        X509Certificate2Collection sent = CertificateChain.Sent(chain);
+        Refusal? refusal = CertificateChain.Judge(certificate, sent, trusted, CertificateChain.ServerPurpose);
+        if (refusal is null && !CertificateNames.Covers(certificate, host))
+            refusal = new Refusal(CertificateNames.DescribeMismatch(certificate, host), certificate);
+        return refusal is null ? true : throw new AuthenticationException(refusal.ToString());
+    }
+
+    private static SslStreamCertificateContext ReadIdentity(ClientOptions options)
+    {
+        // Read the certificate alone first, so that an error in it names the cert flag instead of the key flag.
+        ReadCertificates(options.FlagPrefix + "cert", options.CertFile);
+        string flag = options.FlagPrefix + "key";
+        return Read(flag, options.KeyFile, () => Identity.Read(options.CertFile, options.KeyFile).Context);
+    }
+
+    private static X509Certificate2Collection ReadCertificates(string flag, string path)
+    {
+        var certificates = new X509Certificate2Collection();
+        Read(flag, path, () => certificates.ImportFromPemFile(path));
+        return certificates.Count > 0 ? certificates : throw Unusable(flag, path, "it holds no certificate in PEM form");
+    }
+
+    private static void Read(string flag, string path, Action read) => Read(flag, path, () =>
+    {
+        read();
+        return true;
+    });
+
+    private static T Read<T>(string flag, string path, Func<T> read)
+    {
+        try
+        {
+            return read();
+        }
+        catch (TlsFileException error)
+        {
+            throw Unusable(flag, path, error.Reason);
+        }
+        catch (Exception error) when (error is IOException or UnauthorizedAccessException or CryptographicException or ArgumentException)
+        {
+            throw Unusable(flag, path, error.Message);
+        }
+    }
+
+    private static ConfigurationException Unusable(string flag, string path, string why) =>
+        new($"--{flag} {path}: {why}");
+}

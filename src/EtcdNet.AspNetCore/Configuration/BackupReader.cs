@@ -1,0 +1,81 @@
+using System.Globalization;
+using EtcdNet.AspNetCore.Common;
+using EtcdNet.AspNetCore.Configuration.Flags;
+using EtcdNet.AspNetCore.Configuration.Options;
+using EtcdNet.Core.Backups;
+using Serilog;
+
+namespace EtcdNet.AspNetCore.Configuration;
+
+/// <summary>Reads and validates the backup flags.</summary>
+internal static class BackupReader
+{
+    private static readonly TimeSpan s_intervalMin = TimeSpan.FromSeconds(1);
+
+    /// <exception cref="ConfigurationException">The retention or the endpoint is invalid.</exception>
+    public static BackupOptions Read(FlagValues values) => new()
+    {
+        Interval = values.Duration("backup-interval"),
+        Retention = Retention(values.Text("backup-retention")),
+        WithLog = values.Bool("backup-log"),
+        Compress = values.Text("backup-compression") == "gzip",
+        Directory = values.Text("backup-dir"),
+        S3 = Bucket(values),
+    };
+
+    /// <summary>Validates the options, and warns if a destination is set without an interval.</summary>
+    /// <exception cref="ConfigurationException">The interval is too short, or there is no destination.</exception>
+    public static void Validate(BackupOptions options, ILogger log)
+    {
+        bool hasTarget = options.Directory.Length > 0 || options.S3 is not null;
+        if (options.Interval == TimeSpan.Zero)
+        {
+            if (hasTarget)
+                log.Warning(
+                    "backups are disabled: --backup-dir or --backup-s3-bucket is set, but --backup-interval is not");
+            return;
+        }
+        if (options.Interval < s_intervalMin)
+            throw new ConfigurationException($"--backup-interval must be at least {GoValue.FormatDuration(s_intervalMin)} (set to {GoValue.FormatDuration(options.Interval)})");
+        if (!hasTarget)
+            throw new ConfigurationException(
+                "--backup-interval requires a destination: --backup-dir or --backup-s3-bucket");
+    }
+
+    /// <summary>Parses a number of backups or a duration.</summary>
+    private static BackupRetention Retention(string text)
+    {
+        if (int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out int count))
+            return new BackupRetention(count, default);
+        return GoValue.TryParseDuration(text, out TimeSpan age) && age >= TimeSpan.Zero
+            ? new BackupRetention(0, age)
+            : throw new ConfigurationException($"--backup-retention must be a number of backups or a duration like 168h (set to \"{text}\")");
+    }
+
+    private static S3Options? Bucket(FlagValues values)
+    {
+        string encryption = values.Text("backup-s3-sse"), key = values.Text("backup-s3-sse-kms-key-id");
+        if (key.Length > 0 && encryption != "aws:kms")
+            throw new ConfigurationException("--backup-s3-sse-kms-key-id requires --backup-s3-sse aws:kms");
+        S3Options? bucket =
+            Bucket(values.Text("backup-s3-bucket"), values.Text("backup-s3-endpoint"), values.Text("backup-s3-region"));
+        if (bucket is null && encryption.Length > 0)
+            throw new ConfigurationException("--backup-s3-sse requires --backup-s3-bucket");
+        return bucket is null ? null : bucket with { Encryption = encryption, KmsKeyId = key };
+    }
+
+    /// <summary>Parses BUCKET/PREFIX, with or without <c>s3://</c>. Returns null if it is empty.</summary>
+    /// <exception cref="ConfigurationException">The endpoint is invalid.</exception>
+    public static S3Options? Bucket(string place, string endpoint, string region)
+    {
+        if (place.StartsWith("s3://", StringComparison.OrdinalIgnoreCase))
+            place = place["s3://".Length..];
+        if (place.Length == 0)
+            return null;
+        if (endpoint.Length > 0 && !(Uri.TryCreate(endpoint, UriKind.Absolute, out Uri? url) && url.Scheme is "http" or "https"))
+            throw new ConfigurationException($"--backup-s3-endpoint must be a URL like https://minio.example.com:9000 (set to \"{endpoint}\")");
+        string[] parts = place.Split('/', 2);
+        string prefix = parts.Length < 2 ? "" : parts[1].TrimEnd('/');
+        return new S3Options(parts[0], prefix.Length == 0 ? "" : prefix + "/", endpoint, region);
+    }
+}

@@ -1,0 +1,45 @@
+using EtcdNet.AspNetCore.Configuration.Flags;
+using Serilog.Core;
+
+namespace EtcdNet.AspNetCore.Configuration;
+
+/// <summary>Where a running member got its settings, so that it can read them again as its next start would.</summary>
+/// <param name="args">The command line.</param>
+/// <param name="environment">The environment variables.</param>
+/// <param name="used">The loader that read the settings at startup.</param>
+internal sealed class ConfigurationSource(
+    IReadOnlyList<string> args, IReadOnlyDictionary<string, string> environment, ConfigurationLoader used)
+{
+    /// <summary>The full path of the configuration file; empty if there is none.</summary>
+    public string File { get; } = used.Path.Length > 0 ? Path.GetFullPath(used.Path) : "";
+
+    /// <summary>Whether all settings came from variables.</summary>
+    public bool UsesVariables { get; } = args.Count == 0 && used.Path.Length == 0
+        && used.Values.Given.Any(name => used.Values.Origin(name).Source == ValueSource.Variable);
+
+    /// <summary>The files that the settings named at startup.</summary>
+    public IReadOnlyList<string> FilesAtStart => FilesOf(used.Values);
+
+    /// <summary>Returns the configuration file and the files that some settings name.</summary>
+    public IReadOnlyList<string> FilesOf(FlagValues values) =>
+    [
+        .. values.Given.Where(static name => name.EndsWith("-file", StringComparison.Ordinal)).Select(values.Text)
+            .Concat(values.List("auth-token").SelectMany(static option => option.Split("-key=", 2).Skip(1)))
+            .Append(environment.GetValueOrDefault(RootReader.PasswordFileVariable, "")).Append(File)
+            .Where(static path => path.Length > 0),
+    ];
+
+    /// <summary>Returns the flags that differ from those at startup, except those that apply only once.</summary>
+    public IEnumerable<string> FindChanges(FlagValues values) => values.Given.Union(used.Values.Given)
+        .Where(name => values.Text(name) != used.Values.Text(name))
+        .Except(["initial-cluster", "initial-cluster-state", "initial-cluster-token", "force-new-cluster"])
+        .Order(StringComparer.Ordinal);
+
+    /// <summary>Creates a loader that logs nothing. Each can be used once.</summary>
+    public ConfigurationLoader NewLoader()
+    {
+        var values = new FlagValues();
+        ArgumentParser.Parse(args, values);
+        return new ConfigurationLoader(values, environment, Logger.None);
+    }
+}

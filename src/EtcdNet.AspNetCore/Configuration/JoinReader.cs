@@ -1,0 +1,81 @@
+using EtcdNet.AspNetCore.Common;
+using EtcdNet.AspNetCore.Configuration.Files;
+using EtcdNet.AspNetCore.Configuration.Flags;
+using EtcdNet.AspNetCore.Configuration.Options;
+using EtcdNet.AspNetCore.Logging;
+using EtcdNet.Core.Joining;
+using Serilog;
+
+namespace EtcdNet.AspNetCore.Configuration;
+
+/// <summary>Reads and validates the flags of automatic joining.</summary>
+internal static class JoinReader
+{
+    private const string Join = "etcdnet-join", Token = "etcdnet-join-token-file", Recovery = "etcdnet-join-recovery";
+    private const int TokenLengthMin = 16;
+
+    private static readonly string[] s_replaced =
+        ["initial-cluster", "initial-cluster-state", "discovery", "discovery-srv", "discovery-endpoints"];
+
+    private static readonly (string Flag, string Value)[] s_defaults =
+        [("etcdnet-auto-promote", "true"), ("etcdnet-auto-promote-after", "5s")];
+
+    /// <summary>Adds the join settings, which replace the other bootstrap methods, to the options.</summary>
+    /// <exception cref="ConfigurationException">A value is invalid, or joins would not be authenticated.</exception>
+    public static EtcdOptions Apply(EtcdOptions options, FlagValues values, ILogger log)
+    {
+        if (values.Urls(Join) is not [_, ..] urls)
+        {
+            // The member would start without the data that the operator wants to restore.
+            if (values.List(Recovery).Count > 0 && !DataDirectoryProbe.IsIn(options.DataDir))
+                throw new ConfigurationException($"--{Recovery} requires --{Join}");
+            if (values.Text(Token).Length > 0)
+                log.With(("flag-name", Token)).Warning("flag has no effect without --" + Join);
+            return options;
+        }
+        RecoveryChoice choice = RecoveryChoice.Parse(values.List(Recovery)) ?? throw new ConfigurationException(
+            $"invalid value \"{values.Text(Recovery)}\" for --{Recovery}: use restore:ID, restore:ID@REVISION, "
+            + "snapshot:PATH or discard:ID, with the ID that the waiting members log");
+        var join = new JoinOptions([.. urls.Distinct()], values.Text(Token), choice);
+        if (ReadToken(join) is null && (options.PeerTls is not { TrustedCaFile: [_, ..], IsEmpty: false }
+            || !urls.Concat([.. options.InitialAdvertisePeerUrls, .. options.ListenPeerUrls])
+                .All(static url => url.IsTls)))
+        {
+            throw new ConfigurationException($"--{Join} requires --{Token}, or https peer URLs with --peer-cert-file "
+                + "and --peer-trusted-ca-file, because a member that joins receives all data");
+        }
+        if (Array.FindAll(s_replaced, values.IsGiven) is [_, ..] ignored)
+            log.With(("flags", ignored)).Warning("ignoring bootstrap flags, because --" + Join + " replaces them");
+        foreach ((string flag, string value) in s_defaults.Where(entry => !values.IsGiven(entry.Flag)))
+            values.Set(FlagTable.ByName[flag], value, values.Origin(Join));
+        return options with
+        {
+            Join = join,
+            AutoRecovery = AutoRecoveryReader.Read(values),
+            InitialCluster = InitialCluster.Of(options.Name, options.InitialAdvertisePeerUrls),
+            NamesInitialCluster = false,
+            Discovery = null,
+            OldDiscoveryUrl = "",
+        };
+    }
+
+    /// <summary>Returns the shared secret, or null if none is configured.</summary>
+    /// <exception cref="ConfigurationException">The file is unreadable or too short.</exception>
+    public static string? ReadToken(JoinOptions join)
+    {
+        if (join.TokenFile.Length == 0)
+            return null;
+        try
+        {
+            string token = FileText.Read(join.TokenFile).ReplaceLineEndings("\n").Trim();
+            return token.Length >= TokenLengthMin && !token.Contains(FileText.Unreadable)
+                ? token
+                : throw new ConfigurationException(
+                    $"{join.TokenFile} must contain at least {TokenLengthMin} characters of random text");
+        }
+        catch (ConfigurationException error)
+        {
+            throw new ConfigurationException($"invalid value for --{Token}: {error.Message}");
+        }
+    }
+}

@@ -1,0 +1,86 @@
+using System.Text;
+using EtcdNet.AspNetCore.Common;
+using EtcdNet.AspNetCore.Configuration.Files;
+using EtcdNet.AspNetCore.Logging;
+using EtcdNet.Core.Auth;
+using EtcdNet.StateMachine.Auth;
+using Serilog;
+
+namespace EtcdNet.AspNetCore.Configuration;
+
+/// <summary>
+/// Reads the first user of a cluster from the variables that many Compose files set for third-party etcd images. They
+/// apply even with a configuration file. There are no equivalent flags, because every local user can read a command
+/// line.
+/// </summary>
+internal static class RootReader
+{
+    public const string UserVariable = "ETCD_ROOT_USER";
+    public const string PasswordVariable = "ETCD_ROOT_PASSWORD";
+    public const string PasswordFileVariable = "ETCD_ROOT_PASSWORD_FILE";
+    public const string AllowNoneVariable = "ALLOW_NONE_AUTHENTICATION";
+
+    // The longest password that bcrypt supports.
+    private const int PasswordBytesMax = 72;
+
+    /// <summary>Returns the account, or null if there is no password. Empty variables count as unset.</summary>
+    /// <exception cref="ConfigurationException">The password is invalid, or is required but missing.</exception>
+    public static RootAccount? Read(IReadOnlyDictionary<string, string> environment, bool mayBeUpgrade, ILogger log)
+    {
+        string user = environment.GetValueOrDefault(UserVariable, "");
+        (string source, string? password) = environment.GetValueOrDefault(PasswordFileVariable) is [_, ..] path
+            ? (PasswordFileVariable, ReadFile(path))
+            : (PasswordVariable, environment.GetValueOrDefault(PasswordVariable));
+        bool isRequired = Switch(environment, AllowNoneVariable) == false;
+        if (password is null && user.Length > 0)
+            WarnWithoutPassword(UserVariable, log);
+        if (string.IsNullOrEmpty(password))
+        {
+            // Version 0.1.0 ignored the variable, and its member may have enabled authentication long ago.
+            if (isRequired && !mayBeUpgrade)
+            {
+                throw new ConfigurationException(
+                    $"{AllowNoneVariable} requires authentication, but there is no password; set {PasswordVariable} "
+                    + $"or {PasswordFileVariable}, or set {AllowNoneVariable}=yes");
+            }
+            if (isRequired)
+                WarnWithoutPassword(AllowNoneVariable, log);
+            return null;
+        }
+        if (Encoding.UTF8.GetByteCount(password) > PasswordBytesMax || password.Contains('\0'))
+        {
+            throw new ConfigurationException(
+                $"invalid value for {source}: a password has at most {PasswordBytesMax} bytes");
+        }
+        return new RootAccount(user.Length == 0 ? AuthStore.RootName : user, password)
+        {
+            Source = source,
+            AppliesToExistingKeys = isRequired,
+        };
+    }
+
+    /// <summary>Reads a yes/no variable as Bitnami's image does. Returns null if it is unset or empty.</summary>
+    public static bool? Switch(IReadOnlyDictionary<string, string> environment, string variable) =>
+        environment.GetValueOrDefault(variable, "").Trim().Trim('"', '\'').ToLowerInvariant() is [_, ..] text
+            ? text is "yes" or "true" or "1"
+            : null;
+
+    private static void WarnWithoutPassword(string variable, ILogger log) => log
+        .With(("environment-variable", variable))
+        .Warning("environment variable has no effect without " + PasswordVariable);
+
+    private static string ReadFile(string path)
+    {
+        try
+        {
+            string password = FileText.Read(path).TrimEnd('\r', '\n');
+            return password.Length > 0 && !password.AsSpan().ContainsAny('\n', FileText.Unreadable)
+                ? password
+                : throw new ConfigurationException($"{path} must contain the password as one line of UTF-8 text");
+        }
+        catch (ConfigurationException error)
+        {
+            throw new ConfigurationException($"invalid value for {PasswordFileVariable}: {error.Message}");
+        }
+    }
+}

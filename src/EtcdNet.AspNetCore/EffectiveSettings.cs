@@ -1,0 +1,49 @@
+using EtcdNet.AspNetCore.Configuration.Options;
+
+namespace EtcdNet.AspNetCore;
+
+/// <summary>
+/// The settings logged at startup, with the field names and formats of etcd's "starting an etcd server" line. Operators
+/// and tests use them to see how the configuration was interpreted.
+/// </summary>
+internal static class EffectiveSettings
+{
+    /// <summary>Returns the name and value of each setting.</summary>
+    public static (string Name, object? Value)[] Of(EtcdOptions options) =>
+    [
+        ("name", options.Name),
+        ("data-dir", options.DataDir),
+        ("wal-dir", options.WalDir ?? ""),
+        ("force-new-cluster", options.ForceNewCluster),
+        ("heartbeat-interval", options.HeartbeatInterval),
+        ("election-timeout", options.ElectionTicks * options.HeartbeatInterval),
+        ("initial-election-tick-advance", options.InitialElectionTickAdvance),
+        ("snapshot-count", options.SnapshotCount),
+        ("snapshot-catchup-entries", options.SnapshotCatchUpEntries),
+        ("initial-advertise-peer-urls", Texts(options.InitialAdvertisePeerUrls)),
+        ("listen-peer-urls", Texts(options.ListenPeerUrls)),
+        ("advertise-client-urls", Texts(options.AdvertiseClientUrls)),
+        ("listen-client-urls", Texts(options.ListenClientUrls)),
+        ("listen-client-http-urls", Texts(options.ListenClientHttpUrls)),
+        ("listen-metrics-urls", Texts(options.ListenMetricsUrls)),
+        ("cors", options.Cors.Order(StringComparer.Ordinal).ToArray()),
+        ("host-whitelist", options.HostWhitelist.Order(StringComparer.Ordinal).ToArray()),
+        ("initial-cluster", options.InitialCluster.ToString()),
+        ("initial-cluster-state", options.IsNewCluster ? "new" : "existing"),
+        ("initial-cluster-token", options.InitialClusterToken),
+        ("quota-backend-bytes", options.EffectiveQuotaBytes ?? options.QuotaBackendBytes),
+        ("max-request-bytes", options.MaxRequestBytes),
+        ("max-concurrent-streams", options.MaxConcurrentStreams),
+        ("pre-vote", options.PreVote),
+        ("initial-corrupt-check", options.FeatureGates.Enabled["InitialCorruptCheck"]),
+        ("corrupt-check-time-interval", options.CorruptCheckTime),
+        ("compact-check-time-enabled", options.FeatureGates.Enabled["CompactHashCheck"]),
+        ("compact-check-time-interval", options.CompactHashCheckTime),
+        ("auto-compaction-mode", options.AutoCompaction.Revisions > 0 ? "revision" : "periodic"),
+        ("auto-compaction-retention", options.AutoCompaction.Revisions > 0 ? (object)options.AutoCompaction.Revisions : options.AutoCompaction.Period),
+        ("downgrade-check-interval", options.DowngradeCheckTime),
+        ("etcdnet-transport", options.Transport.Name),
+    ];
+
+    private static string[] Texts(IEnumerable<EtcdUrl> urls) => [.. urls.Select(static url => url.Text)];
+}

@@ -1,0 +1,7 @@
+namespace EtcdNet.AspNetCore.Http.Gateway;
+
+/// <summary>
+/// A request is not valid JSON or does not match its message type. The message is the one that etcd returns with
+/// InvalidArgument.
+/// </summary>
+internal sealed class GatewayRequestException(string message) : Exception(message);

@@ -1,0 +1,198 @@
+using System.Buffers;
+using System.Globalization;
+using System.Text;
+using EtcdNet.AspNetCore.Logging;
+using EtcdNet.Grpc;
+using EtcdNet.Memory;
+using Serilog;
+
+namespace EtcdNet.AspNetCore.Http.Gateway;
+
+/// <summary>
+/// Sends the response to one gateway request: one JSON object for a unary call, or one line per message for a stream.
+/// Large messages are sent in parts while they are produced.
+/// </summary>
+/// <remarks>
+/// A failure is reported as JSON unless part of a message has been sent. In that case the exchange is aborted, so
+/// that the client cannot mistake the partial body for a complete one.
+/// </remarks>
+/// <param name="exchange">The client.</param>
+/// <param name="memory">Counts the JSON buffer.</param>
+/// <param name="log">Receives the cause of an abort, which an HTTP client cannot be given.</param>
+internal sealed class GatewayResponse(GatewayExchange exchange, MemoryReservation memory, ILogger log)
+{
+    /// <summary>How much JSON is buffered before a part is sent. Smaller responses have a Content-Length.</summary>
+    private const int PartBytes = 200 << 10;
+
+    // The size of a part if the budget has no room for more.
+    private const int PartBytesMin = 16 << 10;
+
+    // The same for a stream whose client cannot see the parts. One event can reach thousands of streams at once.
+    private const int FrameBytesMin = 4 << 10;
+
+    // Room for the conversion step that crosses the end of a part.
+    private const int SlackBytes = 56 << 10;
+
+    private bool _isStream;
+    private bool _hasBegun;
+    private bool _isInsideMessage;
+
+    /// <summary>Set before the call is aborted because the budget has no room for its next request.</summary>
+    public bool IsRejected { get; set; }
+
+    private bool StreamsFrames => _isStream && exchange.Framing == BodyFraming.Frames;
+
+    /// <summary>Sends the result of a unary call.</summary>
+    public async Task SendUnaryAsync(GrpcLoopbackCall call, JsonMessageSchema shape)
+    {
+        long? next = await call.NextMessageAsync().ConfigureAwait(false);
+        using var json = new PooledBuffer();
+        bool isComplete = next is { } size && await ConvertAsync(call, shape, size, json).ConfigureAwait(false);
+        // The last part waits for the status: a call can still fail after its message.
+        if (await SucceedsAsync(call, isComplete).ConfigureAwait(false))
+            await SendAsync(json, endsMessage: true).ConfigureAwait(false);
+    }
+
+    /// <summary>Sends one line for each message of a stream, and a final error line if the call fails.</summary>
+    public async Task SendLinesAsync(GrpcLoopbackCall call, JsonMessageSchema shape)
+    {
+        _isStream = true;
+        bool isComplete = true;
+        while (await call.NextMessageAsync().ConfigureAwait(false) is { } size)
+        {
+            // One buffer per line, so that an idle stream holds none.
+            using var line = new PooledBuffer();
+            line.Append("{\"result\":"u8);
+            isComplete = await ConvertAsync(call, shape, size, line).ConfigureAwait(false);
+            if (!isComplete)
+                break;
+            line.Append("}\n"u8);
+            await SendAsync(line, endsMessage: true).ConfigureAwait(false);
+            memory.Resize(0);
+        }
+        await SucceedsAsync(call, isComplete).ConfigureAwait(false);
+    }
+
+    /// <summary>Ends the response with an error.</summary>
+    public async ValueTask FailAsync(GrpcStatusCode code, string message)
+    {
+        if (_isInsideMessage)
+        {
+            if (!exchange.Aborted.IsCancellationRequested)
+                log.With(("error", message)).Warning("aborted a partially sent gateway response");
+            await exchange.AbortAsync(message).ConfigureAwait(false);
+            return;
+        }
+        using var json = new PooledBuffer();
+        json.Append(_isStream ? "{\"error\":"u8 : ""u8);
+        WriteError(json, code, message);
+        json.Append(_isStream ? "}\n"u8 : ""u8);
+        memory.Resize(Math.Max(memory.Bytes, json.Capacity));
+        await SendAsync(json, endsMessage: true, code, message).ConfigureAwait(false);
+    }
+
+    /// <summary>Waits for the status of the call, and reports it if it is a failure.</summary>
+    private async ValueTask<bool> SucceedsAsync(GrpcLoopbackCall call, bool isMessageComplete)
+    {
+        (GrpcStatusCode code, string message) = await call.End.ConfigureAwait(false);
+        if (IsRejected)
+            (code, message) = (GrpcStatusCode.Unavailable, MemoryBudgetException.Text);
+        if (code != GrpcStatusCode.OK)
+            await FailAsync(code, message).ConfigureAwait(false);
+        else if (!isMessageComplete)
+            await FailAsync(GrpcStatusCode.Internal, "the response is incomplete").ConfigureAwait(false);
+        return code == GrpcStatusCode.OK && isMessageComplete;
+    }
+
+    /// <summary>
+    /// Converts the current message and sends all but its last part, which stays in <paramref name="json"/>. Returns
+    /// false if the call ended in the middle of the message.
+    /// </summary>
+    private async ValueTask<bool> ConvertAsync(
+        GrpcLoopbackCall call, JsonMessageSchema shape, long size, PooledBuffer json)
+    {
+        var transcoder = new JsonTranscoder(json, shape, size, escapeHtml: _isStream);
+        long partBytes = StreamsFrames ? FrameBytesMin : PartBytesMin;
+        Func<ReadOnlySequence<byte>, long> convert = bytes => memory.Account.IsClosing
+            ? throw new IOException("the connection is being closed to free memory")
+            : transcoder.Write(bytes, partBytes);
+        while (await call.ReadAsync(convert).ConfigureAwait(false))
+        {
+            memory.Resize(json.Capacity);
+            if (transcoder.IsComplete)
+                return true;
+            if (json.Written.Length >= partBytes && !_isInsideMessage)
+                partBytes = await EnlargeAsync(json, size).ConfigureAwait(false) ?? partBytes;
+            if (json.Written.Length < partBytes)
+                continue;
+            await SendAsync(json, endsMessage: false).ConfigureAwait(false);
+            json.Clear();
+        }
+        return false;
+    }
+
+    /// <summary>Makes room for a larger first part and returns its size, or null if it must be sent now.</summary>
+    private async ValueTask<long?> EnlargeAsync(PooledBuffer json, long messageBytes)
+    {
+        bool canSplit = exchange.Framing != BodyFraming.None;
+        // Some clients, such as python-etcd3gw, parse each HTTP/1.1 chunk of a stream as one message.
+        bool avoidsSplit = !canSplit || (_isStream && exchange.Framing == BodyFraming.Chunks);
+        long unsplitMax =
+            Math.Clamp(MemoryShares.Data.JsonResponse.Of(memory.Account.Budget.DataBytes), PartBytes, 1 << 30);
+        long bytes = Math.Min(
+            Math.Max(messageBytes, json.Written.Length) * 3 / 2,
+            avoidsSplit && messageBytes < unsplitMax ? unsplitMax : PartBytes);
+        if (bytes <= json.Written.Length)
+            return canSplit ? null : throw new GatewayResponseTooLargeException(unsplitMax);
+        // Avoid waiting, because the handler keeps its own reservation until its message has been read.
+        if (!canSplit)
+            await GrowUnsplitAsync(bytes + SlackBytes, json.Written.Length).ConfigureAwait(false);
+        else if (!memory.TryGrowTo(bytes + SlackBytes, needsSpare: StreamsFrames))
+            return null;
+        json.GrowTo(bytes + SlackBytes);
+        return bytes;
+    }
+
+    private async ValueTask GrowUnsplitAsync(long total, long written)
+    {
+        try
+        {
+            await memory.GrowToAsync(total, exchange.Aborted).ConfigureAwait(false);
+        }
+        catch (MemoryBudgetException)
+        {
+            // The call may have applied a write, so the error must not suggest a retry.
+            throw new GatewayResponseTooLargeException(written);
+        }
+    }
+
+    /// <exception cref="IOException">The client has disconnected.</exception>
+    private async ValueTask SendAsync(
+        PooledBuffer json, bool endsMessage, GrpcStatusCode code = GrpcStatusCode.OK, string message = "")
+    {
+        _isInsideMessage = true;
+        if (!_hasBegun)
+            exchange.Begin(code, message, endsMessage && !_isStream ? json.Written.Length : null);
+        _hasBegun = true;
+        memory.SetPaced(true);
+        if (!await exchange.SendAsync(json.Written, endsMessage).ConfigureAwait(false))
+            throw new IOException("the client has disconnected");
+        memory.SetPaced(false);
+        // Only a stream can be followed by an error line.
+        _isInsideMessage = !(endsMessage && _isStream);
+    }
+
+    /// <summary>Writes <c>{"code":5,"message":"…"}</c>.</summary>
+    private void WriteError(PooledBuffer output, GrpcStatusCode code, string message)
+    {
+        var writer = new JsonMessageWriter(output, escapeHtml: _isStream);
+        writer.Raw("{\"code\":"u8);
+        writer.Raw(Encoding.ASCII.GetBytes(((int)code).ToString(CultureInfo.InvariantCulture)));
+        if (message.Length > 0)
+        {
+            writer.Raw(",\"message\":"u8);
+            writer.WriteString(message);
+        }
+        writer.Raw("}"u8);
+    }
+}

@@ -1,0 +1,172 @@
+using System.Text;
+using EtcdNet.AspNetCore.Http.V2.Auth;
+using EtcdNet.Core.V2;
+using EtcdNet.Protocol.Etcdnetpb;
+using Microsoft.AspNetCore.Http;
+
+namespace EtcdNet.AspNetCore.Http.V2;
+
+/// <summary>
+/// Writes events as lines of JSON. Large events are sent in chunks and wait for the client, so the buffer stays small
+/// whatever the size of a value or a directory.
+/// </summary>
+internal sealed class EventWriter(HttpContext context, TimeProvider time, CancellationToken cancellation)
+{
+    public const int ChunkChars = 8 << 10;
+
+    // Strings are escaped in steps, because a character can become six.
+    private const int StepChars = 1 << 10;
+    private const int NodeBytes = 128;
+    private const long NanosecondsPerSecond = 1_000_000_000;
+
+    private readonly StringBuilder _json = new(256);
+    private long _now;
+    private WriteDeadline _deadline;
+
+    /// <summary>Charges the bytes of the response to the client's budget.</summary>
+    public V2Admission Admission { get; init; }
+
+    /// <summary>Removes the store's internal /1 prefix from a key or from the "cause" field of an error.</summary>
+    public static string WithoutPrefix(string path) =>
+        path.StartsWith(KeyRequestParser.StorePrefix, StringComparison.Ordinal)
+            ? path[KeyRequestParser.StorePrefix.Length..]
+            : path;
+
+    /// <summary>
+    /// Estimates the memory for sending an event. It includes the strings, which the store can drop in the meantime.
+    /// </summary>
+    public static long MemoryFor(V2Event? change)
+    {
+        long bytes = SizeOf(change?.PrevNode) + SizeOf(change?.Node);
+        Stack<V2Node>? pending = change?.Node is { Nodes.Count: > 0 } root ? new([root]) : null;
+        while (pending is { Count: > 0 })
+        {
+            foreach (V2Node child in pending.Pop().Nodes)
+            {
+                bytes += SizeOf(child);
+                if (child.Dir)
+                    pending.Push(child);
+            }
+        }
+        return bytes + Math.Min(bytes, 2 * sizeof(char) * ChunkChars);
+
+        static long SizeOf(V2Node? node) =>
+            node is null ? 0 : NodeBytes + (sizeof(char) * ((long)node.Key.Length + node.Value.Length));
+    }
+
+    /// <summary>Sends an error with a long cause, such as a failed comparison with a large value.</summary>
+    public async ValueTask WriteErrorAsync(V2Error error, ulong index)
+    {
+        _deadline = new WriteDeadline(time);
+        V2Responses.BeginKeyError(context, _json, error.Code, index);
+        await WriteStringAsync("cause", WithoutPrefix(error.Cause).AsMemory()).ConfigureAwait(false);
+        Field("index").Append(index).Append("}\n");
+        await FlushAsync(isLast: true).ConfigureAwait(false);
+    }
+
+    /// <summary>
+    /// Sends an event. If the response has not started and the event is small, it also sets Content-Length.
+    /// </summary>
+    public async ValueTask WriteAsync(V2Event change)
+    {
+        _now = time.GetUtcNow().UnixNanoseconds();
+        _deadline = new WriteDeadline(time);
+        _json.Append("{\"action\":").AppendQuoted(change.Action);
+        if (change.Node is { } node)
+        {
+            _json.Append(",\"node\":");
+            await WriteTreeAsync(node).ConfigureAwait(false);
+        }
+        if (change.PrevNode is { } previous)
+        {
+            _json.Append(",\"prevNode\":");
+            await WriteTreeAsync(previous).ConfigureAwait(false);
+        }
+        _json.Append("}\n");
+        await FlushAsync(isLast: true).ConfigureAwait(false);
+    }
+
+    // Not recursive, because a tree imported from etcd can be deeper than the stack allows.
+    private async ValueTask WriteTreeAsync(V2Node node)
+    {
+        Stack<(V2Node Directory, int Next)>? parents = null;
+        int next = 0;
+        while (true)
+        {
+            if (next == 0)
+                await OpenAsync(node).ConfigureAwait(false);
+            if (_json.Length >= ChunkChars)
+                await FlushAsync(isLast: false).ConfigureAwait(false);
+            if (next < node.Nodes.Count)
+            {
+                (next == 0 ? Field("nodes") : _json).Append(next == 0 ? '[' : ',');
+                (parents ??= new()).Push((node, next + 1));
+                (node, next) = (node.Nodes[next], 0);
+                continue;
+            }
+            Close(node);
+            if (parents is not { Count: > 0 })
+                return;
+            (node, next) = parents.Pop();
+        }
+    }
+
+    private async ValueTask OpenAsync(V2Node node)
+    {
+        _json.Append('{');
+        if (WithoutPrefix(node.Key) is { Length: > 0 } key)
+            Field("key").AppendQuoted(key);
+        if (node.HasValue)
+            await WriteStringAsync("value", node.Value.AsMemory()).ConfigureAwait(false);
+        if (node.Dir)
+            Field("dir").Append("true");
+        if (node.Expiration == 0)
+            return;
+        Field("expiration").AppendTime(node.Expiration);
+        // Round the TTL as etcd does: add a second for any remainder, even a negative one.
+        (long seconds, long remainder) = Math.DivRem(unchecked(node.Expiration - _now), NanosecondsPerSecond);
+        long ttl = remainder == 0 ? seconds : seconds + 1;
+        if (ttl != 0)
+            Field("ttl").Append(ttl);
+    }
+
+    private async ValueTask WriteStringAsync(string name, ReadOnlyMemory<char> rest)
+    {
+        Field(name).Append('"');
+        while (rest.Length > StepChars)
+        {
+            int length = char.IsHighSurrogate(rest.Span[StepChars - 1]) ? StepChars - 1 : StepChars;
+            _json.AppendEscaped(rest.Span[..length]);
+            rest = rest[length..];
+            if (_json.Length >= ChunkChars)
+                await FlushAsync(isLast: false).ConfigureAwait(false);
+        }
+        _json.AppendEscaped(rest.Span).Append('"');
+    }
+
+    private void Close(V2Node node)
+    {
+        if (node.Nodes.Count > 0)
+            _json.Append(']');
+        if (node.ModifiedIndex != 0)
+            Field("modifiedIndex").Append(node.ModifiedIndex);
+        if (node.CreatedIndex != 0)
+            Field("createdIndex").Append(node.CreatedIndex);
+        _json.Append('}');
+    }
+
+    private StringBuilder Field(string name) =>
+        _json.Append(_json.Length > 0 && _json[^1] == '{' ? "\"" : ",\"").Append(name).Append("\":");
+
+    private async ValueTask FlushAsync(bool isLast)
+    {
+        string text = _json.ToString();
+        _json.Clear();
+        HttpResponse response = context.Response;
+        if (isLast && !response.HasStarted)
+            response.ContentLength = Encoding.UTF8.GetByteCount(text);
+        if (!HttpMethods.IsHead(context.Request.Method))
+            Admission.Charge(Encoding.UTF8.GetBytes(text.AsSpan(), response.BodyWriter));
+        await _deadline.FlushAsync(context, cancellation).ConfigureAwait(false);
+    }
+}

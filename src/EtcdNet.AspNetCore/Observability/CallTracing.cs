@@ -1,0 +1,89 @@
+using System.Diagnostics;
+using System.Globalization;
+using EtcdNet.AspNetCore.Configuration;
+using EtcdNet.Grpc;
+
+namespace EtcdNet.AspNetCore.Observability;
+
+/// <summary>
+/// Creates a server span for each sampled call, named as otelgrpc does in etcd 3.6. A <c>traceparent</c> header decides
+/// whether a call is traced; other calls are sampled at random. An untraced call costs only the header lookup.
+/// </summary>
+internal sealed class CallTracing : IDisposable
+{
+    private const int Million = 1_000_000;
+
+    private readonly ActivitySource _source = new("EtcdNet", Versions.EtcdNet);
+    private readonly ActivityListener _listener;
+    private readonly int _samplesPerMillion;
+
+    /// <param name="samplesPerMillion">The sampling rate for calls without a <c>traceparent</c>.</param>
+    /// <param name="finished">Receives each completed span. Must not block.</param>
+    public CallTracing(int samplesPerMillion, Action<Activity> finished)
+    {
+        _samplesPerMillion = samplesPerMillion;
+        _listener = new ActivityListener
+        {
+            ShouldListenTo = source => ReferenceEquals(source, _source),
+            // Record every activity, because Begin creates one only for calls that it has already chosen to sample.
+            Sample = static (ref ActivityCreationOptions<ActivityContext> _) => ActivitySamplingResult.AllDataAndRecorded,
+            ActivityStopped = finished,
+        };
+        ActivitySource.AddActivityListener(_listener);
+    }
+
+    /// <summary>Starts a span if the call is sampled.</summary>
+    public void Begin(GrpcCall call)
+    {
+        string? parentText = call.Metadata("traceparent");
+        ActivityContext parent = default;
+        if (parentText is not null && ActivityContext.TryParse(parentText, call.Metadata("tracestate"), isRemote: true, out parent))
+        {
+            if (!parent.TraceFlags.HasFlag(ActivityTraceFlags.Recorded))
+                return;
+        }
+        else if (_samplesPerMillion == 0 || Random.Shared.Next(Million) >= _samplesPerMillion)
+        {
+            return;
+        }
+        GrpcMethod method = call.Method;
+        Activity? activity = _source.StartActivity(method.Path[1..], ActivityKind.Server, parent);
+        if (activity is null)
+            return;
+        // Later work on this thread must not be attributed to the call.
+        Activity.Current = null;
+        activity.SetTag("rpc.service", method.Service);
+        activity.SetTag("rpc.method", method.Name);
+        activity.SetTag("rpc.system", "grpc");
+        call.ObserverState = activity;
+    }
+
+    /// <summary>Ends the call's span, if it has one.</summary>
+    public static void End(GrpcCall call, GrpcStatusCode code, string message)
+    {
+        if (call.ObserverState is not Activity activity)
+            return;
+        string peer = call.Peer;
+        int colon = peer.LastIndexOf(':');
+        if (colon > 0 && int.TryParse(peer.AsSpan(colon + 1), NumberStyles.None, CultureInfo.InvariantCulture, out int port))
+        {
+            activity.SetTag("net.sock.peer.addr", peer[..colon].Trim('[', ']'));
+            activity.SetTag("net.sock.peer.port", port);
+        }
+        activity.SetTag("rpc.grpc.status_code", (int)code);
+        if (IsFailure(code))
+            activity.SetStatus(ActivityStatusCode.Error, message);
+        activity.Stop();
+    }
+
+    /// <inheritdoc/>
+    public void Dispose()
+    {
+        _listener.Dispose();
+        _source.Dispose();
+    }
+
+    /// <summary>Whether a status is a server error under OpenTelemetry's conventions for gRPC.</summary>
+    private static bool IsFailure(GrpcStatusCode code) => code is GrpcStatusCode.Unknown or GrpcStatusCode.DeadlineExceeded
+        or GrpcStatusCode.Unimplemented or GrpcStatusCode.Internal or GrpcStatusCode.Unavailable or GrpcStatusCode.DataLoss;
+}

@@ -1,0 +1,149 @@
+using System.Runtime.InteropServices;
+using EtcdNet.AspNetCore.Common;
+using EtcdNet.AspNetCore.Configuration.Options;
+using EtcdNet.AspNetCore.Logging;
+using EtcdNet.AspNetCore.Platform;
+using EtcdNet.Core.Metrics;
+using Serilog;
+using Serilog.Core;
+using Serilog.Events;
+
+namespace EtcdNet.AspNetCore.Observability;
+
+/// <summary>
+/// The log of one server process. Each output has a <see cref="LogQueue"/>. Disposing the log waits up to
+/// <see cref="DrainTimeout"/> for the queued lines, and closes the files.
+/// </summary>
+public sealed class ServerLog : IDisposable
+{
+    private readonly Logger logger;
+    private readonly LogQueue[] _queues;
+    private readonly List<(RotatingFile File, LogQueue Queue)> _files = [];
+
+    private ServerLog(
+        IReadOnlyList<ILogEventSink> sinks, LogEventLevel level, OtlpQueue<LogEvent>? forwarded = null,
+        string configurationFile = "")
+    {
+        _queues = [.. sinks.OfType<LogQueue>()];
+        Level = new LoggingLevelSwitch(level);
+        Forwarded = forwarded;
+        LoggerConfiguration configuration = new LoggerConfiguration().MinimumLevel.ControlledBy(Level);
+        foreach (ILogEventSink sink in forwarded is null ? sinks : [.. sinks, new ForwardingSink(forwarded)])
+            configuration.WriteTo.Sink(sink);
+        logger = configuration.Enrich.With(new ConfigurationKeyEnricher(configurationFile)).CreateLogger();
+    }
+
+    /// <summary>How long a process that exits waits for outputs that are blocked.</summary>
+    public static TimeSpan DrainTimeout => TimeSpan.FromSeconds(5);
+
+    /// <summary>The number of lines that were not written, summed over the outputs.</summary>
+    public long Dropped => _queues.Sum(static queue => queue.Dropped);
+
+    /// <summary>The root logger. Use <c>ForContext&lt;T&gt;()</c> so that lines have a caller field.</summary>
+    public ILogger Logger => logger;
+
+    /// <summary>The minimum log level, which can be changed at any time.</summary>
+    public LoggingLevelSwitch Level { get; }
+
+    /// <summary>The events queued for the OpenTelemetry collector; null if log export is disabled.</summary>
+    internal OtlpQueue<LogEvent>? Forwarded { get; }
+
+    /// <summary>Logs and counts the limits that the member reaches.</summary>
+    internal LimitReporter Limits =>
+        LazyInitializer.EnsureInitialized(ref field, () => new LimitReporter(TimeProvider.System, Logger));
+
+    /// <summary>Opens the outputs that the options name.</summary>
+    /// <param name="options">The options.</param>
+    /// <param name="configurationFile">The file that they came from; empty for none.</param>
+    /// <exception cref="IOException">A file cannot be opened.</exception>
+    /// <exception cref="UnauthorizedAccessException">A file may not be written.</exception>
+    /// <exception cref="ConfigurationException">There is no journal.</exception>
+    public static ServerLog Open(EtcdOptions options, string configurationFile = "")
+    {
+        OtlpQueue<LogEvent>? forwarded = Forwarding(options);
+        if (options.LogOutputs.Contains(LogOutput.Journal))
+        {
+            if (JournalSink.Missing(JournalSink.SocketPath) is { } reason)
+                throw new ConfigurationException(reason);
+            var journal = new JournalSink(JournalSink.SocketPath, options.LogFormat, StandardStream.OpenError());
+            return new ServerLog([new LogQueue(journal)], options.LogLevel, forwarded, configurationFile);
+        }
+
+        var streams = new List<Stream>();
+        foreach (var output in options.LogOutputs.Distinct(StringComparer.Ordinal))
+        {
+            streams.Add(output switch
+            {
+                "default" or "stderr" => StandardStream.OpenError(),
+                "stdout" => StandardStream.OpenOutput(),
+                _ => new RotatingFile(output, options.LogRotation ?? LogRotation.None, TimeProvider.System),
+            });
+        }
+        LogQueue[] queues = [.. streams.Select(stream => new LogQueue(stream, options.LogFormat))];
+        var log = new ServerLog(queues, options.LogLevel, forwarded, configurationFile);
+        for (int i = 0; i < queues.Length; i++)
+        {
+            if (streams[i] is RotatingFile file)
+                log._files.Add((file, queues[i]));
+        }
+        return log;
+    }
+
+    /// <summary>
+    /// Reopens the log files on each SIGHUP, which logrotate sends after renaming them. Returns null if there are no
+    /// files, in which case SIGHUP terminates the process, as in etcd.
+    /// </summary>
+    /// <remarks>On Windows, SIGHUP means that the console was closed.</remarks>
+    public PosixSignalRegistration? ReopenOnHangup() =>
+        _files.Count == 0 || OperatingSystem.IsWindows() ? null : HangupSignal.Register(() => _ = ReopenAsync());
+
+    /// <summary>Reopens the log files by their paths. If one cannot be opened, the old file stays in use.</summary>
+    public async Task ReopenAsync()
+    {
+        ILogger log = logger.ForContext<ServerLog>();
+        try
+        {
+            await Task.WhenAll(_files.Select(static each => each.Queue.RunAsync(each.File.Reopen)))
+                .ConfigureAwait(false);
+            log.Information("reopened the log files");
+        }
+        catch (Exception error) when (error is IOException or UnauthorizedAccessException)
+        {
+            log.With(("error", error.Message)).Error("failed to reopen a log file; still writing to the old one");
+        }
+    }
+
+    /// <summary>Completes when the lines logged so far are written. It is pending while an output is blocked.</summary>
+    public Task FlushAsync() => Task.WhenAll(_queues.Select(static queue => queue.RunAsync(static () => { })));
+
+    /// <summary>Writes the queued lines and closes the outputs. It is pending while an output is blocked.</summary>
+    public Task CloseAsync() => Task.WhenAll(_queues.Select(static queue => queue.CloseAsync()));
+
+    /// <summary>A log on <paramref name="streams"/>.</summary>
+    public static ServerLog ToStreams(LogFormat format, LogEventLevel level, params Stream[] streams) =>
+        new([.. streams.Select(stream => new LogQueue(stream, format))], level);
+
+    /// <summary>A log of JSON lines on a text writer, without a queue.</summary>
+    public static ServerLog ToWriter(TextWriter writer, LogEventLevel level) =>
+        new([new TextWriterSink(writer)], level);
+
+    /// <summary>Creates the log of an embedded member. The options are null while they are still being read.</summary>
+    internal static ServerLog ToSink(ILogEventSink sink, EtcdOptions? options) => options is null
+        ? new ServerLog([sink], LogEventLevel.Information)
+        : new ServerLog([new LogQueue(sink)], options.LogLevel, Forwarding(options));
+
+    /// <inheritdoc/>
+    public void Dispose()
+    {
+        logger.Dispose();
+        CloseAsync().Wait(DrainTimeout);
+    }
+
+    private static OtlpQueue<LogEvent>? Forwarding(EtcdOptions options) =>
+        options.Telemetry.Logs ? new OtlpQueue<LogEvent>(OtlpLogEncoder.Service, new OtlpLogEncoder(OtlpText.ResourceOf(options.Telemetry)).Encode) : null;
+
+    private sealed class ForwardingSink(OtlpQueue<LogEvent> queue) : ILogEventSink
+    {
+        public void Emit(LogEvent logEvent) => queue.Add(logEvent);
+    }
+}

@@ -1,0 +1,71 @@
+using System.Net.Security;
+using EtcdNet.AspNetCore.Configuration;
+using EtcdNet.AspNetCore.Configuration.Options;
+using EtcdNet.Core;
+using EtcdNet.Core.Consensus.Peers;
+using EtcdNet.Core.Consensus.Proposals;
+using EtcdNet.Grpc;
+using EtcdNet.Memory;
+using EtcdNet.Peer.Endpoints;
+using EtcdNet.Peer.Transport;
+using EtcdNet.Peer.Wire;
+using Microsoft.AspNetCore.Http;
+using Prometheus;
+using Serilog;
+
+namespace EtcdNet.AspNetCore;
+
+/// <summary>Connects a member to its peers, and handles their requests on the peer port.</summary>
+internal sealed class PeerNetwork : IAsyncDisposable
+{
+    private readonly IOutgoingSockets _streams;
+    private readonly PeerTransport _transport;
+    private readonly PeerEndpoints _endpoints;
+
+    public PeerNetwork(
+        EtcdOptions options, Func<SslClientAuthenticationOptions> tls, RunningMember member,
+        Func<V2Support, string> versionJson, CollectorRegistry registry, IPeerObserver? observer,
+        Func<Task<PeerReport>> report, ILogger log)
+    {
+        ConsensusStatus self = member.Status.Current;
+        _streams = options.Transport.CreateOutgoingSockets("peers");
+        var settings = new PeerTransportOptions
+        {
+            MemberId = self.MemberId,
+            ClusterId = self.ClusterId,
+            // A sole member may be a recovered copy, whose former peers still run.
+            FormerMembers =
+                options.Join is not null && member.StoredMembers is { Members: [_] } alone ? alone.Removed : [],
+            History = member.History,
+            ElectionTimeout = options.ElectionTimeout,
+            ReadTimeout = options.RaftReadTimeout,
+            WriteTimeout = options.RaftWriteTimeout,
+            LocalAddress = options.PeerLocalAddress,
+            StreamBufferBytes = Math.Min(PeerTransportOptions.StreamBufferBytesDefault, member.EntryLimits.QueueBytes),
+            Time = FailureScope.Clock,
+            Tls = tls,
+            Observer = observer,
+            OpenStream = _streams.Open,
+            PostLast = _streams.PostLast,
+            AdvertisedUrls = [.. options.InitialAdvertisePeerUrls.Select(static url => url.Text)],
+        };
+        _transport = new PeerTransport(settings, member.Receiver, registry, log);
+        _endpoints = new PeerEndpoints(
+            member.Machine.Members, self.ClusterId, () => versionJson(member.V2.Support),
+            TimeProvider.System, _transport, report);
+        member.Connect(_transport, new PeerClient(_transport), new HistoryClient(_transport));
+    }
+
+    /// <summary>The connections to the other members.</summary>
+    public PeerTransport Transport => _transport;
+
+    /// <summary>Handles one request from a peer.</summary>
+    public Task HandleAsync(HttpContext context) => _endpoints.HandleAsync(context);
+
+    /// <summary>Closes every connection that this member opened.</summary>
+    public async ValueTask DisposeAsync()
+    {
+        await _transport.DisposeAsync().ConfigureAwait(false);
+        _streams.Dispose();
+    }
+}

@@ -1,0 +1,90 @@
+using System.Net;
+using System.Net.Sockets;
+
+namespace EtcdNet.AspNetCore.Platform;
+
+/// <summary>Maps between host names and addresses as Go does: /etc/hosts first, then DNS.</summary>
+internal static class HostNames
+{
+    private static readonly string s_hostsFile = OperatingSystem.IsWindows()
+        ? Path.Combine(Environment.SystemDirectory, "drivers", "etc", "hosts")
+        : "/etc/hosts";
+
+    /// <summary>
+    /// The timeout of a reverse lookup. It is short because a TLS handshake waits for the lookup, and DnsClient detects
+    /// an unreachable name server only by timing out.
+    /// </summary>
+    private static readonly TimeSpan s_reverseTimeout = TimeSpan.FromSeconds(1);
+
+    /// <summary>
+    /// All names of an address, without the trailing dot; .NET's resolver returns only the first. Blocks the thread.
+    /// </summary>
+    public static string[] Of(IPAddress address)
+    {
+        if (InFile(ReadHostsFile(), address) is { Length: > 0 } known)
+            return known;
+        var dns = new DnsLookup(ResolverConfiguration.Read() with { Timeout = s_reverseTimeout, Attempts = 1 });
+        try
+        {
+            return dns.NamesAsync(address, CancellationToken.None).GetAwaiter().GetResult();
+        }
+        catch (IOException)
+        {
+            return [];
+        }
+    }
+
+    /// <summary>The addresses of a host, or none. A trailing dot turns off the search domains.</summary>
+    public static async Task<IPAddress[]> AddressesAsync(string host, CancellationToken cancellation)
+    {
+        if (IPAddress.TryParse(host.TrimEnd('.'), out IPAddress? literal))
+            return [literal];
+        // The C library does not find a name with a trailing dot in the hosts file.
+        if (InFile(ReadHostsFile(), host) is { Length: > 0 } known)
+            return known;
+        try
+        {
+            return await Dns.GetHostAddressesAsync(host, cancellation).ConfigureAwait(false);
+        }
+        catch (Exception error) when (error is SocketException or ArgumentException)
+        {
+            return [];
+        }
+    }
+
+    /// <summary>The names of an address in the lines of a hosts file.</summary>
+    public static string[] InFile(IEnumerable<string> lines, IPAddress address) =>
+        [.. from entry in Entries(lines) where entry.Address.Equals(address) select entry.Name];
+
+    /// <summary>The addresses of a host in the lines of a hosts file.</summary>
+    public static IPAddress[] InFile(IEnumerable<string> lines, string host) =>
+    [
+        .. from entry in Entries(lines)
+           where entry.Name.Equals(host.TrimEnd('.'), StringComparison.OrdinalIgnoreCase)
+           select entry.Address,
+    ];
+
+    private static IEnumerable<(IPAddress Address, string Name)> Entries(IEnumerable<string> lines)
+    {
+        foreach (string line in lines)
+        {
+            string[] fields = line.Split('#')[0].Split((char[]?)null, StringSplitOptions.RemoveEmptyEntries);
+            if (fields.Length < 2 || !IPAddress.TryParse(fields[0], out IPAddress? address))
+                continue;
+            foreach (string name in fields.Skip(1))
+                yield return (address, name.TrimEnd('.'));
+        }
+    }
+
+    private static string[] ReadHostsFile()
+    {
+        try
+        {
+            return File.ReadAllLines(s_hostsFile);
+        }
+        catch (Exception error) when (error is IOException or UnauthorizedAccessException)
+        {
+            return [];
+        }
+    }
+}

@@ -1,0 +1,79 @@
+using System.Security.Cryptography.X509Certificates;
+using EtcdNet.AspNetCore.Configuration.Options;
+using EtcdNet.AspNetCore.Tls.Validation;
+
+namespace EtcdNet.AspNetCore.Tls;
+
+/// <summary>Finds client certificates that the peer port also accepts, where users and roles do not apply.</summary>
+internal static class SharedTrust
+{
+    /// <summary>Names the CA that clients and peers share; null if none, or if peer names are restricted.</summary>
+    /// <param name="options">The configuration.</param>
+    /// <param name="systemRoots">Reads the CAs that apply where no trusted file is set.</param>
+    public static string? Find(EtcdOptions options, Func<X509Certificate2[]> systemRoots)
+    {
+        (TlsOptions clients, TlsOptions peers) = (options.ClientTls, options.PeerTls);
+        EtcdUrl[] clientUrls =
+            [.. options.ListenClientUrls, .. options.ListenClientHttpUrls, .. options.ListenMetricsUrls];
+        if (!clients.RequiresCertificate || !clientUrls.Any(static url => url.IsTls)
+            || !peers.RequiresCertificate || !options.ListenPeerUrls.Any(static url => url.IsTls)
+            || peers.AllowedCommonNames.Count > 0 || peers.AllowedHostNames.Count > 0)
+            return null;
+        if (clients.TrustedCaFile.Length == 0 && peers.TrustedCaFile.Length == 0)
+            return "the system's CAs";
+        X509Certificate2[] ofClients = clients.TrustedCaFile.Length > 0 ? Read(clients.TrustedCaFile) : systemRoots();
+        X509Certificate2[] ofPeers = peers.TrustedCaFile.Length > 0 ? Read(peers.TrustedCaFile) : systemRoots();
+        // The chains in the member's own certificate files may hold the intermediates that link two CAs.
+        string[] chains = [clients.CertFile, clients.ClientCertFile, peers.CertFile, peers.ClientCertFile];
+        X509Certificate2[] known =
+            [.. ofClients, .. ofPeers, .. chains.Where(path => path.Length > 0).SelectMany(Read)];
+        X509Certificate2? shared = Array.Find(ofClients, ca => LeadsTo(ca, ofPeers, known))
+            ?? Array.Find(ofPeers, ca => LeadsTo(ca, ofClients, known));
+        return shared is null ? null : $"\"{shared.Subject}\"";
+    }
+
+    /// <summary>
+    /// Whether <c>ca</c> is one of the trusted CAs in <c>anchors</c>, or is signed by one of them, either directly or
+    /// through the CAs in <c>known</c>.
+    /// </summary>
+    private static bool LeadsTo(X509Certificate2 ca, X509Certificate2[] anchors, X509Certificate2[] known)
+    {
+        List<X509Certificate2> reached = [ca];
+        for (int i = 0; i < reached.Count; i++)
+        {
+            X509Certificate2 current = reached[i];
+            if (anchors.Any(anchor => IsSameCa(anchor, current)))
+                return true;
+            // Follow the CA's issuers and also its renewed or cross-signed copies, which may have another issuer.
+            X509Certificate2[] next =
+                [.. known.Except(reached).Where(other => IsSameCa(other, current) || IsSignedBy(current, other))];
+            reached.AddRange(next);
+        }
+        return false;
+    }
+
+    private static bool IsSameCa(X509Certificate2 one, X509Certificate2 other) =>
+        one.Subject == other.Subject && one.GetPublicKey().SequenceEqual(other.GetPublicKey());
+
+    /// <summary>
+    /// Whether the issuer signed the certificate. Validity dates are ignored, because a CA that is not valid today
+    /// becomes a risk once it is renewed.
+    /// </summary>
+    public static bool IsSignedBy(X509Certificate2 certificate, X509Certificate2 issuer) =>
+        certificate.Issuer == issuer.Subject
+        && new ParsedCertificate(issuer).Key is { } key
+        && new ParsedCertificate(certificate).Signature?.IsFrom(key) == true;
+
+    /// <summary>Returns nothing for a file that cannot be used, which other checks report.</summary>
+    private static X509Certificate2[] Read(string path)
+    {
+        try
+        {
+            return PemFile.ReadCertificates(path);
+        }
+        catch (TlsFileException)
+        {
+            return [];
+        }
+    }
+}

@@ -1,0 +1,195 @@
+using System.Globalization;
+using System.Text.RegularExpressions;
+using EtcdNet.AspNetCore.Client;
+using EtcdNet.AspNetCore.Configuration.Flags;
+using EtcdNet.AspNetCore.Diagnostics;
+using EtcdNet.Cli.Client;
+using EtcdNet.Cli.Commands.Etcdctl;
+using EtcdNet.Cli.Terminal;
+using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.StateMachine.Errors;
+
+namespace EtcdNet.Cli.Commands.Admin;
+
+/// <summary><c>etcdnet member</c> and <c>etcdnet move-leader</c>.</summary>
+internal static class MemberCommands
+{
+    private static readonly Flag s_peerUrls =
+        Command.Flag("peer-urls", FlagKind.List, "", "Comma-separated peer URLs of the member. Required.");
+
+    private static readonly TimeSpan s_adviceTimeout = TimeSpan.FromSeconds(10);
+
+    public static IReadOnlyList<Command> All { get; } =
+    [
+        AdminCall.Define("member list", "", "Lists the members.", ListAsync, KeyArguments.Consistency),
+        AdminCall.Define("member add", "NAME", """
+            Adds a member, and prints the variables to start it with.
+            A voter counts toward the quorum at once, even before it runs. Prefer --learner, and promote it later.
+            """, AddAsync, s_peerUrls, Command.Switch("learner", "Add a member that does not vote.")),
+        AdminCall.Define("member promote", "ID", "Makes a learner that has caught up a voter.",
+            static call => call.WriteAsync(
+                EtcdMethods.MemberPromote, new MemberPromoteRequest { ID = IdOf(call) },
+                response => [Changed(IdOf(call), "promoted in", response.Header)])),
+        AdminCall.Define("member update", "ID", "Changes the peer URLs of a member.",
+            static call => call.WriteAsync(
+                EtcdMethods.MemberUpdate, new MemberUpdateRequest { ID = IdOf(call), PeerURLs = { PeerUrlsOf(call) } },
+                response => [Changed(IdOf(call), "updated in", response.Header)]), s_peerUrls),
+        AdminCall.Define("member remove", "ID", "Removes a member.",
+            static call => call.WriteAsync(
+                EtcdMethods.MemberRemove, new MemberRemoveRequest { ID = IdOf(call) },
+                response => [Changed(IdOf(call), "removed from", response.Header)])),
+        AdminCall.Define("move-leader", "ID", """
+            Transfers the leadership to a member.
+            --endpoints must include the current leader.
+            """, MoveLeaderAsync),
+    ];
+
+    private static Task ListAsync(AdminCall call) => call.ReadAsync(
+        EtcdMethods.MemberList, new MemberListRequest { Linearizable = call.Flags.Text("consistency") == "l" },
+        response => call.Table(
+            ["ID", "STATUS", "NAME", "PEER ADDRS", "CLIENT ADDRS", "IS LEARNER"],
+            response.Members.Select(static member => new[]
+            {
+                $"{member.ID:x}", member.Name.Length > 0 ? "started" : "unstarted", member.Name,
+                string.Join(',', member.PeerURLs), string.Join(',', member.ClientURLs),
+                member.IsLearner ? "true" : "false",
+            })));
+
+    private static async Task AddAsync(AdminCall call)
+    {
+        var request = new MemberAddRequest { PeerURLs = { PeerUrlsOf(call) }, IsLearner = call.Flags.Bool("learner") };
+        try
+        {
+            await SendAddAsync(call, request).ConfigureAwait(false);
+            if (!call.Call.IsLink && !ClientCommand.WantsJson(call.Call))
+            {
+                NextStep.Write(call.Call.Terminal.ErrorStream, "Start the member with these settings. One that has a "
+                    + "configuration file ignores variables, so set initial-cluster and initial-cluster-state there.");
+            }
+        }
+        catch (ClientCallException error) when (!call.Call.IsLink && error.Cause?.Status.Detail is { } detail
+            && (detail == EtcdError.Unhealthy.Message || detail == EtcdError.PeerURLExist.Message))
+        {
+            string[] advice =
+            [
+                .. from member in await FindDisconnectedAsync(call).ConfigureAwait(false)
+                where member.PeerURLs.Intersect(request.PeerURLs).Any()
+                    || (detail == EtcdError.Unhealthy.Message && !member.IsLearner)
+                let id = $"{member.ID:x}"
+                select $"\nMember {(member.Name.Length > 0 ? member.Name : id)} is not connected. Start it, or if it "
+                    + "is permanently lost, remove it first:\n    "
+                    + string.Join(' ', ClientCommand.Suggest(call.Call, "member", "remove", id)),
+            ];
+            throw new ClientCallException(error.StatusCode, error.Message + string.Concat(advice));
+        }
+    }
+
+    /// <summary>
+    /// Returns the members that an endpoint has no connection to. It returns none if that is unknown, or if the
+    /// endpoint reaches no quorum, because then it may be the one that is cut off.
+    /// </summary>
+    private static async Task<Member[]> FindDisconnectedAsync(AdminCall call)
+    {
+        using var limit = new CancellationTokenSource(s_adviceTimeout);
+        try
+        {
+            (EtcdUrl endpoint, MemberListResponse list) = await call.Client.RunAsync(async member => (member.Endpoint,
+                await member.CallAsync(EtcdMethods.MemberList, new(), limit.Token).ConfigureAwait(false)), limit.Token)
+                .ConfigureAwait(false);
+            var probe = new HttpProbe();
+            await probe.ReadAsync(endpoint, call.Client.LoadTls(), s_adviceTimeout, limit.Token).ConfigureAwait(false);
+            string[] connected = probe.Metrics is not { } metrics ? [] :
+            [
+                .. metrics.All(MetricNames.ServerId).Select(static sample => sample.Label("server_id")),
+                .. metrics.All(MetricNames.ActivePeers).Where(static sample => sample.Value > 0)
+                    .Select(static sample => sample.Label("Remote")),
+            ];
+            Member[] others = [.. list.Members.Where(member => !connected.Contains($"{member.ID:x}"))];
+            return 2 * others.Count(IsVoter) < list.Members.Count(IsVoter) ? others : [];
+        }
+        catch (Exception error) when (error is ClientCallException or OperationCanceledException)
+        {
+            return [];
+        }
+
+        static bool IsVoter(Member member) => !member.IsLearner;
+    }
+
+    private static Task SendAddAsync(AdminCall call, MemberAddRequest request)
+    {
+        string name = call[0];
+        return call.WriteAsync(EtcdMethods.MemberAdd, request, response =>
+        [
+            Changed(response.Member.ID, "added to", response.Header),
+            "",
+            Variable("NAME", [name]),
+            Variable("INITIAL_CLUSTER",
+                from member in response.Members
+                from url in member.PeerURLs
+                select $"{(member.ID == response.Member.ID ? name : member.Name)}={url}"),
+            Variable("INITIAL_ADVERTISE_PEER_URLS", request.PeerURLs),
+            Variable("INITIAL_CLUSTER_STATE", ["existing"]),
+        ]);
+
+        // Scripts evaluate these lines, so a name must stay text in a shell.
+        static string Variable(string key, IEnumerable<string> items) =>
+            $"ETCD_{key}=\"{SpecialInQuotes.Replace(string.Join(',', items), @"\$0")}\"";
+    }
+
+    private static async Task MoveLeaderAsync(AdminCall call)
+    {
+        var request = new MoveLeaderRequest { TargetID = IdOf(call) };
+        var reasons = new List<string>();
+        foreach (EtcdUrl endpoint in call.Options.Endpoints)
+        {
+            using ClusterClient client = call.Client.Fork(endpoint);
+            StatusResponse status;
+            try
+            {
+                status = await client.ReadAsync(EtcdMethods.Status, new StatusRequest())
+                    .ConfigureAwait(false);
+            }
+            catch (ClientCallException error) when (!call.Call.IsLink)
+            {
+                reasons.Add(error.Message);
+                continue;
+            }
+            if (status.Leader != status.Header.MemberId)
+            {
+                reasons.Add($"{endpoint}: {(status.Leader == 0 ? "has no leader" : $"follows {status.Leader:x}")}");
+                continue;
+            }
+            await (call with { Client = client }).WriteAsync(EtcdMethods.MoveLeader, request,
+                _ => [$"Leadership transferred from {status.Leader:x} to {request.TargetID:x}"]).ConfigureAwait(false);
+            return;
+        }
+        string given = string.Join(' ', call.Flags.List("endpoints"));
+        throw call.Call.IsLink
+            ? new ExitException(ExitException.BadArguments, $"no leader endpoint given at [{given}]")
+            : new IOException($"cannot find the leader among --endpoints:\n  {string.Join("\n  ", reasons)}");
+    }
+
+    private static string Changed(ulong id, string how, ResponseHeader header) =>
+        $"Member {id,16:x} {how} cluster {header.ClusterId,16:x}";
+
+    private static ulong IdOf(AdminCall call)
+    {
+        if (ulong.TryParse(call[0], NumberStyles.HexNumber, CultureInfo.InvariantCulture, out ulong id) && id != 0)
+            return id;
+        string cause = EtcdctlErrors.NotANumber(call[0], "ParseUint");
+        throw call.Call.Wrong($"\"{call[0]}\" is not a member ID; 'etcdnet member list' shows the IDs",
+            call.Call.Name == "move-leader" ? cause : $"bad member ID arg ({cause}), expecting ID in Hex");
+    }
+
+    private static IReadOnlyList<string> PeerUrlsOf(AdminCall call)
+    {
+        IReadOnlyList<string> urls = call.Flags.List(s_peerUrls.Name);
+        if (urls.Count == 0)
+            throw call.Call.Wrong("--peer-urls is required", "member peer urls not provided");
+        return EtcdUrl.TryParseList(urls, out _) is { } error
+            ? throw call.Call.Wrong($"--peer-urls: {error}", error, 1)
+            : urls;
+    }
+
+    private static Regex SpecialInQuotes => field ??= new("[\"$`\\\\]");
+}

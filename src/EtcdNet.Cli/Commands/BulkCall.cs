@@ -1,0 +1,168 @@
+using System.Runtime.InteropServices;
+using EtcdNet.AspNetCore.Client;
+using EtcdNet.AspNetCore.Configuration.Flags;
+using EtcdNet.AspNetCore.Configuration.Options;
+using EtcdNet.Cli.Client;
+using EtcdNet.Cli.Terminal;
+using EtcdNet.Cli.Undo;
+using EtcdNet.Storage.Progress;
+using Google.Protobuf;
+
+namespace EtcdNet.Cli.Commands;
+
+/// <summary>One invocation of diff, revert, dump or load. Lines written to <c>Log</c> appear above the bar.</summary>
+internal sealed record BulkCall(
+    CommandCall Call, ClusterClient Client, LiveKeys Cluster, ProgressMeter Progress, TextWriter Log)
+{
+    private const int ShownKeysMax = 20;
+
+    private const string LeasesHelp = "keep: give a key its former lease, or omit it and fail if that has ended; "
+        + "skip: leave out all keys with leases; detach: write them without a lease.";
+
+    /// <summary>The flags of the commands that write.</summary>
+    public static Flag[] WriteFlags =>
+    [
+        Command.Switch("dry-run", "List all planned writes and change nothing."),
+        Command.Flag("leases", FlagKind.Choice, "keep", LeasesHelp) with { Choices = ["keep", "skip", "detach"] },
+    ];
+
+    public FlagValues Flags => Call.Flags;
+
+    public ByteString Prefix => ArgumentEncoding.BytesOf(Call, 0);
+
+    private LeaseRule Leases => Enum.Parse<LeaseRule>(Flags.Text("leases"), ignoreCase: true);
+
+    /// <summary>Creates a command that also takes the connection flags.</summary>
+    public static Command Define(string name, string words, string help, Func<BulkCall, Task> run, params Flag[] own)
+    {
+        Flag[] flags = [.. own, .. ClientCommand.ConnectionFlags()];
+        return new Command(name, words, help, flags, RunAsync) { RejectsRepeatedLists = true };
+
+        async Task<int> RunAsync(CommandCall call)
+        {
+            ClientOptions options = await ClientCommand.ReadOptionsAsync(call, flags).ConfigureAwait(false);
+            using var client = new ClusterClient(options with { ResponseBytesMax = KeyScan.ResponseBytesMax });
+            client.WaitForLimits = ClusterClient.BulkWait;
+            var progress = new ProgressMeter();
+            using var display = new ProgressDisplay(call.Terminal.ErrorStream, progress, TimeProvider.System);
+            TextWriter log = display.CreateLineWriter();
+            long rejected = 0;
+            var keys = new LiveKeys(client, progress)
+            {
+                OnRejected = (key, reason) =>
+                {
+                    if (++rejected <= ShownKeysMax)
+                        log.Write($"Rejected {TerminalText.Escape(key.Span)}: {TerminalText.Escape(reason)}\n");
+                    else if (rejected == ShownKeysMax + 1)
+                        log.Write("Further rejected keys are only counted.\n");
+                },
+            };
+            await run(new(call, client, keys, progress, log)).ConfigureAwait(false);
+            return 0;
+        }
+    }
+
+    /// <summary>Returns the revision in a flag, or null if the flag is not given.</summary>
+    public long? Revision(string flag) => !Flags.IsGiven(flag) ? null
+        : Flags.Integer(flag) is > 0 and var revision ? revision
+        : throw CommandArguments.Wrong($"--{flag} must be at least 1");
+
+    /// <summary>Returns the revision in a flag, or else the current one.</summary>
+    public async Task<long> RevisionOrCurrentAsync(string flag) =>
+        Revision(flag) ?? (await Cluster.HeaderAsync(Prefix).ConfigureAwait(false)).Revision;
+
+    /// <summary>Prints a line with control characters escaped.</summary>
+    public void Print(string line, char sign = ' ') => Call.Terminal.OutputStream.WriteLine(
+        new Cell(line, sign == '+' ? Tone.Good : sign == '-' ? Tone.Error : Tone.Normal));
+
+    /// <summary>Prints the kind of a change, its key and its leases.</summary>
+    public void Print(KeyChange change)
+    {
+        long before = (change.Before ?? change.After!).Lease, after = (change.After ?? change.Before!).Lease;
+        string lease = before != after ? $" (lease {before:x} -> {after:x})" : after != 0 ? $" (lease {after:x})" : "";
+        Print($"{change.Sign} {TerminalText.Escape(change.Key.Span)}{lease}", change.Sign);
+    }
+
+    /// <summary>Prints a line to standard error.</summary>
+    public void Note(string line) => Log.Write(TerminalText.Escape(line) + "\n");
+
+    /// <summary>Creates an empty plan.</summary>
+    public WritePlan CreatePlan() => new(Cluster, Leases, change =>
+    {
+        if (Flags.Bool("dry-run") || Leases == LeaseRule.Keep)
+            Note($"Left out because of its lease: {TerminalText.Escape(change.Key.Span)}");
+    });
+
+    /// <summary>Prints a plan, and returns whether there is anything to apply. If not, omitted keys fail it.</summary>
+    public bool Show(WritePlan plan)
+    {
+        Progress.End();
+        bool isDryRun = Flags.Bool("dry-run");
+        foreach (KeyChange change in isDryRun ? plan.Read() : plan.Read().Take(ShownKeysMax))
+            Print(change);
+        if (!isDryRun && plan.Counts.Total > ShownKeysMax)
+            Print($"... and {plan.Counts.Total - ShownKeysMax} more; --dry-run lists all.");
+        Print($"Plan: {plan.Counts}.");
+        if (plan.Leased > 0)
+            Print($"Keys with leases in the plan: {plan.Leased}. If they are locks or elections, use --leases skip.");
+        if (plan.LeftOut > 0)
+        {
+            Print(Leases == LeaseRule.Skip
+                ? $"Keys left out because of their leases: {plan.LeftOut}."
+                : $"Keys left out because their leases do not exist: {plan.LeftOut}. With "
+                    + "--leases detach, all keys are written without leases and never expire.");
+        }
+        if (isDryRun || plan.Counts.Total == 0)
+            Print("Nothing was changed.");
+        if (isDryRun ? Cluster.Rejected > 0 : plan.Counts.Total == 0)
+            RequireAllKeys(plan, skipped: 0);
+        return !isDryRun && plan.Counts.Total > 0;
+    }
+
+    /// <summary>Applies a plan, and fails unless every requested key was written.</summary>
+    public async Task ApplyAsync(WritePlan plan)
+    {
+        var written = new ChangeCounts();
+        long skipped = 0;
+        string Unfinished() => $"Confirmed so far: {written}. Repeat the command to plan the rest.";
+        using var interrupt = PosixSignalRegistration.Create(PosixSignal.SIGINT, _ => Note(Unfinished()));
+        Progress.Begin("writing the keys", plan.Bytes);
+        try
+        {
+            await Cluster.WriteAsync(plan.Read(), (change, isWritten) =>
+            {
+                skipped += isWritten ? 0 : 1;
+                if (isWritten)
+                    written.Add(change);
+                else
+                    Note($"Skipped {TerminalText.Escape(change.Key.Span)}");
+            }).ConfigureAwait(false);
+        }
+        catch (ClientCallException error)
+        {
+            throw new IOException($"{error.Message}\n{Unfinished()}");
+        }
+        Progress.End();
+        Print($"Done: {written}.");
+        RequireAllKeys(plan, skipped);
+    }
+
+    private void RequireAllKeys(WritePlan plan, long skipped)
+    {
+        List<string> causes = [];
+        if (skipped > 0)
+        {
+            causes.Add($"keys skipped because they changed or their lease ended after the plan: {skipped}. Check them "
+                + "first, because a new plan would include them");
+        }
+        if (Cluster.Rejected > 0)
+            causes.Add($"keys that the cluster rejected: {Cluster.Rejected}. Remove the cause and repeat the command");
+        if (plan.LeftOut > 0 && Leases == LeaseRule.Keep)
+        {
+            causes.Add($"keys left out because their leases do not exist: {plan.LeftOut}. Use --leases detach to "
+                + "write them, or --leases skip to omit keys with leases");
+        }
+        if (causes.Count > 0)
+            throw new IOException(string.Join('\n', causes));
+    }
+}

@@ -1,0 +1,36 @@
+using EtcdNet.AspNetCore.Client;
+using EtcdNet.Cli.Client;
+using EtcdNet.Protocol.Etcdserverpb;
+using Google.Protobuf;
+
+namespace EtcdNet.Cli.Commands;
+
+/// <summary><c>etcdnet del</c>.</summary>
+internal static class DelCommand
+{
+    public static Command Definition { get; } = new("del", KeyArguments.Words, """
+        Deletes a key or a range of keys.
+        RANGE_END is exclusive. Prints the number of deleted keys.
+        """,
+    [
+        KeyArguments.Prefix, KeyArguments.FromKey, KeyArguments.PreviousValue,
+        Command.Switch("range", "Accepted for etcdctl's scripts; RANGE_END selects a range without it."),
+        .. ClientCommand.EtcdctlFlags(),
+    ], RunAsync);
+
+    /// <summary>Returns the request that the arguments describe.</summary>
+    public static DeleteRangeRequest RequestOf(CommandCall call)
+    {
+        (ByteString key, ByteString end) = KeyArguments.Range(call);
+        return new DeleteRangeRequest { Key = key, RangeEnd = end, PrevKv = call.Flags.Bool("prev-kv") };
+    }
+
+    private static async Task<int> RunAsync(CommandCall call)
+    {
+        DeleteRangeRequest request = RequestOf(call);
+        using ClusterClient client = await ClientCommand.CreateClientAsync(call).ConfigureAwait(false);
+        var response = await client.WriteAsync(EtcdMethods.DeleteRange, request).ConfigureAwait(false);
+        new KeyPrinter(call).Print(response);
+        return 0;
+    }
+}

@@ -1,0 +1,82 @@
+using EtcdNet.AspNetCore.Client;
+using EtcdNet.AspNetCore.Configuration.Flags;
+using EtcdNet.Cli.Client;
+using EtcdNet.Protocol.Etcdserverpb;
+using Google.Protobuf;
+using static EtcdNet.Protocol.Etcdserverpb.RangeRequest.Types;
+
+namespace EtcdNet.Cli.Commands;
+
+/// <summary><c>etcdnet get</c>.</summary>
+internal static class GetCommand
+{
+    // In the order of SortTarget.
+    private static readonly string[] s_targets = ["KEY", "VERSION", "CREATE", "MODIFY", "VALUE"];
+
+    public static Command Definition { get; } = new("get", KeyArguments.Words, """
+        Reads a key or a range of keys.
+        RANGE_END is exclusive. On a terminal, control characters and invalid UTF-8 are shown as escapes.
+        """,
+    [
+        KeyArguments.Prefix,
+        KeyArguments.FromKey,
+        Command.Flag("keys-only", FlagKind.Bool, "false", "Read only the keys."),
+        Command.Flag("print-value-only", FlagKind.Bool, "false", "Print only the values, in the simple format."),
+        Command.Flag("limit", FlagKind.Int, "0", "Maximum number of keys; 0 for no limit."),
+        Command.Flag("rev", FlagKind.Int, "0", "Revision to read; 0 for the current one."),
+        Command.Switch("count-only", "Print only the number of keys."),
+        Command.Flag("sort-by", FlagKind.Choice, "KEY", "Sort by KEY, VERSION, CREATE, MODIFY or VALUE.")
+            with { Choices = s_targets, IgnoresCase = true, EmptyIsDefault = true },
+        Command.Flag("order", FlagKind.Choice, "ASCEND", "Sort order: ASCEND or DESCEND.")
+            with { Choices = ["ASCEND", "DESCEND"], IgnoresCase = true, EmptyIsDefault = true },
+        KeyArguments.Consistency,
+        .. ClientCommand.EtcdctlFlags(),
+    ], RunAsync);
+
+    /// <summary>Returns the request that the arguments describe.</summary>
+    public static RangeRequest RequestOf(CommandCall call)
+    {
+        (ByteString key, ByteString end) = KeyArguments.Range(call);
+        var request = new RangeRequest
+        {
+            Key = key,
+            RangeEnd = end,
+            KeysOnly = call.Flags.Bool("keys-only"),
+            Limit = KeyArguments.NotNegative(call, "limit"),
+            Revision = KeyArguments.NotNegative(call, "rev"),
+            Serializable = call.Flags.Text("consistency") == "s",
+            CountOnly = call.Flags.Bool("count-only"),
+            SortTarget = (SortTarget)s_targets.IndexOf(call.Flags.Text("sort-by").ToUpperInvariant()),
+        };
+        // Without an order, the server applies the limit before it sorts. Keys ascend anyway.
+        if (call.Flags.Text("order").Equals("DESCEND", StringComparison.OrdinalIgnoreCase))
+            request.SortOrder = SortOrder.Descend;
+        else if (request.SortTarget != SortTarget.Key && (!call.IsLink || call.Flags.IsGiven("order")))
+            request.SortOrder = SortOrder.Ascend;
+        return request;
+    }
+
+    private static async Task<int> RunAsync(CommandCall call)
+    {
+        RangeRequest request = RequestOf(call);
+        (string format, bool valuesOnly) = (call.Flags.Text("write-out"), call.Flags.Bool("print-value-only"));
+        if (valuesOnly && format != "simple")
+        {
+            throw call.Wrong("--print-value-only is only for --write-out=simple",
+                "print-value-only is only for `--write-out=simple`");
+        }
+        if (call.IsLink && request.CountOnly && (request.KeysOnly || format != "fields"))
+        {
+            throw new ExitException(ExitException.BadArguments, request.KeysOnly
+                ? "`--keys-only` and `--count-only` cannot be set at the same time, choose one"
+                : "--count-only is only for `--write-out=fields`");
+        }
+        using ClusterClient client = await ClientCommand.CreateClientAsync(call).ConfigureAwait(false);
+        var response = await client.ReadAsync(EtcdMethods.Range, request).ConfigureAwait(false);
+        if (request.CountOnly)
+            new KeyPrinter(call).PrintCount(response);
+        else
+            new KeyPrinter(call).Print(response, valuesOnly);
+        return 0;
+    }
+}

@@ -1,0 +1,78 @@
+using EtcdNet.AspNetCore.Common;
+using EtcdNet.AspNetCore.Configuration.Flags;
+using EtcdNet.AspNetCore.Configuration.Options;
+using EtcdNet.AspNetCore.Logging;
+using EtcdNet.AspNetCore.Observability;
+using EtcdNet.Cli.Client;
+using EtcdNet.Cli.Terminal;
+using EtcdNet.Storage.Progress;
+using Serilog;
+using Serilog.Events;
+
+namespace EtcdNet.Cli.Commands;
+
+/// <summary><c>etcdnet snapshot save</c>, with the flags, variables and output of <c>etcdctl snapshot save</c>.</summary>
+internal static class SaveCommand
+{
+    public static Command Definition { get; } = new("snapshot save", "FILE", """
+        Saves a snapshot of a running member to a file.
+        With - as FILE, it writes only the snapshot to standard output, for example for age or gpg.
+        Flags except --compress can also be set as environment variables: ETCDCTL_ENDPOINTS and so on.
+        With authentication enabled, the user needs the root role.
+        """,
+    [
+        .. ClientFlags.With(
+            endpoints: "Client URL or host:port of the member.",
+            user: "NAME or NAME:PASSWORD; prompts for a missing password.",
+            commandTimeout: "Timeout of the command; applies to the transfer itself only if given."),
+        Command.Flag("compress", FlagKind.Bool, "false", "Compress the snapshot with gzip; a .gz name does not."),
+        Command.Flag("write-out", FlagKind.Choice, "simple", "Output format: simple or json; table is like simple.")
+            with { Choices = ["simple", "table", "json"] },
+    ], RunAsync);
+
+    private static async Task<int> RunAsync(CommandCall call)
+    {
+        bool isPiped = call.Words[0] == "-";
+        if (isPiped && call.Terminal.OutputStream.IsTerminal)
+            throw new IOException("standard output is a terminal; redirect it, or name a file");
+        var progress = new ProgressMeter();
+        using var display = new ProgressDisplay(call.Terminal.ErrorStream, progress, TimeProvider.System);
+        using var serverLog = ServerLog.ToWriter(display.CreateLineWriter(), LogEventLevel.Information);
+        ILogger log = serverLog.Logger.ForContext<SnapshotDownload>();
+        ClientOptions options =
+            await ClientCommand.ReadWithoutPromptAsync(call, Definition.Flags).ConfigureAwait(false);
+        if (options.Endpoints is not [var endpoint])
+        {
+            string message = "snapshot must be requested to one selected node, not multiple "
+                + $"[{string.Join(' ', options.Endpoints)}]";
+            throw call.Wrong(message, message, ExitException.Interrupted);
+        }
+        using ClusterClient client = ClientCommand.CreateClient(call, ClientCommand.WithPassword(options, call));
+        // Wait for the member, as etcdctl does. The transfer itself cannot be repeated.
+        if (call.IsLink)
+            await client.RunAsync(Task.FromResult).ConfigureAwait(false);
+        DateTime? deadline = call.Flags.IsGiven("command-timeout") ? DateTime.UtcNow + options.RequestTimeout : null;
+        var download = new SnapshotDownload(endpoint, client.Options, log)
+        {
+            Tls = client.LoadTls(),
+            Progress = progress,
+            Compress = call.Flags.Bool("compress"),
+        };
+        if (!download.Compress && call.Words[0].EndsWith(".gz", StringComparison.OrdinalIgnoreCase))
+            log.Warning("the file name ends in .gz, but the snapshot is not compressed without --compress");
+        if (isPiped)
+        {
+            await download.StreamAsync(call.Terminal.WriteRaw, deadline).ConfigureAwait(false);
+            progress.End();
+            return 0;
+        }
+        await download.SaveAsync(call.Words[0], deadline).ConfigureAwait(false);
+        call.Terminal.OutputStream.WriteDataLine(ClientCommand.WantsJson(call) && !call.IsLink
+            ? $"{{\"path\":{JsonText.Quote(call.Words[0])},\"size\":{new FileInfo(call.Words[0]).Length}}}"
+            : $"Snapshot saved at {call.Words[0]}");
+        NextStep.Write(
+            call.Terminal.ErrorStream,
+            $"copy it to another machine, and check it there: etcdnet snapshot verify {NextStep.Quote(call.Words[0])}");
+        return 0;
+    }
+}

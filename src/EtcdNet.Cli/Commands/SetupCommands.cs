@@ -1,0 +1,336 @@
+using System.Net;
+using System.Security.Cryptography;
+using EtcdNet.AspNetCore.Common;
+using EtcdNet.AspNetCore.Configuration.Flags;
+using EtcdNet.Cli.Setup;
+using EtcdNet.Cli.Terminal;
+
+namespace EtcdNet.Cli.Commands;
+
+/// <summary><c>etcdnet init</c> and <c>etcdnet cert</c>.</summary>
+internal static partial class SetupCommands
+{
+    private const string OutdatedAdvice = "If this directory is outdated, set --output to the current one";
+
+    private static readonly Flag s_output =
+        Command.Flag("output", FlagKind.Text, "cluster", "Directory with the CAs and a folder per member and client.");
+
+    private static readonly Flag s_days =
+        Command.Flag("days", FlagKind.UInt, "365", "Lifetime of the certificates of members and clients.");
+
+    public static IReadOnlyList<Command> All { get; } =
+    [
+        Define("init", "NAME=HOST...", """
+            Writes the certificates and configuration files of a new cluster with mutual TLS.
+            HOST is an IP address or a DNS name. NAME=HOST,OTHER adds further hosts to the member's certificates.
+            The command overwrites nothing, contacts no host, and prints the remaining steps.
+            """, Init, s_days,
+            Command.Flag("install-dir", FlagKind.Text, "",
+                "Directory that will hold the member's folder on each host. If empty: the Debian package's paths."),
+            Command.Flag("client-port", FlagKind.UInt, "2379", "Client port of all members."),
+            Command.Flag("peer-port", FlagKind.UInt, "2380", "Peer port of all members.")),
+        Define("cert client", "NAME", "Issues a certificate and a browser bundle for a user.", AddClient, s_days),
+        Define("cert member", "NAME=HOST",
+            "Writes the certificates and the configuration file of a new or revoked member.", AddMember, s_days),
+        Define("cert move", "NAME=HOST",
+            "Changes the hosts in a member's certificates and configuration file.", Move, s_days),
+        Define("cert sync", "", """
+            Writes the list of members to each member's initial-cluster and to the targets of Prometheus.
+            The list has the members whose folders are not revoked. Run it after you have added or removed a member.
+            """, Sync),
+        Define("cert renew", "[NAME...]", "Renews the certificates of some or all members and clients.", Renew, s_days),
+        Define("cert revoke", "NAME", "Revokes all certificates of a member or client.", Revoke),
+        new("cert rotate", "trust|reissue|drop|verify", """
+            Replaces the CAs without downtime, also if their keys are lost.
+            Run the steps in order, and copy the changed files to all members and clients after each:
+              trust     creates new CAs and adds them to the trusted ones
+              reissue   signs all certificates that are not revoked with the new CAs
+              drop      removes the old CAs from the trusted ones
+              verify    confirms that no member trusts the old CAs
+            Every step can be repeated, and first checks that the running members have the previous step's files.
+            """,
+            [
+                s_output, s_days,
+                Command.Flag("unchecked", FlagKind.List, "", "Comma-separated members whose files are not checked."),
+            ], RotateAsync),
+        new("cert token", "", "Prints a random token for --etcdnet-join-token-file.", [], PrintToken),
+        new("cert jwt", "NAME", "Writes the ES256 key pair NAME.key and NAME.pub for --auth-token.", [], WriteJwtKeys),
+    ];
+
+    private static Command Define(
+        string name, string words, string help, Action<CommandCall, ClusterFolder> run, params Flag[] flags) =>
+        new(name, words, help, [s_output, .. flags], call =>
+        {
+            ClusterFolder folder = Open(call, found => name == "init" || found.Exists);
+            // The records in ca may be from a backup that is older than the members' lists.
+            if (name != "init")
+                KeepRevocations(call, folder, folder.Members.Select(member => folder.OfMember(member)));
+            run(call, folder);
+            return Task.FromResult(0);
+        });
+
+    private static ClusterFolder Open(CommandCall call, Func<ClusterFolder, bool> isUsable)
+    {
+        string root = call.Flags.Text(s_output.Name);
+        if (root.Length == 0)
+            throw CommandArguments.Wrong("--output must not be empty");
+        var folder = new ClusterFolder(root, DateTimeOffset.UtcNow);
+        return isUsable(folder) ? folder : throw new IOException(
+            $"{root} has no CA; set --output to the directory that 'etcdnet init' wrote. If that is lost, see "
+            + "docs/operations/secure-maintenance.md");
+    }
+
+    private static void Init(CommandCall call, ClusterFolder folder)
+    {
+        MemberAddress[] members = ReadMembers(call);
+        if (members.Length % 2 == 0)
+            throw CommandArguments.Wrong("name an odd number of members; an even number tolerates no more failures");
+        if (members.DistinctBy(static member => member.Hosts[0]).Count() < members.Length)
+            throw CommandArguments.Wrong("each member needs its own host, such as 127.0.0.1 and 127.0.0.2");
+        string install = Path.TrimEndingDirectorySeparator(call.Flags.Text("install-dir"));
+        var plan = new ClusterPlan(
+            members, UpTo(call, "client-port", IPEndPoint.MaxPort), UpTo(call, "peer-port", IPEndPoint.MaxPort),
+            install.Length == 0 ? null : Path.IsPathRooted(install) ? install : Path.GetFullPath(install));
+        if (plan.ClientPort == plan.PeerPort)
+            throw CommandArguments.Wrong("--client-port and --peer-port must differ");
+        int days = Days(call);
+        folder.Create(plan);
+        KeepRevocations(call, folder, members.Select(member => plan.PathOf(member, "")).Distinct());
+        foreach (MemberAddress member in members)
+        {
+            folder.AddMember(member, days);
+            PrivateFile.Write(folder.OfMember(member.Name, "etcdnet.yml"), plan.ConfigurationOf(member));
+        }
+        folder.AddClient("root", days);
+        folder.AddClient(ScrapeFiles.Client, days);
+        ScrapeFiles.Write(folder);
+        Print(call, $"""
+            Wrote {call.Flags.Text(s_output.Name)}. Keep it private and back it up, because it has the keys of the CAs.
+
+            1. Start the members.
+            {string.Join('\n', members.Select(member => StartSteps(plan, folder, member)))}
+
+            2. Enable authentication. The password is for the web console.
+                . {NextStep.Quote(folder.OfClient("root", "client.env"))}
+                etcdnet status
+                etcdnet user add root
+                etcdnet auth enable
+
+            3. For the web console at {plan.ClientUrl(members[0])}, import ca.crt and client.p12 into your browser.
+               They are in {folder.OfClient("root")}, with the bundle's password in client.p12.password.
+
+            4. Before {DateTime.UtcNow.AddDays(days):yyyy-MM-dd}, renew the certificates.
+                etcdnet cert renew --output {NextStep.Quote(call.Flags.Text(s_output.Name))}
+
+            {folder.OfClient(ScrapeFiles.Client)} has a certificate and a configuration for Prometheus.
+            """);
+    }
+
+    /// <summary>New lists will overwrite those in the directories, which must not undo a revocation.</summary>
+    private static void KeepRevocations(CommandCall call, ClusterFolder folder, IEnumerable<string> directories)
+    {
+        foreach (string installed in directories)
+        {
+            try
+            {
+                folder.ClientCa.ImportRevocations(installed);
+                folder.PeerCa.ImportRevocations(installed);
+            }
+            catch (IOException error)
+            {
+                Warn(call, $"new revocation lists may lack the entries of an unreadable one: {error.Message}");
+            }
+        }
+    }
+
+    private static string StartSteps(ClusterPlan plan, ClusterFolder folder, MemberAddress member)
+    {
+        string source = folder.OfMember(member.Name), place = $"# on {member.Hosts[0]}";
+        return plan.InstallDirectory is null
+            ? $"""
+                scp -r {NextStep.Quote(source)} {NextStep.Quote(member.UrlHost + ":")}
+                sudo install -o etcdnet -m 600 {member.Name}/* /etc/etcdnet/ && rm {member.Name}/*.key    {place}
+                sudo systemctl restart --no-block etcdnet    {place}
+            """
+            : $"""
+               On {member.Hosts[0]}, with the folder {source} in {plan.InstallDirectory}:
+                etcdnet --config-file {NextStep.Quote(plan.PathOf(member, "etcdnet.yml"))}
+            """;
+    }
+
+    private static void AddClient(CommandCall call, ClusterFolder folder)
+    {
+        string name = call.Words[0];
+        folder.AddClient(name == ScrapeFiles.Client ? name : MemberAddress.CheckName(name), Days(call));
+        if (name == ScrapeFiles.Client)
+        {
+            UpdateTargets(call, folder);
+            Print(call, $"Wrote {folder.OfClient(name)}, with a configuration for Prometheus. It needs no user.");
+            return;
+        }
+        Print(call, $"""
+            Wrote {folder.OfClient(name)}. The certificate has the roles of the user {name}, or full access while
+            authentication is disabled. If the user does not exist, run: etcdnet user add {name} --no-password
+            """);
+    }
+
+    private static void AddMember(CommandCall call, ClusterFolder folder)
+    {
+        MemberAddress member = ReadMembers(call)[0];
+        folder.AddMember(member, Days(call));
+        Print(call, $"Wrote the certificates and keys in {folder.OfMember(member.Name)}.");
+        try
+        {
+            if (folder.ConfigurationOf(member.Name) is { } kept && kept.For(member).PeerUrls == kept.PeerUrls)
+            {
+                Print(call, """
+                    Its etcdnet.yml is unchanged. If the member joins again without its data, set initial-cluster and
+                    initial-cluster-state there to the values from 'etcdnet member add'.
+                    """);
+                return;
+            }
+            string members = folder.WriteJoiningConfiguration(member);
+            string urls = NextStep.Quote(folder.ConfigurationOf(member.Name)!.PeerUrls);
+            Print(call, $"""
+                Wrote its etcdnet.yml, with initial-cluster: {members}
+
+                1. Register the member. If this prints other members, correct initial-cluster.
+                    etcdnet member add {member.Name} --learner --peer-urls {urls}
+                2. Install the folder on {member.Hosts[0]} as for the other members, and start the member.
+                3. Run 'etcdnet member promote' with the ID from step 1.
+                4. Update the other members' initial-cluster, because a restore reads it, and copy their etcdnet.yml.
+                    etcdnet cert sync --output {NextStep.Quote(call.Flags.Text(s_output.Name))}
+                5. Add the member's client URL to ca/endpoints in this folder, and to each client.env.
+                """);
+        }
+        catch (Exception error) when (error is ConfigurationException or FileNotFoundException)
+        {
+            // Some operators keep their configuration elsewhere, and use this folder only for certificates.
+            Warn(call, $"write the member's configuration file yourself: {error.Message}");
+        }
+    }
+
+    private static void Move(CommandCall call, ClusterFolder folder)
+    {
+        MemberAddress member = ReadMembers(call)[0];
+        MemberConfiguration moved = folder.Move(member, Days(call));
+        Print(call, $"""
+            Updated {folder.OfMember(member.Name)} for {string.Join(", ", member.Hosts)}.
+            If the member keeps its address, only copy the *.crt files to it. Otherwise:
+
+            1. Register the address, with the ID from 'etcdnet member list'.
+                etcdnet member update ID --peer-urls {NextStep.Quote(moved.PeerUrls)}
+            2. Install the folder on {member.Hosts[0]}, and restart the member there with its data.
+            3. Copy each other member's etcdnet.yml to its host. Its initial-cluster now has the new address, which a
+               restore needs. They need no restart.
+            4. Give the clients the endpoint {moved.ClientUrl}.
+            """);
+        if (UpdateTargets(call, folder))
+            Print(call, $"5. Copy {ScrapeFiles.TargetsOf(folder)} to Prometheus.");
+    }
+
+    private static void Sync(CommandCall call, ClusterFolder folder)
+    {
+        Print(call, $"""
+            Set initial-cluster: {folder.WriteInitialCluster()}
+            This must match 'etcdnet member list'. If a member was removed, revoke it and repeat this command.
+            Copy each member's etcdnet.yml to its host, because a restore reads it. Members need no restart.
+            """);
+        if (UpdateTargets(call, folder))
+            Print(call, $"Copy {ScrapeFiles.TargetsOf(folder)} to Prometheus.");
+    }
+
+    /// <summary>Updates the files for Prometheus if it has a folder, and returns whether it did.</summary>
+    private static bool UpdateTargets(CommandCall call, ClusterFolder folder)
+    {
+        if (!folder.Clients.Contains(ScrapeFiles.Client))
+            return false;
+        try
+        {
+            ScrapeFiles.Write(folder);
+            return true;
+        }
+        catch (Exception error) when (error is ConfigurationException or FileNotFoundException)
+        {
+            Warn(call, $"list the members in {ScrapeFiles.TargetsOf(folder)} yourself: {error.Message}");
+            return false;
+        }
+    }
+
+    private static void Renew(CommandCall call, ClusterFolder folder)
+    {
+        string[] known = [.. folder.Members, .. folder.Clients];
+        if (call.Words.Except(known).FirstOrDefault() is { } unknown)
+        {
+            throw new IOException(
+                $"\"{unknown}\" has no folder; the names are: {string.Join(", ", known)}. {OutdatedAdvice}");
+        }
+        if (known.Length == 0)
+            throw new IOException("there is no folder of a member or client to renew");
+        foreach (string name in call.Words.Count > 0 ? call.Words : known)
+        {
+            if (folder.Renew(name, Days(call)) is { } end)
+                Print(call, $"Renewed {name} until {end:yyyy-MM-dd}.");
+            else if (call.Words.Count > 0)
+                throw new IOException($"{name} is revoked; replace it with 'etcdnet cert member' or 'cert client'");
+            else
+                Print(call, $"Skipped {name}, which is revoked.");
+        }
+        Print(call, "Copy the *.crt files to their members and clients, and import client.p12 again. "
+            + "Members need no restart.");
+    }
+
+    private static void Revoke(CommandCall call, ClusterFolder folder)
+    {
+        if (folder.Revoke(call.Words[0], call.Terminal.Error) == 0)
+        {
+            throw new IOException($"no certificate was issued to \"{call.Words[0]}\". {OutdatedAdvice}. If that is "
+                + "lost, a rotation invalidates unrecorded certificates; see 'etcdnet cert rotate --help'");
+        }
+        Print(call, $"""
+            Added the certificates of {call.Words[0]} to the *.crl files in the members' folders. A member rejects them
+            once you have copied those files to it. Open connections remain until the member restarts.
+            """);
+    }
+
+    private static Task<int> WriteJwtKeys(CommandCall call)
+    {
+        string name = call.Words[0];
+        if (Array.Find([name + ".key", name + ".pub"], Path.Exists) is { } path)
+            throw new IOException($"{path} already exists and is not overwritten");
+        using ECDsa key = CertificateAuthority.CreateKey(name);
+        PrivateFile.Write(name + ".pub", key.ExportSubjectPublicKeyInfoPem());
+        Print(call, $"Wrote {name}.key and {name}.pub.");
+        return Task.FromResult(0);
+    }
+
+    private static Task<int> PrintToken(CommandCall call)
+    {
+        Print(call, RandomNumberGenerator.GetHexString(64, lowercase: true));
+        return Task.FromResult(0);
+    }
+
+    private static MemberAddress[] ReadMembers(CommandCall call)
+    {
+        MemberAddress[] members = [.. call.Words.Select(MemberAddress.Parse)];
+        var names = new HashSet<string>(ClusterFolder.ReservedNames, StringComparer.OrdinalIgnoreCase);
+        return Array.Find(members, member => !names.Add(member.Name)) is { } taken
+            ? throw CommandArguments.Wrong($"the member name \"{taken.Name}\" is repeated or reserved")
+            : members;
+    }
+
+    private static int Days(CommandCall call) => UpTo(call, s_days.Name, CertificateAuthority.DaysMax);
+
+    private static int UpTo(CommandCall call, string flag, int max) =>
+        call.Flags.Integer(flag) is > 0 and var value && value <= max
+            ? (int)value
+            : throw CommandArguments.Wrong($"--{flag} must be between 1 and {max}");
+
+    private static void Warn(CommandCall call, string text) => call.Terminal.ErrorStream.WriteLine($"Warning: {text}");
+
+    private static void Print(CommandCall call, string text)
+    {
+        foreach (string line in text.Split('\n'))
+            call.Terminal.OutputStream.WriteDataLine(line);
+    }
+}

@@ -1,0 +1,179 @@
+using EtcdNet.AspNetCore.Common;
+using EtcdNet.AspNetCore.Configuration.Flags;
+using EtcdNet.AspNetCore.Http.Gateway;
+using EtcdNet.Cli.Client;
+using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Protocol.Mvccpb;
+using EtcdNet.StateMachine.Errors;
+using Google.Protobuf;
+
+namespace EtcdNet.Cli.Commands;
+
+/// <summary><c>etcdnet watch</c>. There is nothing to clean up, so Ctrl+C just ends the process.</summary>
+internal sealed class WatchCommand(CommandCall call)
+{
+    private const long RequestedProgressId = -1;
+    private const string BadCount = "bad number of arguments";
+
+    private readonly KeyPrinter _printer = new(call);
+    private readonly Lock _output = new();
+
+    public static Command Definition { get; } = new("watch", "[KEY [RANGE_END]] [--] [COMMAND...]", """
+        Prints the changes of a key or range until Ctrl+C.
+        After a disconnect, it resumes on any of the endpoints without losing or repeating events.
+        It fails if events that it has not printed were compacted.
+        A COMMAND after -- runs for each event, and ends the watch if it fails. It receives ETCD_WATCH_REVISION, and
+        ETCD_WATCH_EVENT_TYPE, ETCD_WATCH_KEY and ETCD_WATCH_VALUE in double quotes.
+        Without KEY, the range comes from ETCDCTL_WATCH_KEY and ETCDCTL_WATCH_RANGE_END.
+        """,
+    [
+        KeyArguments.Prefix,
+        Command.Flag("rev", FlagKind.Int, "0", "First revision to print; 0 for new changes only."),
+        KeyArguments.PreviousValue,
+        Command.Switch("progress-notify", "Also print the server's periodic progress notifications."),
+        Command.Switch("interactive", "Read lines 'watch KEY [flags]' and 'progress' until standard input ends."),
+        .. ClientCommand.EtcdctlFlags(),
+    ], static call => new WatchCommand(call).RunAsync());
+
+    /// <summary>Returns the range and the command that the arguments and variables describe.</summary>
+    public static (WatchCreateRequest Range, string[] Program) Parse(CommandCall line)
+    {
+        string[] keys = [.. line.Words.TakeWhile(static word => word != "--")];
+        string[] program = ChildProcess.WordsOf(line, keys.Length + 1);
+        string[] preset = [.. ((string[])["ETCDCTL_WATCH_KEY", "ETCDCTL_WATCH_RANGE_END"])
+            .Select(name => line.Terminal.Environment.GetValueOrDefault(name, "")).TakeWhile(text => text.Length > 0)];
+        if (line.IsLink && program.Length == 0 && keys.Length < line.Words.Count)
+            throw new ExitException(ExitException.BadArguments, $"{BadCount} (found separator --, but no commands)");
+        if (line.IsLink && keys.Length > 0 && preset.Length > 0)
+            throw new ExitException(ExitException.BadArguments, $"{BadCount} (found conflicting environment key)");
+        // The separator also introduces keys that start with a dash.
+        if (!line.IsLink && (keys.Length + preset.Length == 0 || program is [['-', ..], ..]))
+            (keys, program) = ([.. keys, .. program], []);
+        keys = keys.Length == 0 ? preset : keys.Length > 2 && line.IsLink ? keys[..1] : keys;
+        if (keys.Length is 0 or > 2)
+            throw line.Wrong($"watch needs {KeyArguments.Words}, and -- before a command", BadCount);
+        (ByteString key, ByteString end) = KeyArguments.Range(line with { Words = keys });
+        var range = new WatchCreateRequest
+        {
+            Key = key,
+            RangeEnd = end,
+            StartRevision = KeyArguments.NotNegative(line, "rev"),
+            PrevKv = line.Flags.Bool("prev-kv"),
+            ProgressNotify = line.Flags.Bool("progress-notify"),
+        };
+        return (range, program);
+    }
+
+    private async Task<int> RunAsync()
+    {
+        if (call.Flags.Bool("interactive"))
+            return await InteractAsync().ConfigureAwait(false);
+        (WatchCreateRequest range, string[] program) = Parse(call);
+        using ClusterClient client = await ClientCommand.CreateClientAsync(call).ConfigureAwait(false);
+        using var watch = new ResumingWatch(client, range, call.Warn);
+        WatchResponse first = await watch.NextAsync(default).ConfigureAwait(false);
+        await FollowAsync(watch, first, range, program).ConfigureAwait(false);
+        return _printer.IsClosed
+            ? 0
+            : throw new ExitException(ExitException.Interrupted, "watch is canceled by the server");
+    }
+
+    private async Task<int> InteractAsync()
+    {
+        string[] perLine = ["prefix", "rev", "prev-kv", "progress-notify"];
+        if (!call.IsLink && (call.Words.Count > 0 || perLine.Any(call.Flags.IsGiven)))
+            throw CommandArguments.Wrong("with --interactive, each input line has the key and the flags of its watch");
+        using ClusterClient client = await ClientCommand.CreateClientAsync(call).ConfigureAwait(false);
+        // The first failure of a watch ends the command, even while it waits for input.
+        var ended = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        Task reading = Task.Run(() => ReadLinesAsync(client, ended));
+        await (await Task.WhenAny(reading, ended.Task).ConfigureAwait(false)).ConfigureAwait(false);
+        return call.IsLink && !_printer.IsClosed
+            ? throw new ExitException(ExitException.InvalidInput, "error reading watch request line: EOF")
+            : 0;
+    }
+
+    private async Task ReadLinesAsync(ClusterClient template, TaskCompletionSource ended)
+    {
+        var watches = new List<ResumingWatch>();
+        foreach (string line in InputLines.Read(call.Terminal))
+        {
+            if (line == "progress")
+            {
+                await Task.WhenAll(watches.Select(static each => each.RequestProgressAsync())).ConfigureAwait(false);
+            }
+            else if (TryParse(line) is var (range, program))
+            {
+                ClusterClient client = template.Fork();
+                var watch = new ResumingWatch(client, range, call.Warn);
+                WatchResponse first = await watch.NextAsync(default).ConfigureAwait(false);
+                watches.Add(watch);
+                _ = FollowAsync(watch, first, range, program).ContinueWith(followed =>
+                {
+                    watch.Dispose();
+                    client.Dispose();
+                    if (!followed.IsCompletedSuccessfully || _printer.IsClosed)
+                        ended.TrySetFromTask(followed);
+                }, TaskScheduler.Default);
+            }
+        }
+    }
+
+    private (WatchCreateRequest Range, string[] Program)? TryParse(string line)
+    {
+        try
+        {
+            return InputLines.Split(line) is ["watch", .. var arguments]
+                ? Parse(InputLines.Parse(call, Definition, arguments))
+                : throw new FormatException(call.IsLink ? "only support watch" : "expected watch or progress");
+        }
+        catch (Exception error) when (error is FormatException or ConfigurationException or ExitException)
+        {
+            call.Terminal.ErrorStream.WriteLine($"Invalid command {line} ({error.Message})");
+            return null;
+        }
+    }
+
+    /// <summary>Prints responses until the output is closed or, in a link, the watch is canceled.</summary>
+    private async Task FollowAsync(ResumingWatch watch, WatchResponse next, WatchCreateRequest range, string[] program)
+    {
+        for (; !next.Canceled; next = await watch.NextAsync(default).ConfigureAwait(false))
+        {
+            bool isProgress = next is { Created: false, Events.Count: 0 };
+            if (next.Created || (isProgress && !range.ProgressNotify && next.WatchId != RequestedProgressId))
+                continue;
+            lock (_output)
+            {
+                if (isProgress && (call.IsLink || call.Flags.Text("write-out") is "simple" or "table"))
+                    call.Terminal.Output.WriteLine($"progress notify: {next.Header.Revision}");
+                _printer.Print(next);
+            }
+            if (_printer.IsClosed)
+                return;
+            foreach (Event change in program.Length > 0 ? next.Events : [])
+                await RunProgramAsync(program, change, next.Header).ConfigureAwait(false);
+        }
+        if (!call.IsLink)
+            throw watch.ErrorOf(next);
+        string reason = next.CompactRevision != 0 ? EtcdError.Compacted.Message : next.CancelReason;
+        call.Terminal.ErrorStream.WriteLine($"watch was canceled ({reason})");
+        lock (_output)
+            _printer.Print(next.Created ? new WatchResponse { Header = new(), Canceled = true } : next);
+    }
+
+    private async Task RunProgramAsync(string[] program, Event change, ResponseHeader header)
+    {
+        // etcdctl passes the revision of the response, which is later than that of a past event.
+        int code = await ChildProcess.RunAsync(
+            program,
+            ("ETCD_WATCH_REVISION", $"{(call.IsLink ? header.Revision : change.Kv.ModRevision)}"),
+            ("ETCD_WATCH_EVENT_TYPE", $"\"{KeyPrinter.NameOf(change)}\""),
+            ("ETCD_WATCH_KEY", GoFormat.Quote(change.Kv.Key.Span)),
+            ("ETCD_WATCH_VALUE", GoFormat.Quote(change.Kv.Value.Span))).ConfigureAwait(false);
+        if (code == 0)
+            return;
+        var quoted = program.Select(static word => GoFormat.Quote(ArgumentEncoding.BytesOf(word).Span));
+        call.Terminal.ErrorStream.WriteLine($"command [{string.Join(' ', quoted)}] error (exit status {code})");
+        throw new ExitException(1, "");
+    }
+}

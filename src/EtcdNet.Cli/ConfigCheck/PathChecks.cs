@@ -1,0 +1,51 @@
+using EtcdNet.AspNetCore.Configuration.Options;
+using EtcdNet.AspNetCore.Inspection;
+using EtcdNet.AspNetCore.Logging;
+using EtcdNet.Storage.Disk;
+
+namespace EtcdNet.Cli.ConfigCheck;
+
+/// <summary>Checks, without writing, that the server can create its backups and rotated logs.</summary>
+internal static class PathChecks
+{
+    public static IEnumerable<Finding> Find(EtcdOptions options) => [.. Backups(options), .. LogRotation(options)];
+
+    /// <summary>
+    /// Reports an unusable backup directory. This is only a warning, because the server starts and serves clients even
+    /// if every backup fails.
+    /// </summary>
+    private static IEnumerable<Finding> Backups(EtcdOptions options)
+    {
+        if (!UsesBackupDirectory(options))
+            yield break;
+        string path = FullPath(options.Backups.Directory);
+        string parent = ParentOf(path);
+        // The data directory and the directories above it exist by the time of the first backup.
+        bool parentWillExist = $"{FullPath(options.DataDir)}/".StartsWith($"{parent}/", StringComparison.Ordinal);
+        string? missing = parentWillExist ? null : StartupChecks.MissingParent(path);
+        if ((WriteAccess.DirectoryObstacle(path) ?? missing) is { } obstacle)
+            yield return Finding.Warning($"--backup-dir {path} cannot be used, so every backup will fail: {obstacle}");
+    }
+
+    /// <summary>Rotation renames the log file and creates a new one, which needs a writable directory.</summary>
+    private static IEnumerable<Finding> LogRotation(EtcdOptions options)
+    {
+        if (options.LogRotation is null)
+            yield break;
+        foreach (string file in LogFiles(options))
+        {
+            if (WriteAccess.DirectoryObstacle(ParentOf(FullPath(file))) is { } obstacle)
+                yield return Finding.Warning($"the log file {file} cannot be rotated: {obstacle}");
+        }
+    }
+
+    private static bool UsesBackupDirectory(EtcdOptions options) =>
+        options.Backups.Interval != TimeSpan.Zero && options.Backups.Directory.Length > 0;
+
+    private static IEnumerable<string> LogFiles(EtcdOptions options) =>
+        options.LogOutputs.Where(static output => !LogOutput.IsStream(output));
+
+    private static string FullPath(string path) => Path.TrimEndingDirectorySeparator(Path.GetFullPath(path));
+
+    private static string ParentOf(string path) => Path.GetDirectoryName(path) ?? path;
+}

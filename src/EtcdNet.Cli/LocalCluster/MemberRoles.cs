@@ -1,0 +1,33 @@
+using System.Net.Sockets;
+
+namespace EtcdNet.Cli.LocalCluster;
+
+/// <summary>Finds the Raft role of local members from their metrics, which need no credentials.</summary>
+internal sealed class MemberRoles : IDisposable
+{
+    /// <summary>The role of the leader.</summary>
+    public const string Leader = "leader";
+
+    private readonly HttpClient _http =
+        new(new SocketsHttpHandler { UseProxy = false }) { Timeout = TimeSpan.FromSeconds(2) };
+
+    /// <summary>Returns "leader", "follower", "no leader" or "not responding".</summary>
+    public async Task<string> OfAsync(LocalMember member)
+    {
+        try
+        {
+            string metrics = await _http.GetStringAsync(new Uri($"{member.ClientUrl}/metrics")).ConfigureAwait(false);
+            if (metrics.Contains("\netcd_server_is_leader 1", StringComparison.Ordinal))
+                return Leader;
+            return metrics.Contains("\netcd_server_has_leader 1", StringComparison.Ordinal) ? "follower" : "no leader";
+        }
+        catch (Exception error)
+            when (error is HttpRequestException or IOException or SocketException or OperationCanceledException)
+        {
+            return "not responding";
+        }
+    }
+
+    /// <inheritdoc/>
+    public void Dispose() => _http.Dispose();
+}

@@ -1,0 +1,63 @@
+using System.Security.Cryptography;
+using EtcdNet.AspNetCore.Common;
+
+namespace EtcdNet.Cli.Setup;
+
+/// <summary>A new cluster. Without an installation directory, its files have the paths of the Debian package.</summary>
+internal sealed record ClusterPlan(
+    IReadOnlyList<MemberAddress> Members, int ClientPort, int PeerPort, string? InstallDirectory)
+{
+    /// <summary>Distinguishes the cluster and its CAs from others with the same members.</summary>
+    public string Token { get; } = RandomNumberGenerator.GetHexString(12, lowercase: true);
+
+    /// <summary>Returns the advertised client URL.</summary>
+    public string ClientUrl(MemberAddress member) => $"https://{member.UrlHost}:{ClientPort}";
+
+    /// <summary>Returns the path of a file on the member's host.</summary>
+    public string PathOf(MemberAddress member, string file, string? inPackage = null) =>
+        InstallDirectory is null ? inPackage ?? $"/etc/etcdnet/{file}" : $"{InstallDirectory}/{member.Name}/{file}";
+
+    /// <summary>Returns the member's configuration file.</summary>
+    public string ConfigurationOf(MemberAddress member)
+    {
+        string Quoted(string file, string? inPackage = null) => JsonText.Quote(PathOf(member, file, inPackage));
+        // The package's own single member already has data in /var/lib/etcdnet, which must be neither used nor deleted.
+        return $"""
+            name: "{member.Name}"
+            data-dir: {Quoted("data", $"/var/lib/etcdnet/{member.Name}.etcdnet")}
+
+            listen-client-urls: https://{member.ListenHost}:{ClientPort}
+            advertise-client-urls: {ClientUrl(member)}
+            listen-peer-urls: https://{member.ListenHost}:{PeerPort}
+            initial-advertise-peer-urls: {PeerUrl(member)}
+            initial-cluster: {string.Join(',', Members.Select(other => $"{other.Name}={PeerUrl(other)}"))}
+            initial-cluster-token: "{Token}"
+            initial-cluster-state: new
+
+            client-transport-security:
+              cert-file: {Quoted("server.crt")}
+              key-file: {Quoted("server.key")}
+              trusted-ca-file: {Quoted("ca.crt")}
+              etcdnet-crl-file: {Quoted("ca.crl")}
+              client-cert-auth: true
+            peer-transport-security:
+              cert-file: {Quoted("peer.crt")}
+              key-file: {Quoted("peer.key")}
+              trusted-ca-file: {Quoted("peer-ca.crt")}
+              etcdnet-crl-file: {Quoted("peer-ca.crl")}
+              client-cert-auth: true
+
+            auto-compaction-mode: periodic
+            auto-compaction-retention: 1h
+
+            # These backups survive the loss of this host only if the directory is on other storage.
+            backup-dir: {Quoted("backups", "/var/backups/etcdnet")}
+            backup-interval: 6h
+            backup-retention: 48h
+            backup-compression: gzip
+            backup-log: true
+            """;
+    }
+
+    private string PeerUrl(MemberAddress member) => $"https://{member.UrlHost}:{PeerPort}";
+}

@@ -1,0 +1,179 @@
+using System.Buffers;
+using System.IO.Compression;
+using System.IO.Pipelines;
+using System.Security.Cryptography;
+using System.Text;
+using System.Text.Json;
+using EtcdNet.Protocol.Mvccpb;
+using Google.Protobuf;
+
+namespace EtcdNet.Cli.Undo;
+
+/// <summary>Streams the keys of a dump, or of the output of <c>etcdctl get -w json</c>, from UTF-8.</summary>
+internal sealed class DumpReader(Stream input)
+{
+    private const string Expected = "expected the complete output of 'etcdnet dump' or 'etcdctl get -w json'";
+    private const int EntryBytesMax = 256 << 20;
+
+    private readonly HashSet<long> _keyHashes = [];
+    private readonly EncodingCheck _encoding = new();
+    private byte[] _buffer = new byte[1 << 16];
+    private Memory<byte> _unread;
+    private JsonReaderState _state = new(new() { AllowTrailingCommas = true, AllowMultipleValues = true });
+    private string _field = "";
+    private bool _isAtCheck;
+    private bool _isAtEnd;
+    private bool _isRecognized;
+
+    /// <summary>The number of keys read so far.</summary>
+    public long Count { get; private set; }
+
+    /// <summary>Whether the input is the result of a read with a limit that omitted keys.</summary>
+    public bool IsPartial { get; private set; }
+
+    /// <summary>Whether the input looks like the output of etcdctl with <c>--keys-only</c>.</summary>
+    public bool MayLackValues { get; private set; }
+
+    /// <summary>Whether a wrong conversion has changed the text. It is known after the last key.</summary>
+    public bool IsGarbled => _encoding.IsGarbled;
+
+    /// <summary>Removes gzip compression and a byte order mark, and converts UTF-16 to UTF-8.</summary>
+    public static async Task<Stream> DecodeAsync(Stream raw, bool mayBeCompressed = true)
+    {
+        PipeReader pipe = PipeReader.Create(raw, new StreamPipeReaderOptions(bufferSize: 1 << 16));
+        ReadOnlySequence<byte> start = (await pipe.ReadAtLeastAsync(3).ConfigureAwait(false)).Buffer;
+        byte[] head = start.Slice(0, Math.Min(3, start.Length)).ToArray();
+        int mark = head is [0xef, 0xbb, 0xbf] ? 3 : head is [0xff, 0xfe, ..] or [0xfe, 0xff, ..] ? 2 : 0;
+        pipe.AdvanceTo(start.GetPosition(mark));
+        Stream rest = pipe.AsStream();
+        if (mayBeCompressed && head is [0x1f, 0x8b, ..])
+            return await DecodeAsync(new GZipStream(rest, CompressionMode.Decompress), false).ConfigureAwait(false);
+        if (head is [(byte)'P', (byte)'K', 3] or [0x28, 0xb5, 0x2f] or [0xfd, 0x37, 0x7a] or [0x42, 0x5a, 0x68])
+            throw new InvalidDataException("the input is compressed, but not with gzip; decompress it first");
+        var utf16 = new UnicodeEncoding(head is [0xfe or 0, ..], byteOrderMark: false, throwOnInvalidBytes: true);
+        return mark == 2 || head is [(byte)'{', 0, ..] or [0, (byte)'{', ..]
+            ? Encoding.CreateTranscodingStream(rest, utf16, Encoding.UTF8)
+            : rest;
+    }
+
+    /// <summary>Returns the keys in the order of the input.</summary>
+    /// <exception cref="InvalidDataException">The input is invalid or truncated.</exception>
+    public IEnumerable<KeyValue> Read()
+    {
+        while (Next() is { } pair)
+            yield return pair;
+    }
+
+    private KeyValue Parse(JsonElement entry, bool isEtcdctl)
+    {
+        // etcdctl omits an empty value.
+        ByteString? key = null, value = isEtcdctl ? ByteString.Empty : null;
+        long lease = 0;
+        foreach (JsonProperty property in entry.EnumerateObject())
+        {
+            (string name, JsonElement content) = (property.Name, property.Value);
+            if (name is "key" or "key_base64")
+                key = BytesOf(content, isEtcdctl || name != "key");
+            else if (name is "value" or "value_base64")
+                value = BytesOf(content, isEtcdctl || name != "value");
+            else if (name == "lease")
+                lease = isEtcdctl ? content.GetInt64() : Convert.ToInt64(content.GetString(), 16);
+            else if (!isEtcdctl)
+                throw new FormatException($"unknown field \"{name}\"");
+            if (!isEtcdctl && name is "key" or "value")
+                _encoding.AddText(name == "key" ? key! : value!);
+        }
+        return key is { IsEmpty: false } && value is not null
+            ? new KeyValue { Key = key, Value = value, Lease = lease }
+            : throw new FormatException("an entry needs a key and a value");
+    }
+
+    private static ByteString BytesOf(JsonElement text, bool isBase64) =>
+        text.ValueKind != JsonValueKind.String ? throw new FormatException("keys and values must be JSON strings")
+        : !isBase64 ? ByteString.CopyFromUtf8(text.GetString())
+        : text.TryGetBytesFromBase64(out byte[]? bytes) ? UnsafeByteOperations.UnsafeWrap(bytes)
+        : throw new FormatException("invalid base64");
+
+    private KeyValue? Next()
+    {
+        try
+        {
+            while (true)
+            {
+                if (TryAdvance(out KeyValue? pair))
+                {
+                    if (pair is not null)
+                        return pair;
+                }
+                else if (_isAtEnd)
+                {
+                    return _isRecognized ? null : throw new FormatException("the input has no list of keys");
+                }
+                else
+                {
+                    Fill();
+                }
+            }
+        }
+        catch (Exception error) when (error
+            is JsonException or FormatException or InvalidOperationException or ArgumentException or OverflowException)
+        {
+            throw new InvalidDataException($"{Expected}. At entry {Count + 1}: {error.Message}", error);
+        }
+    }
+
+    /// <summary>Consumes one token or one whole entry. Returns false if the buffer does not contain it.</summary>
+    private bool TryAdvance(out KeyValue? pair)
+    {
+        pair = null;
+        var json = new Utf8JsonReader(_unread.Span, _isAtEnd, _state);
+        if (!json.Read())
+            return false;
+        if (json is { CurrentDepth: 1, TokenType: JsonTokenType.PropertyName })
+        {
+            _field = json.GetString()!;
+            if (_field is not ("format" or "revision" or "keys" or "header" or "kvs" or "more" or "count"))
+                throw new FormatException($"unknown field \"{_field}\"");
+        }
+        else if (json.CurrentDepth == 1)
+        {
+            if (_field == "format" && json.GetString() != DumpWriter.Format)
+                throw new FormatException($"unsupported format \"{json.GetString()}\"");
+            IsPartial |= _field == "more" && json.GetBoolean();
+            _isRecognized |= _field is "keys" or "kvs" && json.TokenType == JsonTokenType.EndArray;
+        }
+        else if (_field == "header")
+        {
+            if (_isAtCheck)
+                _encoding.AddCheck(json.GetString());
+            _isAtCheck = json.TokenType == JsonTokenType.PropertyName && json.ValueTextEquals(EncodingCheck.Field);
+            // etcdctl prints only its header if there are no keys.
+            _isRecognized |= json.TokenType == JsonTokenType.PropertyName && !_isAtCheck;
+        }
+        else if (json.CurrentDepth == 2 && _field is "keys" or "kvs")
+        {
+            if (!JsonDocument.TryParseValue(ref json, out JsonDocument? entry))
+                return false;
+            using (entry)
+                pair = Parse(entry.RootElement, isEtcdctl: _field == "kvs");
+            if (!_keyHashes.Add(BitConverter.ToInt64(SHA256.HashData(pair.Key.Span))))
+                throw new InvalidDataException($"the input repeats the key {pair.Key.ToStringUtf8()}");
+            MayLackValues = (MayLackValues || Count == 0) && _field == "kvs" && pair.Value.IsEmpty;
+            Count++;
+        }
+        (_state, _unread) = (json.CurrentState, _unread[(int)json.BytesConsumed..]);
+        return true;
+    }
+
+    private void Fill()
+    {
+        if (_unread.Length == EntryBytesMax)
+            throw new FormatException($"an entry exceeds {EntryBytesMax >> 20} MiB");
+        if (_unread.Length == _buffer.Length)
+            _buffer = new byte[2 * _buffer.Length];
+        _unread.CopyTo(_buffer);
+        Span<byte> free = _buffer.AsSpan(_unread.Length);
+        int read = input.ReadAtLeast(free, free.Length, throwOnEndOfStream: false);
+        (_unread, _isAtEnd) = (_buffer.AsMemory(0, _unread.Length + read), read < free.Length);
+    }
+}

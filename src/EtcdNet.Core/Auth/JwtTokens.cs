@@ -1,0 +1,85 @@
+using System.Text.Json;
+using EtcdNet.StateMachine.Auth;
+using EtcdNet.StateMachine.Errors;
+using Microsoft.IdentityModel.JsonWebTokens;
+using Microsoft.IdentityModel.Tokens;
+
+namespace EtcdNet.Core.Auth;
+
+/// <summary>
+/// Issues and validates JWTs (RFC 7519) with the claims <c>username</c>, <c>revision</c> and <c>exp</c>. Members keep
+/// no state for them. A token issued before a change to users or permissions is rejected as stale, and the client logs
+/// in again.
+/// </summary>
+public sealed class JwtTokens(JwtOptions options, TimeProvider time) : ITokenProvider
+{
+    private const string UserClaim = "username";
+    private const string RevisionClaim = "revision";
+    private const string ExpiryClaim = "exp";
+    private const string NotBeforeClaim = "nbf";
+
+    private readonly JsonWebTokenHandler _handler = new() { SetDefaultTimesOnTokenCreation = false };
+
+    /// <inheritdoc/>
+    public string NewPrefix() => "";
+
+    /// <inheritdoc/>
+    public string Issue(string user, ulong revision, string applied)
+    {
+        SigningCredentials signer = options.Keys().Signer
+            ?? throw new EtcdException(Protocol.GrpcStatus.Unknown, "auth: token signing attempted with verify-only key");
+        return _handler.CreateToken(new SecurityTokenDescriptor
+        {
+            Claims = new Dictionary<string, object> { [UserClaim] = user, [RevisionClaim] = (long)revision },
+            Expires = (time.GetUtcNow() + options.Lifetime).UtcDateTime,
+            SigningCredentials = signer,
+        });
+    }
+
+    /// <inheritdoc/>
+    public async ValueTask<Caller?> IdentifyAsync(string token, ulong revision, CancellationToken cancellation)
+    {
+        TokenValidationResult result = await _handler.ValidateTokenAsync(token, options.Keys().Rules).ConfigureAwait(false);
+        return result.IsValid && result.SecurityToken is JsonWebToken valid ? Read(valid.EncodedPayload) : null;
+    }
+
+    /// <summary>
+    /// Returns the caller of a token whose signature is valid. As in etcd, a claim of the wrong type invalidates the
+    /// token.
+    /// </summary>
+    private Caller? Read(string payload)
+    {
+        try
+        {
+            using var document = JsonDocument.Parse(Base64UrlEncoder.DecodeBytes(payload));
+            JsonElement claims = document.RootElement;
+            double now = (time.GetUtcNow() - DateTimeOffset.UnixEpoch).TotalSeconds;
+            if (!TryReadTime(claims, ExpiryClaim, out double? expires) || now >= expires || !TryReadTime(claims, NotBeforeClaim, out double? begins) || now < begins)
+                return null;
+            if (!claims.TryGetProperty(UserClaim, out JsonElement user) || user.ValueKind != JsonValueKind.String || user.GetString() is not { Length: > 0 } name)
+                return null;
+            // A fractional revision is truncated.
+            return claims.TryGetProperty(RevisionClaim, out JsonElement made) && made.ValueKind == JsonValueKind.Number && made.GetDouble() is >= 0 and <= long.MaxValue and var number
+                ? new Caller(name, (ulong)number)
+                : null;
+        }
+        catch (Exception error) when (error is JsonException or FormatException or InvalidOperationException)
+        {
+            return null;
+        }
+    }
+
+    /// <summary>
+    /// Reads a claim as Unix seconds, or as null if it is absent or zero. Returns false if it is not a valid time.
+    /// </summary>
+    private static bool TryReadTime(JsonElement claims, string name, out double? seconds)
+    {
+        seconds = null;
+        if (!claims.TryGetProperty(name, out JsonElement claim))
+            return true;
+        if (claim.ValueKind != JsonValueKind.Number || Math.Abs(claim.GetDouble()) > long.MaxValue)
+            return false;
+        seconds = claim.GetDouble() is var given && given == 0 ? null : given;
+        return true;
+    }
+}

@@ -1,0 +1,20 @@
+namespace EtcdNet.Core.Auth;
+
+/// <summary>
+/// The root-role user to create in a new cluster (<c>ETCD_ROOT_USER</c>, <c>ETCD_ROOT_PASSWORD</c>). This is not a
+/// record, because a record's <c>ToString</c> would print the password.
+/// </summary>
+public sealed class RootAccount(string name, string password)
+{
+    /// <summary>The user name.</summary>
+    public string Name => name;
+
+    /// <summary>The plain-text password.</summary>
+    public string Password => password;
+
+    /// <summary>The variable that supplied the password.</summary>
+    public string Source { get; init; } = "ETCD_ROOT_PASSWORD";
+
+    /// <summary>Whether to enable authentication also in a cluster that has keys, but has never had users.</summary>
+    public bool AppliesToExistingKeys { get; init; }
+}

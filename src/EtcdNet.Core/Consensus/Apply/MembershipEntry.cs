@@ -1,0 +1,66 @@
+using EtcdNet.Core.Consensus.Entries;
+using EtcdNet.Raft;
+using EtcdNet.Raft.Membership;
+using EtcdNet.StateMachine.Cluster;
+using EtcdNet.StateMachine.Errors;
+
+namespace EtcdNet.Core.Consensus.Apply;
+
+/// <summary>
+/// A configuration change entry, validated against the current membership. A rejected change is still passed to Raft as
+/// a no-op with node ID 0, so that every member counts the same changes.
+/// </summary>
+internal sealed class MembershipEntry
+{
+    private readonly Entry _entry;
+    private readonly IReadOnlyList<Protocol.Raftpb.ConfChange> _several = [];
+
+    private MembershipEntry(in Entry entry, Protocol.Raftpb.ConfChange change, MembershipStore members, ConfState configuration)
+    {
+        (_entry, Single, Refusal) = (entry, change, members.Validate(change));
+        ulong subject = Refusal is null ? change.NodeId : 0;
+        ForRaft = (ConfChangeCodec.Decode(entry.Data) with { NodeId = subject }).AsV2();
+        After = ConfStateChange.After(configuration, ForRaft);
+    }
+
+    private MembershipEntry(in Entry entry, ConfChangeV2 change, MembershipStore members, ConfState configuration)
+    {
+        (_entry, _several) = (entry, ConfChangeSplitter.Of(change));
+        Refusal = members.Validate(_several);
+        ForRaft = Refusal is null ? change : new ConfChangeV2 { Changes = [new ConfChangeSingle(ConfChangeType.UpdateNode, 0)] };
+        After = ConfStateChange.After(configuration, ForRaft);
+    }
+
+    /// <summary>The reason why the change is rejected, or null if it is valid.</summary>
+    public EtcdError? Refusal { get; }
+
+    /// <summary>The configuration after the change.</summary>
+    public ConfState After { get; }
+
+    /// <summary>The change to pass to Raft.</summary>
+    public ConfChangeV2 ForRaft { get; }
+
+    /// <summary>The single-member change, or null for a multi-member change.</summary>
+    public Protocol.Raftpb.ConfChange? Single { get; }
+
+    /// <summary>Parses and validates an entry whose type is not <see cref="EntryType.Normal"/>.</summary>
+    /// <param name="entry">
+    /// A single-member change, or a change that enters or leaves a joint configuration (Raft paper §6). etcd never
+    /// proposes the latter.
+    /// </param>
+    /// <param name="members">The membership before the change.</param>
+    /// <param name="configuration">The configuration before the change.</param>
+    public static MembershipEntry Read(in Entry entry, MembershipStore members, ConfState configuration) => entry.Type == EntryType.ConfChangeV2
+        ? new MembershipEntry(entry, ConfChangeCodec.DecodeV2(entry.Data), members, configuration)
+        : new MembershipEntry(entry, Protocol.Raftpb.ConfChange.Parser.ParseFrom(entry.Data.Span), members, configuration);
+
+    /// <summary>Applies the change to the state machine.</summary>
+    public void Apply(StateMachine.StateMachine machine)
+    {
+        byte[] after = ConfStateCodec.Encode(After);
+        if (Single is { } change)
+            machine.ApplyConfChange(_entry.Index, _entry.Term, change, after);
+        else
+            machine.ApplyConfChange(_entry.Index, _entry.Term, _several, after);
+    }
+}

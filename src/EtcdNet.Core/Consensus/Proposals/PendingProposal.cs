@@ -1,0 +1,88 @@
+using System.Threading.Tasks.Sources;
+using EtcdNet.Protocol.Etcdserverpb;
+using Google.Protobuf;
+
+namespace EtcdNet.Core.Consensus.Proposals;
+
+/// <summary>
+/// A proposal whose client is waiting. The thread that removes it from <see cref="PendingProposals"/> must complete it.
+/// Instances are not pooled: a new instance is in gen0 with its request, whereas a pooled one would be in an older
+/// generation, where references to gen0 objects cost the GC more.
+/// </summary>
+internal sealed class PendingProposal : IValueTaskSource<IMessage>
+{
+    // The applier must not run client continuations.
+    private ManualResetValueTaskSourceCore<IMessage> _core = new() { RunContinuationsAsynchronously = true };
+    private bool _isCompleted;
+
+    /// <summary>See <see cref="PendingProposals.Add"/>.</summary>
+    public PendingProposal(
+        ulong id, InternalRaftRequest? request, ReadOnlyMemory<byte> data, long deadline, bool isClientDeadline,
+        IProposalClient? client)
+    {
+        (Id, Data, Deadline, IsClientDeadline, Client) = (id, data, deadline, isClientDeadline, client);
+        Request = request;
+        if (Request is { Put: not null } or { Txn: not null } or { DeleteRange: not null } or { V2: not null })
+            PostCompletion = client?.PostCompletion;
+    }
+
+    /// <summary>Request id in the entry's header.</summary>
+    public ulong Id { get; }
+
+    /// <summary>
+    /// The request as every member parses it from the entry, so that the local applier can skip parsing. Null for a
+    /// configuration change.
+    /// </summary>
+    public InternalRaftRequest? Request { get; }
+
+    /// <summary>The proposed bytes. Together with the ID, they identify this proposal's entry.</summary>
+    public ReadOnlyMemory<byte> Data { get; }
+
+    /// <summary>The client to notify of the apply timing, or null.</summary>
+    public IProposalClient? Client { get; }
+
+    /// <summary>
+    /// Schedules a batched completion (<see cref="CompletionDispatcher"/>); null if the proposal is completed
+    /// individually.
+    /// </summary>
+    public Action<IThreadPoolWorkItem>? PostCompletion { get; }
+
+    /// <summary>The clock timestamp at which the wait times out.</summary>
+    public long Deadline { get; }
+
+    /// <summary>Whether the deadline comes from the client rather than from the member's request timeout.</summary>
+    public bool IsClientDeadline { get; }
+
+    /// <summary>
+    /// Whether completion runs the client's continuation inline; false by default. Set it only on a thread that holds
+    /// no lock and owns no stage.
+    /// </summary>
+    public bool ContinuesInline
+    {
+        set => _core.RunContinuationsAsynchronously = !value;
+    }
+
+    public ValueTask<IMessage> Task => new(this, _core.Version);
+
+    /// <summary>Sets the response. Only the first outcome counts, so it is safe to repeat after a failure.</summary>
+    public void Complete(IMessage response)
+    {
+        if (!Interlocked.Exchange(ref _isCompleted, true))
+            _core.SetResult(response);
+    }
+
+    /// <summary>Sets an error. Only the first outcome counts.</summary>
+    public void Fail(Exception error)
+    {
+        if (!Interlocked.Exchange(ref _isCompleted, true))
+            _core.SetException(error);
+    }
+
+    /// <exception cref="InvalidOperationException">There is no outcome yet.</exception>
+    public IMessage GetResult(short token) => _core.GetResult(token);
+
+    public ValueTaskSourceStatus GetStatus(short token) => _core.GetStatus(token);
+
+    public void OnCompleted(Action<object?> continuation, object? state, short token, ValueTaskSourceOnCompletedFlags flags) =>
+        _core.OnCompleted(continuation, state, token, flags);
+}

@@ -1,0 +1,168 @@
+using EtcdNet.Core.Consensus;
+using EtcdNet.Core.Consensus.Entries;
+using EtcdNet.Core.Consensus.Peers;
+using EtcdNet.Core.Consensus.Proposals;
+using EtcdNet.Raft;
+using EtcdNet.StateMachine.Cluster;
+using EtcdNet.StateMachine.Errors;
+
+namespace EtcdNet.Core.Membership;
+
+/// <summary>Validates and proposes changes that add, remove, update or promote members.</summary>
+/// <param name="core">This member's consensus components.</param>
+/// <param name="members">The current membership.</param>
+/// <param name="check">The quorum check; null with <c>--strict-reconfig-check=false</c>.</param>
+/// <param name="client">Returns the client for reaching the leader, or null if there is no client.</param>
+/// <param name="limits">Provides the timeout of a forwarded promotion.</param>
+/// <param name="time">The clock, on which new member IDs depend.</param>
+internal sealed class MembershipChanges(
+    MemberCore core, MembershipStore members, ReconfigurationCheck? check, Func<IPeerClient?> client, ProposerLimits limits, TimeProvider time)
+{
+    /// <summary>As in etcd, a learner can be promoted when it has this fraction of the leader's log.</summary>
+    private const double ReadyShare = 0.9;
+
+    private static readonly TimeSpan LeaderPoll = TimeSpan.FromMilliseconds(50);
+
+    /// <summary>The safety checks for changes; null if they are disabled.</summary>
+    public ReconfigurationCheck? Check => check;
+
+    /// <summary>Adds a member that has not been started yet, and returns it with its new ID.</summary>
+    /// <exception cref="EtcdException">
+    /// MemberBadURLs, MemberNotEnoughStarted, Unhealthy, PeerURLExist, TooManyLearners; or any error of
+    /// <c>IProposer.ProposeAsync</c>.
+    /// </exception>
+    public async ValueTask<Member> AddAsync(IReadOnlyCollection<string> peerUrls, bool asLearner, CancellationToken cancellation)
+    {
+        string[] urls = Parse(peerUrls);
+        check?.ThrowUnlessAddable(asLearner);
+        // The timestamp ensures that the ID differs from that of a removed member with the same URLs.
+        var member = new Member
+        {
+            Id = MemberIds.OfMember(urls, "", time.GetUtcNow().ToUnixTimeSeconds()), PeerUrls = urls, IsLearner = asLearner,
+        };
+        ConfChangeType type = asLearner ? ConfChangeType.AddLearnerNode : ConfChangeType.AddNode;
+        await ProposeAsync(type, member.Id, MemberJson.WriteContext(member), cancellation).ConfigureAwait(false);
+        return member;
+    }
+
+    /// <summary>Removes a member permanently.</summary>
+    /// <exception cref="EtcdException">
+    /// MemberNotFound, MemberNotEnoughStarted, Unhealthy; or any error of <c>IProposer.ProposeAsync</c>.
+    /// </exception>
+    public ValueTask RemoveAsync(ulong id, CancellationToken cancellation)
+    {
+        check?.ThrowUnlessRemovable(id);
+        return ProposeAsync(ConfChangeType.RemoveNode, id, default, cancellation);
+    }
+
+    /// <summary>Changes the peer URLs of a member.</summary>
+    /// <exception cref="EtcdException">
+    /// MemberBadURLs, MemberNotFound, PeerURLExist; or any error of <c>IProposer.ProposeAsync</c>.
+    /// </exception>
+    public ValueTask UpdateAsync(ulong id, IReadOnlyCollection<string> peerUrls, CancellationToken cancellation)
+    {
+        // If the member is unknown and the URLs are also invalid, report MemberNotFound. etcd does the same, because it
+        // does not validate the URLs here.
+        if (EtcdUrl.TryParseList(peerUrls, out _) is not null && members.Find(id) is null)
+            throw EtcdError.MemberNotFound.ToException();
+        var member = new Member { Id = id, PeerUrls = Parse(peerUrls) };
+        return ProposeAsync(ConfChangeType.UpdateNode, id, MemberJson.WriteContext(member), cancellation);
+    }
+
+    /// <summary>
+    /// Promotes a learner. A follower forwards the request, because only the leader knows the learner's progress.
+    /// </summary>
+    /// <exception cref="EtcdException">
+    /// MemberNotFound, MemberNotLearner, LearnerNotReady, MemberNotEnoughStarted; or any error of
+    /// <c>IProposer.ProposeAsync</c>.
+    /// </exception>
+    public async ValueTask<IReadOnlyList<Member>> PromoteAsync(
+        ulong id, ForwardedUser user, CancellationToken cancellation)
+    {
+        long started = time.GetTimestamp();
+        bool isUnknown = false;
+        while (true)
+        {
+            ConsensusStatus now = core.State.Current;
+            EtcdException failure = (now.Leader == 0 ? EtcdError.NoLeader : EtcdError.Timeout).ToException();
+            try
+            {
+                if (now.IsLeader)
+                    return await PromoteHereAsync(id, cancellation).ConfigureAwait(false);
+                if (now.Leader != 0 && client() is { } link)
+                {
+                    return await LeaderForwarder
+                        .AskAsync(now, asking => link.PromoteAsync(now.Leader, id, user, asking), cancellation)
+                        .ConfigureAwait(false);
+                }
+            }
+            catch (EtcdException error) when (error.Message == EtcdError.NotLeader.Message)
+            {
+                failure = error;
+            }
+            catch (EtcdException error) when (error.Message == EtcdError.TimeoutDueToLeaderFail.Message)
+            {
+                // The old leader may already have promoted the learner.
+                (failure, isUnknown) = (error, true);
+            }
+            catch (EtcdException error) when (isUnknown && error.Message == EtcdError.MemberNotLearner.Message)
+            {
+                return members.Members;
+            }
+            if (time.GetElapsedTime(started) >= limits.RequestTimeout)
+                throw failure;
+            await Task.Delay(LeaderPoll, time, cancellation).ConfigureAwait(false);
+        }
+    }
+
+    /// <summary>Promotes a learner without forwarding the request.</summary>
+    /// <exception cref="EtcdException">NotLeader, and what <see cref="PromoteAsync"/> throws.</exception>
+    public ValueTask<IReadOnlyList<Member>> PromoteHereAsync(ulong id, CancellationToken cancellation) =>
+        PromoteAsLeaderAsync(id, 0, cancellation);
+
+    /// <summary>Promotes a learner only if this member leads in the given term. Term 0 accepts any term.</summary>
+    /// <exception cref="EtcdException">NotLeader, and what <see cref="PromoteAsync"/> throws.</exception>
+    public async ValueTask<IReadOnlyList<Member>> PromoteAsLeaderAsync(
+        ulong id, ulong term, CancellationToken cancellation)
+    {
+        await ThrowUnlessReadyAsync(id, cancellation).ConfigureAwait(false);
+        check?.ThrowUnlessPromotable(id);
+        var change = new ConfChange
+        {
+            Type = ConfChangeType.AddNode,
+            NodeId = id,
+            Context = MemberJson.WriteContext(new Member { Id = id }, isPromote: true),
+        };
+        await core.Proposer.ProposeConfChangeAsync(change, term, cancellation).ConfigureAwait(false);
+        return members.Members;
+    }
+
+    /// <summary>Validates peer URLs. Call before any other check.</summary>
+    /// <exception cref="EtcdException">MemberBadURLs.</exception>
+    public static void ThrowUnlessUrls(IReadOnlyCollection<string> peerUrls) => Parse(peerUrls);
+
+    private static string[] Parse(IReadOnlyCollection<string> peerUrls) =>
+        EtcdUrl.TryParseList(peerUrls, out IReadOnlyList<EtcdUrl> urls) is null
+            ? [.. urls.Select(static url => url.Text)]
+            : throw EtcdError.MemberBadURLs.ToException();
+
+    private async ValueTask ThrowUnlessReadyAsync(ulong id, CancellationToken cancellation)
+    {
+        RaftStatus status = await core.Loop.InspectAsync(static node => node.Status, cancellation).ConfigureAwait(false);
+        if (status.Role != RaftRole.Leader)
+            throw EtcdError.NotLeader.ToException();
+        if (members.Find(id) is null)
+            throw EtcdError.MemberNotFound.ToException();
+        ulong own = MatchOf(status, status.Id);
+        if (MatchOf(status, id) < own * ReadyShare)
+            throw EtcdError.LearnerNotReady.ToException();
+
+        static ulong MatchOf(RaftStatus status, ulong id) => status.Progress.FirstOrDefault(progress => progress.Id == id).Match;
+    }
+
+    private async ValueTask ProposeAsync(ConfChangeType type, ulong id, ReadOnlyMemory<byte> context, CancellationToken cancellation)
+    {
+        var change = new ConfChange { Type = type, NodeId = id, Context = context };
+        await core.Proposer.ProposeConfChangeAsync(change, cancellation).ConfigureAwait(false);
+    }
+}

@@ -1,0 +1,45 @@
+using EtcdNet.Core.Consensus.Loop;
+
+namespace EtcdNet.Core.Serving;
+
+/// <summary>
+/// Lets a call wait for the election that follows the loss of a leader. When a leader crashes, its clients reopen their
+/// streams on other members at once, and the error "no leader" would end their watches. etcd accepts those streams,
+/// because it notices the crash only after an election timeout.
+/// </summary>
+internal sealed class ElectionWait(Func<bool> hasLeader, TimeSpan electionTimeout, TimeProvider time)
+{
+    private readonly Lock _gate = new();
+    private TaskCompletionSource? _elected;
+    private long? _lostAt;
+
+    /// <summary>Call it after the change has been published.</summary>
+    public void OnLeaderChanged(LeaderChange change)
+    {
+        lock (_gate)
+        {
+            if (change.Leader == 0)
+            {
+                _lostAt ??= time.GetTimestamp();
+                return;
+            }
+            _elected?.SetResult();
+            (_elected, _lostAt) = (new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously), null);
+        }
+    }
+
+    /// <summary>Completes when a leader is known, or one election timeout after the last one was lost.</summary>
+    public async Task WaitAsync(CancellationToken cancellation)
+    {
+        Task elected;
+        lock (_gate)
+        {
+            TimeSpan left = electionTimeout - (_lostAt is { } lost ? time.GetElapsedTime(lost) : TimeSpan.Zero);
+            if (_elected is null || hasLeader() || left <= TimeSpan.Zero)
+                return;
+            elected = _elected.Task.WaitAsync(left, time, cancellation);
+        }
+        await elected.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        cancellation.ThrowIfCancellationRequested();
+    }
+}

@@ -1,0 +1,99 @@
+using EtcdNet.Memory;
+using EtcdNet.Protocol;
+using EtcdNet.Protocol.Wire;
+using EtcdNet.StateMachine.Errors;
+using EtcdNet.StateMachine.Mvcc;
+
+namespace EtcdNet.Core.Watch;
+
+// Writes responses that do not fit in memory. A message starts with its size, so the events are read twice: to measure
+// them and to send them. Only one event is in memory at a time.
+internal sealed partial class WatchResponseWriter
+{
+    /// <summary>Writes events without caching their previous values. It may wait for memory.</summary>
+    public ValueTask WriteUnsharedAsync(
+        HubWatcher watcher, IEnumerable<WatchEvent> events, long revision, CancellationToken cancellation) =>
+        WriteInTwoPassesAsync(watcher, events.Select(static one => one.Source), 0, revision, cancellation);
+
+    /// <summary>Writes a revision of any size directly from the history. It may wait for memory.</summary>
+    /// <returns>False if the revision was compacted before anything was written.</returns>
+    public async ValueTask<bool> TryWriteRevisionAsync(
+        HubWatcher watcher, long revision, long headerRevision, CancellationToken cancellation)
+    {
+        long cursorBytes = hub.Memory.BytesForCursor(history, idleCursors: 0);
+        IEnumerable<StoreEvent> events = WatchHistoryCursor.Enumerate(history, watcher.Range, revision, cursorBytes);
+        try
+        {
+            await WriteInTwoPassesAsync(watcher, events, cursorBytes, headerRevision, cancellation);
+            return true;
+        }
+        catch (EtcdException error) when (error.Code == GrpcStatus.OutOfRange)
+        {
+            return false;
+        }
+    }
+
+    // A started message cannot be withdrawn, so the stream must end. The client then resumes its watches.
+    private static EtcdException Overtaken() =>
+        new(GrpcStatus.Unavailable, "etcdnet: a compaction removed events while they were being sent; try again");
+
+    private async ValueTask WriteInTwoPassesAsync(
+        HubWatcher watcher, IEnumerable<StoreEvent> source, long sourceBytes, long revision,
+        CancellationToken cancellation)
+    {
+        IEnumerable<WatchEvent> events =
+            source.Select(static one => new WatchEvent(one)).Where(one => one.Passes(watcher.Filters));
+        StreamMemory stream = watcher.Stream.Memory;
+        using var memory = new MemoryReservation(stream.Account);
+        var sizes = new List<long>();
+        await FlushAsync(cancellation);
+        stream.SetDelayed(true);
+        try
+        {
+            for (long needed = sourceBytes + WatchMemory.GuaranteedBytes; needed > memory.Bytes;)
+            {
+                memory.Release(memory.Bytes);
+                await hub.Memory.WaitAsync(stream, memory, needed, cancellation);
+                needed = await MeasureAsync(watcher, events, sourceBytes, memory, sizes, cancellation);
+            }
+        }
+        finally
+        {
+            stream.SetDelayed(false);
+        }
+        memory.IsPacedByClient = true;
+        try
+        {
+            await WriteMessagesAsync(watcher, events, sizes, revision, cancellation);
+        }
+        catch (EtcdException error) when (error.Code == GrpcStatus.OutOfRange)
+        {
+            throw Overtaken();
+        }
+    }
+
+    /// <summary>Computes the sizes of the messages, and grows the reservation to fit the largest event.</summary>
+    /// <returns>0 on success, or the memory to wait for before another attempt.</returns>
+    private async ValueTask<long> MeasureAsync(
+        HubWatcher watcher, IEnumerable<WatchEvent> events, long sourceBytes, MemoryReservation memory,
+        List<long> sizes, CancellationToken cancellation)
+    {
+        sizes.Clear();
+        long sinceYield = 0;
+        foreach (WatchEvent one in events)
+        {
+            int size = one.NewMessage(PreviousFrom(watcher)).CalculateSize();
+            AddSize(sizes, watcher, NestedField.PrefixSize(size) + size);
+            // The margin limits the number of attempts if each event is a little larger than the last.
+            long needed = sourceBytes + (2L * size), wanted = needed + (size / 2);
+            if (needed > memory.Bytes && !memory.TryReserve(wanted - memory.Bytes))
+                return wanted;
+            if ((sinceYield += size) < hub.Options.CatchUpBytesMax)
+                continue;
+            sinceYield = 0;
+            await Task.Yield();
+            cancellation.ThrowIfCancellationRequested();
+        }
+        return 0;
+    }
+}

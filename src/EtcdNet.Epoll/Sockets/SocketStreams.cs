@@ -1,0 +1,34 @@
+using System.Buffers;
+using System.Net.Sockets;
+
+namespace EtcdNet.Epoll.Sockets;
+
+/// <summary>
+/// Reads outgoing connections and runs their consumers on one thread, where .NET would wake two threads per read. It
+/// suits a few connections with frequent small messages and fast consumers. A standby thread takes over if a consumer
+/// stalls.
+/// </summary>
+/// <param name="name">The name of the threads.</param>
+public sealed class SocketStreams(string name) : IDisposable
+{
+    // The threads start with the first connection.
+    private readonly Lazy<SocketLoop> _loop = new(() => new SocketLoop(name) { PollsBeforeLast = false });
+
+    /// <summary>Returns an asynchronous-only stream that owns a connected socket.</summary>
+    public Stream Open(Socket socket)
+    {
+        var connection = new SocketConnection(socket, MemoryPool<byte>.Shared, _loop.Value);
+        _loop.Value.Add(connection);
+        return new LoopStream(connection);
+    }
+
+    /// <summary>Runs a short work item after the ready sockets have been read, or after a maximum delay.</summary>
+    public void PostLast(IThreadPoolWorkItem work) => _loop.Value.PostLast(work);
+
+    /// <summary>Stops the threads. Call this after the last connection has closed.</summary>
+    public void Dispose()
+    {
+        if (_loop.IsValueCreated)
+            _loop.Value.Dispose();
+    }
+}
