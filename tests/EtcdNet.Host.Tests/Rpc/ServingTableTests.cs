@@ -33,7 +33,7 @@ public sealed class ServingTableTests
 {
     private const string NotExecuted = "there is no connection available";
     private const string Always = "Status Check List Health/Watch Session ";
-    private const string Member = "Overview Activity Clients Backups Snapshot ";
+    private const string Member = "Overview Activity Clients Backups Settings Snapshot ";
     private const string NewMember = Always + "MemberList Alarm Authenticate AuthStatus ServerReflectionInfo ";
     private const string Inspection = Member + "Hash HashKV MoveLeader ";
     private const string Streams = "RangeStream Watch LeaseKeepAlive Observe ServerReflectionInfo ";
