@@ -135,7 +135,7 @@ internal sealed class Listeners : IAsyncDisposable
         EtcdOptions options, ListenAddresses addresses, int connections, ServerLog log, RequestDelegate handler) => new(
         HttpOptions(options, connections, Limit.ClientConnections, log) with
         {
-            Memory = new MemoryBudget(ProbeBudgetBytes, FailureScope.Clock),
+            Memory = new MemoryBudget(ProbeBudgetBytes, requiresVerification: static () => false, FailureScope.Clock),
         },
         [.. addresses.Clients, .. addresses.Metrics], [], handler);
 

@@ -67,7 +67,8 @@ internal sealed class MemberComponents : IDisposable
         MemoryQuota memory = MakeMemoryQuota(options, machine, log);
         V2StoreBytes = () => V2Sizing.StoreBytes(options, memory.UsedBytes);
         _budget = new BudgetSizer(
-            options, () => memory.UsedBytes + V2Sizing.MemoryOf(machine.V2), core.Loop.Incoming, time);
+            options, () => memory.UsedBytes + V2Sizing.MemoryOf(machine.V2), core.Loop.Incoming,
+            () => machine.Auth.View.Enabled, time);
         BudgetSizer.WarnIfTooLarge(options, log);
         Headroom = new Headroom(size, memory, storage.Space);
         Quota = new QuotaGuard(size, memory, storage.Space, () => core.Pending.Bytes, alarm.Raise, time)
@@ -88,8 +89,7 @@ internal sealed class MemberComponents : IDisposable
         machine.Auth.Observer = _tokens as IAuthObserver;
         Serving = new MemberServing(
             core, storage.History, machine, options.Proposals.RequestTimeout, options.ElectionTimeout, time);
-        Guard = MakeGuard(machine);
-        Memory.RequiresVerification = () => Guard.IsOn;
+        Guard = new AuthGuard(machine.Auth, machine.Leases, _tokens, Serving);
         Keys = new KeyInspector(machine, core, Guard);
         _passwords = new Passwords(options.BcryptCost);
         if (options.Root is { } root)
@@ -243,14 +243,6 @@ internal sealed class MemberComponents : IDisposable
         return quota;
     }
 
-    private AuthGuard MakeGuard(StateMachine.StateMachine machine) =>
-        new(machine.Auth, machine.Leases, _tokens)
-        {
-            IsJoining = () => Serving.IsJoining,
-            MayBeOutdated = () => Serving.MayBeOutdated,
-            CatchUp = cancellation => Serving.IsCurrent && Guard.IsOn ? default : Serving.CatchUpAsync(cancellation),
-        };
-
     private MemberServices MakeServices(
         MemberOptions options, StateMachine.StateMachine machine, MemberCore core, TimeProvider time, ILogger log, CancellationToken stopping)
     {
@@ -260,16 +252,13 @@ internal sealed class MemberComponents : IDisposable
         {
             Diverged = core.State.Divergence.Found,
         };
-        var lease = new LeaseService(core.Proposer, core.Reads, Leases, _leaseRouter, machine.Store, Headers, _leaderMonitor, Guard, stopping)
+        var lease = new LeaseService(core.Proposer, core.Reads, Leases, _leaseRouter, machine.Store, Headers, _leaderMonitor, Guard,
+            Quota.CheckLeaseGrantAsync, stopping)
         {
-            CheckQuota = Quota.CheckLeaseGrantAsync,
             TtlMin = options.LeaseTtlMin,
         };
         var queue = new LockQueue(kv, watch, lease, Guard);
-        var health = new HealthService(options.StopServingOnDefragmentation, log)
-        {
-            IsWorking = () => Serving.Problem is null,
-        };
+        var health = new HealthService(options.StopServingOnDefragmentation, () => Serving.Problem is null, log);
         core.State.Divergence.Found.Register(health.Refresh);
         core.Progress.Changed = health.Refresh;
         core.State.Divergence.Found.Register(Leases.StopExpiring);
@@ -277,8 +266,7 @@ internal sealed class MemberComponents : IDisposable
             kv,
             watch,
             lease,
-            new ClusterService(machine.Members, core.Reads, Guard, Headers, _changes, audit)
-            { IsCurrent = () => Serving.IsCurrent },
+            new ClusterService(machine.Members, core.Reads, Guard, Serving, Headers, _changes, audit),
             new MaintenanceService(
                 machine, machine.Backend, core.State, core.Proposer, core.Reads, Guard, Headers, Quota,
                 core.Applier.Run, Housekeeping.DefragmentAsync, Leadership, health, Snapshots, audit, core.Stopped)

@@ -33,7 +33,7 @@ internal sealed class PeerReceiver(
     Func<Action, bool> runOnApplier, Func<IOutgoingSnapshot?> capture, CancellationToken stopped) : IPeerReceiver
 {
     /// <inheritdoc/>
-    public CancellationToken Diverged { get; init; }
+    public required CancellationToken Diverged { get; init; }
 
     /// <inheritdoc/>
     public ReceiveResult Receive(ulong peer, Message message, Action<IThreadPoolWorkItem>? post = null) => inbox.Receive(peer, message, post);

@@ -75,8 +75,6 @@ public sealed class RunningMember : IAsyncDisposable, ICoreOwner
             options, storage, _core, OnRemoved, result => Checkpointed?.Invoke(result), time, log, _stopping.Token);
         V2 = new V2Service(storage.Machine, _core, _parts.Serving, _parts.V2StoreBytes, _stopping.Token);
         Sponsor = new JoinSponsor(_core, storage.Machine.Members, options, time, log);
-        storage.History.HasLeader = () => _core.State.Leader != 0 && _core.State.AppliedConfiguration.Voters
-            .Contains(storage.MemberId);
     }
 
     /// <summary>The services that implement the client API.</summary>
@@ -148,6 +146,10 @@ public sealed class RunningMember : IAsyncDisposable, ICoreOwner
 
     /// <inheritdoc cref="ConsensusState.WasVoter"/>
     public bool WasVoter => _core.State.WasVoter;
+
+    /// <summary>Whether this member is a voter and knows a leader.</summary>
+    public bool IsVoterWithLeader =>
+        _core.State.Leader != 0 && _core.State.AppliedConfiguration.Voters.Contains(_storage.MemberId);
 
     /// <summary>Called on the applier's thread for each checkpoint.</summary>
     internal Action<CheckpointResult>? Checkpointed { get; set; }
@@ -322,7 +324,7 @@ public sealed class RunningMember : IAsyncDisposable, ICoreOwner
         _threads.Start();
         _hasThreads = true;
         if (_historyChannel is { } channel)
-            StartJob(end => History.RunAsync(channel, _options.BootstrapNeedsAllMembers, end));
+            StartJob(end => History.RunAsync(channel, _options.BootstrapNeedsAllMembers, () => IsVoterWithLeader, end));
         StartJob(new StoreScrub(_storage, _time, _log).RunAsync);
         AdvanceFirstElection();
         ClusterVersionMonitor versions = _parts.Versions;

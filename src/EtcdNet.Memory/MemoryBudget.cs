@@ -32,10 +32,14 @@ public sealed class MemoryBudget
     private long _dataBytes;
     private long _sessionBytes;
 
-    /// <summary>Creates a budget of the given size.</summary>
-    public MemoryBudget(long bytes, TimeProvider time)
+    /// <param name="bytes">The size of the budget.</param>
+    /// <param name="requiresVerification">
+    /// Returns whether clients must authenticate. If not, all accounts count as verified.
+    /// </param>
+    /// <param name="time">The clock.</param>
+    public MemoryBudget(long bytes, Func<bool> requiresVerification, TimeProvider time)
     {
-        Time = time;
+        (RequiresVerification, Time) = (requiresVerification, time);
         Resize(bytes);
         Sessions = new SessionShare(this);
         Data = new DataShare(this);
@@ -43,7 +47,7 @@ public sealed class MemoryBudget
     }
 
     /// <summary>A budget that always has room, for work that must not be limited.</summary>
-    public static MemoryBudget Unlimited { get; } = new(1L << 56, TimeProvider.System);
+    public static MemoryBudget Unlimited { get; } = new(1L << 56, static () => false, TimeProvider.System);
 
     /// <summary>The size of the budget without borrowed memory.</summary>
     public long Bytes => Volatile.Read(ref _bytes);
@@ -69,13 +73,12 @@ public sealed class MemoryBudget
     /// <summary>The account of work that belongs to no client.</summary>
     public MemoryAccount Internal { get; }
 
-    /// <summary>Returns whether clients must authenticate. If not, all accounts count as verified.</summary>
-    public Func<bool> RequiresVerification { get; set; } = static () => false;
-
     /// <summary>Receives each shortage. It can run under a lock, so it must not block or use the budget.</summary>
     public Action<Shortage>? LimitReached { get; set; }
 
     internal Lock Gate { get; } = new();
+
+    internal Func<bool> RequiresVerification { get; }
 
     internal TimeProvider Time { get; }
 

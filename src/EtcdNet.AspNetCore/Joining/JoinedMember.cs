@@ -189,7 +189,8 @@ internal sealed class JoinedMember : IAsyncDisposable
     private JoinCard Card()
     {
         JoinCard card = _session.NewCard();
-        (card.Member, card.IsLeader) = (_member.History.OwnCard(Members), _member.Status.Current.IsLeader);
+        card.Member = _member.History.OwnCard(Members, _member.IsVoterWithLeader);
+        card.IsLeader = _member.Status.Current.IsLeader;
         card.RemovedMembers.Add(_member.Machine.Members.Removed);
         return card;
     }

@@ -41,7 +41,7 @@ internal sealed class CallGate(ServerMetrics metrics, RunningMember member, Time
     public bool CertificatesAreUsers { get; init; }
 
     /// <summary>Enforces the client limits; null without a policy file.</summary>
-    public LimitGate? Limits { get; init; }
+    public required LimitGate? Limits { get; init; }
 
     private ServingState State => member.Serving.State;
 

@@ -1,5 +1,6 @@
 using EtcdNet.Core.Calls;
 using EtcdNet.Core.Consensus.Proposals;
+using EtcdNet.Core.Serving;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.StateMachine.Auth;
 using EtcdNet.StateMachine.Errors;
@@ -12,19 +13,11 @@ namespace EtcdNet.Core.Auth;
 /// Authenticates callers and checks their permissions. Reads are authorized here. Writes are only stamped with the
 /// caller's name, and every member authorizes them identically when it applies them.
 /// </summary>
-public sealed class AuthGuard(AuthStore store, LeaseStore leases, ITokenProvider tokens) : ILeaseGuard, IWatchGuard, IAdminAuthorizer
+public sealed class AuthGuard(AuthStore store, LeaseStore leases, ITokenProvider tokens, ICatchUpStatus member)
+    : ILeaseGuard, IWatchGuard, IAdminAuthorizer
 {
     /// <summary>Maximum number of authorization attempts while the auth state keeps changing.</summary>
     private const int AttemptsMax = 5;
-
-    /// <summary>Returns whether the member has never caught up, so that its auth state means nothing.</summary>
-    internal Func<bool> IsJoining { get; init; } = static () => false;
-
-    /// <summary>Returns whether the member may have missed the enabling of authentication.</summary>
-    internal Func<bool> MayBeOutdated { get; init; } = static () => false;
-
-    /// <summary>Catches up with the cluster, unless the member is known to have authentication enabled.</summary>
-    internal Func<CancellationToken, ValueTask> CatchUp { get; init; } = static _ => default;
 
     /// <summary>Whether authentication is enabled. If it is not, callers can skip all checks.</summary>
     public bool IsOn => store.View.Enabled;
@@ -57,7 +50,7 @@ public sealed class AuthGuard(AuthStore store, LeaseStore leases, ITokenProvider
     public async ValueTask<Caller> RequireAdminAsync(CallContext call)
     {
         // Read in this order, because the entries that end the joining can also enable authentication.
-        bool isJoining = IsJoining();
+        bool isJoining = member.IsJoining;
         if (!IsOn)
             return isJoining ? throw EtcdError.UserEmpty.ToException() : Caller.Anonymous;
         AuthorizationResult admission = await AdmitAsync(call).ConfigureAwait(false);
@@ -71,7 +64,7 @@ public sealed class AuthGuard(AuthStore store, LeaseStore leases, ITokenProvider
     /// </summary>
     public async ValueTask<Caller> RequireAdminForChangeAsync(CallContext call)
     {
-        await CatchUp(call.Cancellation).ConfigureAwait(false);
+        await CatchUpAsync(call.Cancellation).ConfigureAwait(false);
         return await RequireAdminAsync(call).ConfigureAwait(false);
     }
 
@@ -128,8 +121,8 @@ public sealed class AuthGuard(AuthStore store, LeaseStore leases, ITokenProvider
     public async ValueTask StampAsync(CallContext context, InternalRaftRequest request)
     {
         // As in etcd, members apply a grant, or the revocation of a lease without keys, for any caller.
-        if (!IsOn && MayBeOutdated())
-            await CatchUp(context.Cancellation).ConfigureAwait(false);
+        if (!IsOn && member.MayBeOutdated)
+            await CatchUpAsync(context.Cancellation).ConfigureAwait(false);
         if (!IsOn)
             return;
         AuthorizationResult admission = await AdmitAsync(context).ConfigureAwait(false);
@@ -191,6 +184,10 @@ public sealed class AuthGuard(AuthStore store, LeaseStore leases, ITokenProvider
             request.Header = new RequestHeader { Username = caller.Name, AuthRevision = caller.Revision };
         return await proposer.ProposeAsync(request, call, cancellation).ConfigureAwait(false);
     }
+
+    /// <summary>Catches up with the cluster, unless the member is known to have authentication enabled.</summary>
+    private ValueTask CatchUpAsync(CancellationToken cancellation) =>
+        member.IsCurrent && IsOn ? default : member.CatchUpAsync(cancellation);
 
     private static void Check(AuthorizationResult admission, LeaseAccess access, IEnumerable<ReadOnlyMemory<byte>> keys)
     {

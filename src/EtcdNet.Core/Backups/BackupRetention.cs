@@ -12,14 +12,14 @@ public readonly record struct BackupRetention(int Count, TimeSpan Age)
     /// <summary>The backups that may be deleted, newest first.</summary>
     /// <param name="backups">All backups of one member, in any order.</param>
     /// <param name="now">The current time.</param>
-    /// <param name="isVerified">Only a verified backup can replace an older one. Null: all are verified.</param>
+    /// <param name="isVerified">Only a verified backup can replace an older one.</param>
     /// <param name="pending">How many backups that wait for space count toward the limits.</param>
     /// <param name="interval">
     /// The time between backups, if known. The clock may have jumped ahead, so <see cref="Age"/> keeps at least as many
     /// backups as are saved in that time. Only the oldest of them is deleted for a pending backup.
     /// </param>
     public IReadOnlyList<BackupName> Surplus(
-        IEnumerable<BackupName> backups, DateTimeOffset now, Func<BackupName, bool>? isVerified = null, int pending = 0,
+        IEnumerable<BackupName> backups, DateTimeOffset now, Func<BackupName, bool> isVerified, int pending = 0,
         TimeSpan? interval = null)
     {
         var surplus = new List<BackupName>();
@@ -34,7 +34,7 @@ public readonly record struct BackupRetention(int Count, TimeSpan Age)
                 surplus.Add(backup);
             else if (isOld && backup.Revision <= highest)
                 oldestSpared = backup;
-            if (isVerified?.Invoke(backup) ?? true)
+            if (isVerified(backup))
                 (highest, newer) = (Math.Max(highest, backup.Revision), newer + 1);
             // When space is needed for a pending backup, an unverified file counts too: it takes as much space as an
             // intact one.

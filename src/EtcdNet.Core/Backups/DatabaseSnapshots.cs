@@ -38,8 +38,7 @@ internal sealed class DatabaseSnapshots(
     /// <exception cref="EtcdException">Stopped; Compacted when the client is too slow.</exception>
     /// <exception cref="MemoryBudgetException">The budget has no room.</exception>
     /// <remarks><paramref name="authorize"/> runs after the state is pinned, and before anything is sent.</remarks>
-    public async Task SendAsync(
-        IResponseStream<SnapshotResponse> responses, CallContext call, Func<Task>? authorize = null)
+    public async Task SendAsync(IResponseStream<SnapshotResponse> responses, CallContext call, Func<Task> authorize)
     {
         using var memory = new MemoryReservation(call.Memory.Account);
         await memory.ReserveAsync(MemoryBytes, call.Cancellation).ConfigureAwait(false);

@@ -54,7 +54,8 @@ internal static class RetiredBackups
         IReadOnlyList<ArchiveFileName> log = writer.SegmentsIn(files);
         if (backups.Any(backup => backup.Time >= limit) || log.Any(file => file.Time >= limit))
             return [];
-        IReadOnlyList<BackupName> surplus = new BackupRetention(1, default).Surplus([.. backups, .. successor], limit);
+        IReadOnlyList<BackupName> surplus =
+            new BackupRetention(1, default).Surplus([.. backups, .. successor], limit, isVerified: static _ => true);
         BackupName[] kept = [.. backups.Except(surplus)];
         return [.. surplus.Reverse(), .. log.Where(file => !kept.Any(file.IsNeededBy))];
     }

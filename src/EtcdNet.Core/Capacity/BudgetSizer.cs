@@ -24,11 +24,14 @@ internal sealed class BudgetSizer : IDisposable
     /// <param name="options">The heap limit, and the size that overrides it.</param>
     /// <param name="stateBytes">Returns the estimated memory of the stored state.</param>
     /// <param name="snapshots">Tells when a second state is in memory.</param>
+    /// <param name="requiresVerification">Returns whether clients must authenticate.</param>
     /// <param name="time">The clock.</param>
-    public BudgetSizer(MemberOptions options, Func<long> stateBytes, IncomingSnapshots snapshots, TimeProvider time)
+    public BudgetSizer(
+        MemberOptions options, Func<long> stateBytes, IncomingSnapshots snapshots, Func<bool> requiresVerification,
+        TimeProvider time)
     {
         (_options, _stateBytes, _snapshots) = (options, stateBytes, snapshots);
-        Budget = new MemoryBudget(0, time);
+        Budget = new MemoryBudget(0, requiresVerification, time);
         Resize();
         _timer = time.CreateTimer(_ => Resize(), null, s_interval, s_interval);
         snapshots.Beginning = Resize;

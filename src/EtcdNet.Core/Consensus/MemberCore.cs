@@ -60,6 +60,8 @@ internal sealed class MemberCore : IDisposable
         Loop = new RaftLoop(node, State, Pending, router, settings.TickInterval, limits, time, log)
         {
             Stopped = Stopped,
+            DefersElection = () => Handover!.DefersElection,
+            HoldsProposals = () => Monitor!.IsBlockedByDisk,
             Forwarded = { ExpiryTicks = 2 * settings.ElectionTicks, Dropped = settings.ProposalDropped },
         };
         // Like request IDs, the numbers of ReadIndex rounds start at a random value, so that responses meant for a
@@ -86,8 +88,6 @@ internal sealed class MemberCore : IDisposable
         Progress = new MemberProgress(State, settings.ProgressUnit, time, log);
         Monitor = new ProgressMonitor(State, settings, Progress, time);
         Handover = new LeaderHandover(Monitor, State, settings.LeaderPriority, router.Send, log);
-        Loop.DefersElection = () => Handover.DefersElection;
-        Loop.HoldsProposals = () => Monitor.IsBlockedByDisk;
         parts.Entries.SetSnapshotSource(Outgoing.Offer);
     }
 

@@ -31,6 +31,7 @@ public sealed class MemberHistory
     private readonly Channel<bool> _turn = Channel.CreateBounded<bool>(1);
     private readonly Channel<bool> _wake = Channel.CreateBounded<bool>(1);
     private readonly Dictionary<ulong, long> _lastRequests = [];
+    private Func<bool>? _isVoterWithLeader;
     private volatile bool _isRunning;
     private bool _hasStartingPeer;
     private volatile int _conflicts;
@@ -73,9 +74,6 @@ public sealed class MemberHistory
     /// <summary>The number of such peers that automatic joining has found. They need not be members.</summary>
     public int JoinConflicts { get; set; }
 
-    /// <summary>Returns whether the member is a voter and knows a leader.</summary>
-    internal Func<bool> HasLeader { get; set; } = static () => false;
-
     /// <summary>Whether this new member knows of data that it does not have, and so must not serve its own.</summary>
     public bool LacksKnownData =>
         _agreement.Record is { IsAdmitted: false } record && (_conflicts > 0 || record.PeersWithData.Count > 0);
@@ -109,10 +107,10 @@ public sealed class MemberHistory
     }
 
     /// <summary>Describes this member. The member list is incomplete until the log is applied.</summary>
-    public HistoryCard OwnCard(IEnumerable<Member>? members = null)
+    public HistoryCard OwnCard(IEnumerable<Member> members, bool isVoterWithLeader)
     {
-        HistoryCard card = HistoryCards.Of(Record, members ?? _machine.Members.Members, _machine.AppliedIndex);
-        card.HasLeader = HasLeader();
+        HistoryCard card = HistoryCards.Of(Record, members, _machine.AppliedIndex);
+        card.HasLeader = isVoterWithLeader;
         return card;
     }
 
@@ -180,8 +178,10 @@ public sealed class MemberHistory
     }
 
     /// <summary>Exchanges cards until cancelled. Nothing is written after it has returned.</summary>
-    internal async Task RunAsync(IHistoryChannel channel, bool needsAllMembers, CancellationToken cancellation)
+    internal async Task RunAsync(
+        IHistoryChannel channel, bool needsAllMembers, Func<bool> isVoterWithLeader, CancellationToken cancellation)
     {
+        _isVoterWithLeader = isVoterWithLeader;
         _agreement.NeedsAllMembers = needsAllMembers;
         var exchanges = new Dictionary<ulong, Task>();
         _isRunning = true;
@@ -248,6 +248,8 @@ public sealed class MemberHistory
             _hasStartingPeer = true;
         }
     }
+
+    private HistoryCard OwnCard() => OwnCard(_machine.Members.Members, _isVoterWithLeader!());
 
     private HistoryCard? Receive(ulong peer, HistoryCard? card)
     {

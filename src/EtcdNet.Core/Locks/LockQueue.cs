@@ -23,7 +23,7 @@ namespace EtcdNet.Core.Locks;
 /// cancelled call leaves the entry to other calls with the same lease. A cancelled call never releases a lock that its
 /// session holds; <see cref="LocalWaiters"/> has the rules.
 /// </remarks>
-internal sealed class LockQueue(KvService kv, WatchService watch, LeaseService leases, ILeaseGuard? guard = null)
+internal sealed class LockQueue(KvService kv, WatchService watch, LeaseService leases, ILeaseGuard? guard)
 {
     // The TTL of the lease for a caller that supplies none. That lease is not renewed.
     private const long SessionSeconds = 60;

@@ -4,6 +4,7 @@ using EtcdNet.Core.Consensus.Entries;
 using EtcdNet.Core.Consensus.Peers;
 using EtcdNet.Core.Consensus.Proposals;
 using EtcdNet.Core.Membership;
+using EtcdNet.Core.Serving;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.StateMachine.Auth;
 using EtcdNet.StateMachine.Cluster;
@@ -21,11 +22,15 @@ public sealed class ClusterService
     private readonly HeaderSource _headers;
 
     private readonly AuthGuard _guard;
+    private readonly ICatchUpStatus _status;
     private readonly MembershipChanges _changes;
     private readonly AuditLog _audit;
 
-    internal ClusterService(MembershipStore members, IReadIndexGate reads, AuthGuard guard, HeaderSource headers, MembershipChanges changes, AuditLog audit)
+    internal ClusterService(
+        MembershipStore members, IReadIndexGate reads, AuthGuard guard, ICatchUpStatus status, HeaderSource headers,
+        MembershipChanges changes, AuditLog audit)
     {
+        _status = status;
         _audit = audit;
         _guard = guard;
         _changes = changes;
@@ -34,11 +39,8 @@ public sealed class ClusterService
         _headers = headers;
     }
 
-    /// <summary>Returns whether the member has caught up with its cluster since it was opened.</summary>
-    internal Func<bool> IsCurrent { get; init; } = static () => true;
-
     // Without authentication, authorizing a change needs a quorum. Checking first keeps etcd's prompt errors.
-    private ReconfigurationCheck? PrecheckIfOpen => _guard.IsOn || !IsCurrent() ? null : _changes.Check;
+    private ReconfigurationCheck? PrecheckIfOpen => _guard.IsOn || !_status.IsCurrent ? null : _changes.Check;
 
     /// <summary>Adds a member that has not started yet.</summary>
     /// <exception cref="StateMachine.Errors.EtcdException">

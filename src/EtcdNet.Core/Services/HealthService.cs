@@ -16,21 +16,21 @@ namespace EtcdNet.Core.Services;
 public sealed class HealthService
 {
     private readonly bool _stopsForDefragmentation;
+    private readonly Func<bool> _isWorking;
     private readonly ILogger _log;
     private readonly Lock _gate = new();
     private int _defragmentations;
     private TaskCompletionSource _changed = New();
 
     /// <param name="stopsForDefragmentation">Whether to report NOT_SERVING during defragmentation.</param>
+    /// <param name="isWorking">Returns false while the member is stalled or impaired, or must not serve.</param>
     /// <param name="log">The process log.</param>
-    public HealthService(bool stopsForDefragmentation, ILogger log)
+    public HealthService(bool stopsForDefragmentation, Func<bool> isWorking, ILogger log)
     {
+        _isWorking = isWorking;
         _stopsForDefragmentation = stopsForDefragmentation;
         _log = log.ForContext<HealthService>();
     }
-
-    /// <summary>Returns false while the member is stalled or impaired, or must not serve its data.</summary>
-    internal Func<bool> IsWorking { get; init; } = static () => true;
 
     /// <summary>Returns the server's status.</summary>
     /// <exception cref="EtcdException">NotFound for any other service name.</exception>
@@ -85,7 +85,7 @@ public sealed class HealthService
         before.SetResult();
     }
 
-    private bool IsServing => _defragmentations == 0 && IsWorking();
+    private bool IsServing => _defragmentations == 0 && _isWorking();
 
     private static TaskCompletionSource New() => new(TaskCreationOptions.RunContinuationsAsynchronously);
 

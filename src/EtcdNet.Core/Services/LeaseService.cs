@@ -23,19 +23,18 @@ namespace EtcdNet.Core.Services;
 /// <param name="headers">Creates response headers.</param>
 /// <param name="leader">Closes streams that require a leader when there is none.</param>
 /// <param name="guard">Checks permissions; null allows everything.</param>
+/// <param name="checkQuota">Called before a grant is proposed. Throws NoSpace if a quota is exhausted.</param>
 /// <param name="stopping">Cancelled when the server stops.</param>
 public sealed class LeaseService(
     IProposer proposer, IReadIndexGate readIndex, LeaseExpirer expirer, LeaseRouter router, IHistory history,
-    IHeaderSource headers, LeaderMonitor leader, ILeaseGuard? guard, CancellationToken stopping)
+    IHeaderSource headers, LeaderMonitor leader, ILeaseGuard? guard, Func<CallContext, ValueTask> checkQuota,
+    CancellationToken stopping)
 {
     private const int RedirectedWaitMs = 500;
     private const int BatchStep = 256;
 
     // The requests, the responses and their encoding.
     private const long BatchStepBytes = BatchStep * 256;
-
-    /// <summary>Called before a grant is proposed. Throws NoSpace if a quota is exhausted.</summary>
-    internal Func<CallContext, ValueTask> CheckQuota { get; init; } = static _ => ValueTask.CompletedTask;
 
     /// <summary>
     /// The minimum TTL, in seconds. The log entry holds the granted TTL instead of the requested one, because other
@@ -72,7 +71,7 @@ public sealed class LeaseService(
 
     private async ValueTask<LeaseGrantResponse> GrantAsync(LeaseGrantRequest request, CallContext context)
     {
-        await CheckQuota(context);
+        await checkQuota(context);
         while (true)
         {
             long id = request.ID == 0 ? PickId() : request.ID;

@@ -66,7 +66,7 @@ public sealed class MaintenanceService
     }
 
     /// <summary>Returns the member's stalled stage, or null.</summary>
-    internal Func<Stall?> FindStall { get; init; } = static () => null;
+    public required Func<Stall?> FindStall { get; init; }
 
     /// <summary>Returns this member's status without contacting other members.</summary>
     public async ValueTask<StatusResponse> StatusAsync(StatusRequest request, CallContext call)

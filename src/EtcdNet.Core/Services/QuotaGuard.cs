@@ -72,10 +72,10 @@ internal sealed class QuotaGuard
     /// Returns whether disk space is about to be reclaimed automatically. Writes then wait briefly instead of failing:
     /// under load the WAL can grow faster than checkpoints release it, although the disk is not really full.
     /// </summary>
-    public Func<bool> IsReclaimPending { get; init; } = static () => false;
+    public required Func<bool> IsReclaimPending { get; init; }
 
     /// <summary>Returns whether a compaction has yet to release its records.</summary>
-    public Func<bool> IsCompacting { get; init; } = static () => false;
+    public required Func<bool> IsCompacting { get; init; }
 
     /// <summary>
     /// The used fraction of the store quota or the memory quota, whichever is fuller, after a write of this size.

@@ -24,7 +24,7 @@ public sealed class WatchService(
     IWatchGuard? guard, CancellationToken stopping)
 {
     /// <summary>Cancelled when the member's revisions can no longer be trusted.</summary>
-    internal CancellationToken Diverged { get; init; }
+    public required CancellationToken Diverged { get; init; }
 
     /// <summary>
     /// Serves one stream until the client disconnects. If <paramref name="responses"/> is also an

@@ -71,11 +71,11 @@ public sealed class V2Service
     /// <exception cref="V2RejectedException">
     /// Too many clients are waiting, or this member's store may have missed v2 writes.
     /// </exception>
-    public V2Watch Watch(Request request)
+    public V2Watch Watch(Request request, Func<long, bool>? tryHold)
     {
         ThrowIfUnknown();
         V2Limits.CheckPath(request.Path);
-        V2Watch watch = Store.Watch(request.Path, request.Recursive, request.Stream, request.Since);
+        V2Watch watch = Store.Watch(request.Path, request.Recursive, request.Stream, request.Since, tryHold);
         if (Store.WatcherCount <= V2Limits.WatchersMax)
             return watch;
         watch.Dispose();

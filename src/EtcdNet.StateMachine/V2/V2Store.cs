@@ -236,7 +236,8 @@ public sealed partial class V2Store
     }
 
     /// <summary>Waits for changes at or after an index. Index 0 stands for the next write.</summary>
-    public V2Watch Watch(string path, bool recursive, bool stream, ulong sinceIndex)
+    /// <remarks>For <paramref name="tryHold"/>, see <see cref="V2Watch.TryHold"/>.</remarks>
+    public V2Watch Watch(string path, bool recursive, bool stream, ulong sinceIndex, Func<long, bool>? tryHold)
     {
         path = StorePath.Clean(path);
         lock (_lock)
@@ -247,6 +248,7 @@ public sealed partial class V2Store
             {
                 IsRecursive = recursive,
                 SinceIndex = since,
+                TryHold = tryHold,
             };
             if (since < _history.FirstIndex)
             {

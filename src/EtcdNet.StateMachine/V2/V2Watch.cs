@@ -51,7 +51,7 @@ public sealed class V2Watch : IDisposable
     /// Returns whether the unread events may grow to this many bytes; if not, the watch closes. It runs under the
     /// store's lock.
     /// </summary>
-    public Func<long, bool>? TryHold { get; set; }
+    public required Func<long, bool>? TryHold { get; init; }
 
     internal string Path { get; }
 

@@ -59,7 +59,7 @@ public sealed class BackupRulesTests
     {
         var owner = new BackupOwner("m", 1);
         BackupName[] backups = [owner.NewName(s_now.AddHours(1), 1, 1), owner.NewName(s_now.AddHours(-2), 2, 2), owner.NewName(s_now.AddHours(-4), 3, 3), owner.NewName(s_now.AddHours(-3), 3, 4)];
-        Assert.Equal([backups[1], backups[0]], new BackupRetention(2, default).Surplus(backups, s_now));
+        Assert.Equal([backups[1], backups[0]], new BackupRetention(2, default).Surplus(backups, s_now, All));
     }
 
     [Theory]
@@ -74,7 +74,7 @@ public sealed class BackupRulesTests
         var owner = new BackupOwner("m", 1);
         BackupName[] backups = [.. new[] { 3, 1, 5, 2, 4 }.Select(day => owner.NewName(s_now.AddHours(10 * (day - 7)), revision: day, sequence: day))];
         var retention = new BackupRetention(count, TimeSpan.FromHours(hours));
-        Assert.Equal(surplus, string.Join(' ', retention.Surplus(backups, s_now).Select(static backup => backup.Revision)));
+        Assert.Equal(surplus, string.Join(' ', retention.Surplus(backups, s_now, All).Select(static backup => backup.Revision)));
     }
 
     /// <summary>
@@ -90,8 +90,8 @@ public sealed class BackupRulesTests
         long[] revisions = [70, 80, 90, 1, 2, 3];
         BackupName[] backups = [.. revisions.Select((revision, i) => owner.NewName(s_now.AddHours(10 * (i - 7)), revision, sequence: i + 1))];
         var retention = new BackupRetention(count, TimeSpan.FromHours(hours));
-        Assert.Equal([2L, 1, 80, 70], retention.Surplus(backups, s_now).Select(static backup => backup.Revision));
-        Assert.Contains(backups[2], retention.Surplus([.. backups, owner.NewName(s_now, revision: 90, sequence: 7)], s_now));
+        Assert.Equal([2L, 1, 80, 70], retention.Surplus(backups, s_now, All).Select(static backup => backup.Revision));
+        Assert.Contains(backups[2], retention.Surplus([.. backups, owner.NewName(s_now, revision: 90, sequence: 7)], s_now, All));
     }
 
     [Fact]
@@ -139,4 +139,6 @@ public sealed class BackupRulesTests
             backup => Assert.False(file.IsOf(backup, 0)));
         Assert.Equal([false, true, false], new[] { first with { Sequence = 1 }, first, later }.Select(file.IsNeededBy));
     }
+
+    private static bool All(BackupName _) => true;
 }

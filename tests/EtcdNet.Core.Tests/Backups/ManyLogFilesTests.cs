@@ -76,7 +76,7 @@ public sealed class ManyLogFilesTests
     [Fact]
     public async Task Jobs_wait_for_a_small_budget_but_not_for_each_other()
     {
-        var budget = new MemoryBudget(2 << 20, new ManualTimeProvider());
+        var budget = new MemoryBudget(2 << 20, () => false, new ManualTimeProvider());
         using var reservation = new MemoryReservation(budget.Internal);
         await using var world = new BackupWorld { WithLog = true, Memory = new BackupMemory(reservation) };
         await world.StartAsync();

@@ -43,7 +43,7 @@ public sealed class BudgetSizerTests
                 MemoryBudgetBytes = configured * MiB,
                 SessionScale = 1.5,
             },
-            () => state * MiB, new IncomingSnapshots(), _time);
+            () => state * MiB, new IncomingSnapshots(), () => false, _time);
         Assert.Equal(sessions * MiB, sizer.Budget.SessionBytes);
     }
 
@@ -71,7 +71,7 @@ public sealed class BudgetSizerTests
         const long Heap = 96 * MiB, StoreAndWal = 25 * MiB;
         using var sizer = new BudgetSizer(
             MemberYard.Options with { HeapLimit = static () => Heap, ProcessMemory = static () => 0 },
-            static () => 0, new IncomingSnapshots(), _time);
+            static () => 0, new IncomingSnapshots(), () => false, _time);
         Share[] outsideBudget =
         [
             MemoryShares.Heap.UnappliedEntries, MemoryShares.Heap.CatchUpEntries, MemoryShares.Heap.PooledArrays,
@@ -88,5 +88,5 @@ public sealed class BudgetSizerTests
 
     private BudgetSizer Start(long stateMebibytes) => new(
         MemberYard.Options with { HeapLimit = static () => 192 * MiB, ProcessMemory = () => _process },
-        () => stateMebibytes * MiB, new IncomingSnapshots(), _time);
+        () => stateMebibytes * MiB, new IncomingSnapshots(), () => false, _time);
 }

@@ -75,7 +75,7 @@ public sealed class MemoryQuotaTests
     {
         var (time, snapshots) = (new ManualTimeProvider(), new IncomingSnapshots());
         using var sizer = new BudgetSizer(
-            MemberYard.Options with { HeapLimit = () => 400 * MiB }, () => 100 * MiB, snapshots, time);
+            MemberYard.Options with { HeapLimit = () => 400 * MiB }, () => 100 * MiB, snapshots, () => false, time);
         long before = sizer.Budget.Bytes;
 
         Assert.True(snapshots.TryBegin());

@@ -35,7 +35,7 @@ public sealed class PeerInboxTests
     {
         var state = new ConsensusState(1, 2);
         var machine = new StateMachine.StateMachine(new MemoryBackend(), minLeaseTtl: 2);
-        var inbox = new PeerInbox(state, null!, machine.Members, null!, null!);
+        var inbox = new PeerInbox(state, null!, machine.Members, null!, null!) { IsBacklogFull = static () => false };
         machine.ApplyConfChange(1, 1, Change(Protocol.Raftpb.ConfChangeType.ConfChangeAddNode, 3), default);
         Assert.False(inbox.IsRemoved(3));
 

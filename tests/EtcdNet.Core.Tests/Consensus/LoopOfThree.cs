@@ -25,7 +25,11 @@ internal sealed class LoopOfThree : IRaftLoopOutput
         };
         Loop = new RaftLoop(
             new RaftNode(options, _log), State, Pending, this, TickInterval,
-            limits ?? EntryLimits.None, Time, Logger.None);
+            limits ?? EntryLimits.None, Time, Logger.None)
+        {
+            DefersElection = static () => false,
+            HoldsProposals = static () => false,
+        };
     }
 
     public static TimeSpan TickInterval { get; } = TimeSpan.FromSeconds(1);

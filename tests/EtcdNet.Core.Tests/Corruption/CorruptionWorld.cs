@@ -91,7 +91,10 @@ internal sealed class CorruptionWorld : StubProposer
         {
             var receiver = new PeerReceiver(
                 null!, null!, null!, null!, _machines[member], new LocalKvHasher(_machines[member], Logger.None),
-                static _ => false, static () => null, CancellationToken.None);
+                static _ => false, static () => null, CancellationToken.None)
+            {
+                Diverged = default,
+            };
             HashKVResponse hash = await receiver.HashKvAsync(revision, CancellationToken.None);
             return new MemberHash(hash.Hash, hash.CompactRevision, hash.Header.Revision);
         }

@@ -28,7 +28,7 @@ public sealed class GivenUpCallsTests
         MemberServices services = world[1].Services;
         for (int lease = 1; lease <= Sessions; lease++)
             await services.Lease.LeaseGrantAsync(new LeaseGrantRequest { ID = lease, TTL = 6000 }, new CallContext());
-        var queue = new LockQueue(services.Kv, services.Watch, services.Lease);
+        var queue = new LockQueue(services.Kv, services.Watch, services.Lease, guard: null);
         var random = new Random(seed);
         KeyValue? held = null;
         for (int round = 0; round < 150; round++)

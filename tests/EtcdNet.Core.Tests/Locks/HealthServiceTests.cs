@@ -15,7 +15,7 @@ public sealed class HealthServiceTests
     [Fact]
     public async Task Defragmentations_show_where_they_are_to_and_the_last_one_ends_it()
     {
-        var health = new HealthService(stopsForDefragmentation: true, Logger.None);
+        var health = new HealthService(stopsForDefragmentation: true, static () => true, Logger.None);
         using var leave = new CancellationTokenSource();
         var told = new Told();
         Task watching = health.WatchAsync(new HealthCheckRequest(), told, new CallContext { Cancellation = leave.Token });
@@ -36,7 +36,7 @@ public sealed class HealthServiceTests
     [Fact]
     public async Task They_do_not_show_elsewhere()
     {
-        var health = new HealthService(stopsForDefragmentation: false, Logger.None);
+        var health = new HealthService(stopsForDefragmentation: false, static () => true, Logger.None);
         health.DefragmentationBegins();
         Assert.Equal(ServingStatus.Serving, await StatusAsync(health));
     }
@@ -44,7 +44,7 @@ public sealed class HealthServiceTests
     [Fact]
     public async Task Only_the_empty_name_is_known()
     {
-        var health = new HealthService(stopsForDefragmentation: true, Logger.None);
+        var health = new HealthService(stopsForDefragmentation: true, static () => true, Logger.None);
         await Assert.ThrowsAsync<EtcdException>(() => health.CheckAsync(new HealthCheckRequest { Service = "etcd" }, new CallContext()).AsTask());
         using var leave = new CancellationTokenSource();
         var told = new Told();

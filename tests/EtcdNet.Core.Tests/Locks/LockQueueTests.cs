@@ -33,7 +33,7 @@ public sealed class LockQueueTests : IAsyncLifetime, IAsyncDisposable
         await Task.WhenAll(Enumerable.Range(0, 100).Select(async i => await Services.Kv.PutAsync(
             new PutRequest { Key = ByteString.CopyFromUtf8($"l/x{i}"), Lease = 1 }, new CallContext())));
         var time = new ManualTimeProvider();
-        var budget = new MemoryBudget(1 << 20, time);
+        var budget = new MemoryBudget(1 << 20, () => false, time);
         using var first = new MemoryReservation(budget.Internal);
         using var second = new MemoryReservation(budget.Internal);
         first.Charge(budget.Bytes);

@@ -90,7 +90,7 @@ public sealed class TakeoverTests : IAsyncLifetime, IAsyncDisposable
         Assert.Null(waiters.Leave(s_name, isWrite: true));
     }
 
-    private LockQueue NewQueue() => new(Services.Kv, Services.Watch, Services.Lease);
+    private LockQueue NewQueue() => new(Services.Kv, Services.Watch, Services.Lease, guard: null);
 
     /// <summary>Starts a call of the second session, and returns it when it watches its predecessor.</summary>
     private async Task<Task> WaitAsync(LockQueue queue, ByteString? value, CancellationToken cancellation)

@@ -16,7 +16,7 @@ public sealed class LimitReporterTests
     public async Task Each_limit_is_always_counted_and_logged_once_a_minute()
     {
         var (time, log, registry) = (new ManualTimeProvider(), new RecordedLog(), new CollectorRegistry());
-        var budget = new MemoryBudget(1 << 20, time);
+        var budget = new MemoryBudget(1 << 20, () => false, time);
         var limits = new LimitReporter(time, log.Logger);
         limits.Bind(registry, budget);
         EtcdException login = await Assert.ThrowsAsync<EtcdException>(

@@ -87,7 +87,7 @@ public sealed class SlowSnapshotTests
     public async Task A_client_that_stands_still_loses_its_connection_when_others_need_the_memory()
     {
         var clock = new ManualTimeProvider();
-        var budget = new MemoryBudget(16 << 20, clock);
+        var budget = new MemoryBudget(16 << 20, () => false, clock);
         using var closed = new CancellationTokenSource();
         using MemoryAccount account = await budget.OpenAccountAsync(0, closed.Cancel, default);
         _saved.CloseWindow();
@@ -116,7 +116,7 @@ public sealed class SlowSnapshotTests
     {
         Logger log = new LoggerConfiguration().WriteTo.Sink(new Warnings(_warnings)).CreateLogger();
         var snapshots = new DatabaseSnapshots(_machine, static action => { action(); return true; }, _time, log);
-        Task saving = Task.Run(() => snapshots.SendAsync(_saved, call ?? new CallContext()));
+        Task saving = Task.Run(() => snapshots.SendAsync(_saved, call ?? new(), static () => Task.CompletedTask));
         Assert.True(SpinWait.SpinUntil(() => _time.ActiveTimers > 0 || saving.IsCompleted, Deadline.Limit));
         return saving;
     }

@@ -128,12 +128,15 @@ internal sealed class StallWorld
             State.PublishConfiguration(configuration);
             Loop = new RaftLoop(
                 new RaftNode(settings.ForRaft(id, 0, null!), _log), State, new PendingProposals(), this,
-                settings.TickInterval, settings.Entries, world.Time, Logger.None);
+                settings.TickInterval, settings.Entries, world.Time, Logger.None)
+            {
+                DefersElection = () => Handover!.DefersElection,
+                HoldsProposals = static () => false,
+            };
             Progress = new MemberProgress(State, settings.ProgressUnit, world.Time, Logger.None);
             Progress.Changed = () => Impairments += Progress.Impairment == Impairment.None ? 0 : 1;
             _monitor = new ProgressMonitor(State, settings, Progress, world.Time);
             Handover = new LeaderHandover(_monitor, State, priority, Send, Logger.None);
-            Loop.DefersElection = () => Handover.DefersElection;
             Disk = new Worker(world, Save);
             Applier = new Worker(world, Execute);
         }

@@ -30,7 +30,7 @@ public sealed class V2MonitoringTests
         state.Store.Get("/1/a", recursive: false);
         state.Store.Get("/1", recursive: false);
         state.Store.Get("/1", recursive: true);
-        using V2Watch watch = state.Store.Watch("/1/a", recursive: false, stream: false, sinceIndex: 0);
+        using V2Watch watch = state.Store.Watch("/1/a", recursive: false, stream: false, sinceIndex: 0, tryHold: null);
 
         metrics.Read(state);
 

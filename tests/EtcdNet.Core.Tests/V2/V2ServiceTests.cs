@@ -67,7 +67,7 @@ public sealed class V2ServiceTests
         await Assert.ThrowsAsync<V2RejectedException>(() => SetAsync(world[2], "/1/b"));
         await Assert.ThrowsAsync<V2RejectedException>(
             () => DoAsync(world[2], new Request { Method = "GET", Path = "/1/a" }));
-        Assert.Throws<V2RejectedException>(() => world[2].V2.Watch(new Request { Path = "/1/a" }));
+        Assert.Throws<V2RejectedException>(() => world[2].V2.Watch(new Request { Path = "/1/a" }, tryHold: null));
         Assert.True((await SetAsync(world[1], "/1/b")).Index > index);
         Assert.Equal(2, world[1].V2.Store.Get("/1", recursive: false).Event.Node.Nodes.Count);
     }
@@ -118,10 +118,10 @@ public sealed class V2ServiceTests
         Assert.Null((await SetAsync(member, "/1/more", value[..500_000])).Error);
 
         var wait = new Request { Path = "/1/w" };
-        V2Watch[] watches = [.. Enumerable.Range(0, V2Limits.WatchersMax).Select(_ => member.V2.Watch(wait))];
-        Assert.Equal(429, Assert.Throws<V2RejectedException>(() => member.V2.Watch(wait)).HttpStatus);
+        V2Watch[] watches = [.. Enumerable.Range(0, V2Limits.WatchersMax).Select(_ => member.V2.Watch(wait, tryHold: null))];
+        Assert.Equal(429, Assert.Throws<V2RejectedException>(() => member.V2.Watch(wait, tryHold: null)).HttpStatus);
         Array.ForEach(watches, static watch => watch.Dispose());
-        using V2Watch accepted = member.V2.Watch(wait);
+        using V2Watch accepted = member.V2.Watch(wait, tryHold: null);
         Assert.Null(accepted.Error);
     }
 

@@ -63,12 +63,12 @@ internal sealed class WatchWorld : IDisposable
     public WatchWorld(
         WatchOptions? options = null, IWatchGuard? guard = null, FakeStore? store = null, long dataBytes = 1L << 40)
     {
-        Budget = new MemoryBudget(2 * dataBytes, MemoryTime);
+        Budget = new MemoryBudget(2 * dataBytes, () => false, MemoryTime);
         Store = store ?? new FakeStore();
         Hub = new WatchHub(Store, options ?? new WatchOptions(), Budget, MemoryTime);
         Store.Sink = Hub;
         Monitor = new LeaderMonitor(Consensus, Time, TimeSpan.FromSeconds(1));
-        Service = new WatchService(Hub, Store, Headers, Monitor, Time, guard, Stopping.Token);
+        Service = new WatchService(Hub, Store, Headers, Monitor, Time, guard, Stopping.Token) { Diverged = default };
     }
 
     public MemoryBudget Budget { get; }

@@ -159,7 +159,7 @@ public sealed class WatchMemoryTests : IDisposable
     public async Task A_campaign_that_does_not_fit_is_rejected_before_it_uses_any_service()
     {
         var call = new CallContext { Memory = new MemoryReservation(_world.Budget.Internal) };
-        var queue = new LockQueue(kv: null!, _world.Service, leases: null!);
+        var queue = new LockQueue(kv: null!, _world.Service, leases: null!, guard: null);
         await Assert.ThrowsAsync<MemoryBudgetException>(
             () => queue.AcquireAsync(ByteString.Empty, 0, ByteString.CopyFrom(new byte[DataBytes]), call).AsTask());
     }

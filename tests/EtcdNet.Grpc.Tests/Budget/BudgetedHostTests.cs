@@ -14,7 +14,7 @@ public sealed class BudgetedHostTests
     private readonly ManualTimeProvider _time = new();
     private readonly MemoryBudget _budget;
 
-    public BudgetedHostTests() => _budget = new MemoryBudget(16 << 20, _time);
+    public BudgetedHostTests() => _budget = new MemoryBudget(16 << 20, () => false, _time);
 
     [Fact]
     public async Task Large_calls_take_turns_and_arrive_intact()
@@ -94,7 +94,7 @@ public sealed class BudgetedHostTests
     {
         const int Streams = 100;
         var gate = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
-        var budget = new MemoryBudget(1 << 30, TimeProvider.System);
+        var budget = new MemoryBudget(1 << 30, () => false, TimeProvider.System);
         int started = 0;
         GrpcMethod failing = GrpcMethod.Duplex<WatchRequest, WatchResponse>(
             EchoHost.Watch, WatchRequest.Parser, (_, _) =>

@@ -11,8 +11,9 @@ public sealed class MemoryBudgetTests
     private readonly ManualTimeProvider _time = new();
     private readonly MemoryBudget _budget;
     private readonly Dictionary<MemoryAccount, Task> _aborted = [];
+    private bool _requiresVerification;
 
-    public MemoryBudgetTests() => _budget = new MemoryBudget(32 * MiB, _time);
+    public MemoryBudgetTests() => _budget = new MemoryBudget(32 * MiB, () => _requiresVerification, _time);
 
     private long Closed => _budget.CountOf(Shortage.ClosedConnection);
 
@@ -83,7 +84,7 @@ public sealed class MemoryBudgetTests
     [Fact]
     public void Unauthenticated_work_that_holds_memory_and_needs_more_does_not_deadlock()
     {
-        _budget.RequiresVerification = static () => true;
+        _requiresVerification = true;
         MemoryReservation[] all = [.. Enumerable.Range(0, 3).Select(_ => Reserve(Open(isVerified: false), MiB).Memory)];
         Array.ForEach(all, static memory => _ = memory.ReserveAsync(20 * MiB, default).AsTask());
         foreach (MemoryReservation memory in all)
@@ -96,7 +97,7 @@ public sealed class MemoryBudgetTests
     [Fact]
     public void Unauthenticated_clients_leave_room_for_users()
     {
-        _budget.RequiresVerification = static () => true;
+        _requiresVerification = true;
         for (int i = 0; i < 100; i++)
             Reserve(Open(isVerified: false), MiB);
         Assert.Equal(9 * MiB, _budget.Reserved);
@@ -131,7 +132,7 @@ public sealed class MemoryBudgetTests
     public async Task An_upload_that_advances_keeps_its_connection_and_the_next_one_waits(
         int bytesPerHalfSecond, bool isVerified, int closed)
     {
-        _budget.RequiresVerification = static () => true;
+        _requiresVerification = true;
         MemoryReservation upload = Reserve(Open(isVerified), 30 * MiB).Memory;
         upload.IsPacedByClient = true;
         using var next = new MemoryReservation(Open()) { UnreadBytes = 64 << 10 };
@@ -254,7 +255,7 @@ public sealed class MemoryBudgetTests
     [InlineData(false)]
     public void Work_pins_the_connection_of_a_user_until_it_ends(bool isVerified)
     {
-        _budget.RequiresVerification = static () => true;
+        _requiresVerification = true;
         var work = new MemoryReservation(Open(isVerified, 7 * MiB));
         MemoryAccount next = Open(bytes: MiB);
         _budget.Resize(16 * MiB);
@@ -314,7 +315,7 @@ public sealed class MemoryBudgetTests
     [Fact]
     public void A_flood_of_unauthenticated_connections_does_not_close_those_of_users()
     {
-        _budget.RequiresVerification = static () => true;
+        _requiresVerification = true;
         Open(bytes: 7 * MiB);
         Pass(10);
         Open(isVerified: false, 7 * MiB);
@@ -338,7 +339,7 @@ public sealed class MemoryBudgetTests
     public void Random_work_stays_within_the_budget_and_leaves_nothing_behind()
     {
         var random = new Random(TestSeed.Next());
-        _budget.RequiresVerification = static () => true;
+        _requiresVerification = true;
         MemoryAccount[] accounts = [.. Enumerable.Range(0, 8).Select(i => Open(isVerified: i % 2 == 0))];
         MemoryReservation[] work = [.. Enumerable.Range(0, 40).Select(i => new MemoryReservation(accounts[i % 8]))];
         for (int step = 0; step < 5000; step++)

@@ -293,7 +293,7 @@ public sealed class CallIsolationTests
     [Fact]
     public async Task With_enough_memory_the_largest_request_fits_into_the_first_window()
     {
-        var budget = new MemoryBudget(2L << 30, TimeProvider.System);
+        var budget = new MemoryBudget(2L << 30, () => false, TimeProvider.System);
         await using WatchedConnection connection = await OpenAsync(memory: budget);
 
         Assert.Equal(2 << 20, connection.Settings[4]);

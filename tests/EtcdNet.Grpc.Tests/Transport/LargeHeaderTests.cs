@@ -69,7 +69,7 @@ public sealed class LargeHeaderTests
     [InlineData(true)]
     public async Task Large_trailers_and_rejected_headers_are_not_kept(bool areTrailers)
     {
-        var budget = new MemoryBudget(1 << 30, new ManualTimeProvider());
+        var budget = new MemoryBudget(1 << 30, () => false, new ManualTimeProvider());
         await using WatchedConnection connection = await WatchedConnection.OpenAsync(memory: budget);
         for (int i = 0; i < 50; i++)
         {

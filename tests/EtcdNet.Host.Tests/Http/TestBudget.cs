@@ -12,7 +12,7 @@ internal sealed class TestBudget
 
     public TestBudget()
     {
-        Budget = new MemoryBudget(4 << 20, Time);
+        Budget = new MemoryBudget(4 << 20, () => false, Time);
         _halves = [new(Budget.Internal), new(Budget.Internal)];
     }
 

@@ -39,7 +39,11 @@ internal sealed class Watchers : IDisposable
         replica.Machine.Store.WatchSink = _hub;
         // No call here requires a leader, so the monitor is never queried.
         _monitor = new LeaderMonitor(null!, TimeProvider.System, TimeSpan.FromSeconds(1));
-        var service = new WatchService(_hub, replica.Machine.Store, headers, _monitor, TimeProvider.System, guard: null, CancellationToken.None);
+        var service = new WatchService(
+            _hub, replica.Machine.Store, headers, _monitor, TimeProvider.System, guard: null, CancellationToken.None)
+        {
+            Diverged = default,
+        };
         _calls = [new WatchCall(service), new WatchCall(service)];
     }
 

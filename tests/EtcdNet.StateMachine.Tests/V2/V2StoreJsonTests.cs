@@ -25,8 +25,8 @@ public sealed class V2StoreJsonTests(ITestOutputHelper output)
             Request request = RandomRequest(random, step);
             Assert.Equal(original.Apply(request), reloaded.Apply(request));
             ulong since = (ulong)random.Next(1, (int)original.Index + 2);
-            using V2Watch expected = original.Watch(request.Path, request.Recursive, false, since);
-            using V2Watch actual = reloaded.Watch(request.Path, request.Recursive, false, since);
+            using V2Watch expected = original.Watch(request.Path, request.Recursive, false, since, tryHold: null);
+            using V2Watch actual = reloaded.Watch(request.Path, request.Recursive, false, since, tryHold: null);
             Assert.Equal((expected.Error?.Cause, expected.Drain()), (actual.Error?.Cause, actual.Drain()));
             if (random.Next(100) != 0)
                 continue;
@@ -100,7 +100,7 @@ public sealed class V2StoreJsonTests(ITestOutputHelper output)
             """u8.ToArray());
         Assert.Equal((9ul, Now + 1, 4ul), (store.Index, store.NextExpiration, store.Counter("setsSuccess")));
         Assert.Equal("/k", Assert.Single(store.UserKeys(DateTimeOffset.UnixEpoch)));
-        using V2Watch watch = store.Watch("/", true, false, 8);
+        using V2Watch watch = store.Watch("/", true, false, 8, tryHold: null);
         Assert.Equal("set /1/k", watch.Drain());
     }
 

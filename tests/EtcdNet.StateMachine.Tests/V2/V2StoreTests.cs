@@ -86,7 +86,7 @@ public sealed class V2StoreTests
     {
         foreach (char name in "abcd")
             _store.Put($"/1/{name}", expiration: Now);
-        using V2Watch watch = _store.Watch("/1", true, true, 0);
+        using V2Watch watch = _store.Watch("/1", true, true, 0, tryHold: null);
         Assert.Equal(4ul, _store.Sync(Now - 1).Index);
         _store.Sync(Now);
         Assert.Equal("expire /1/a, expire /1/d, expire /1/c, expire /1/b", watch.Drain());
@@ -97,20 +97,20 @@ public sealed class V2StoreTests
     public void Refresh_keeps_the_value_and_notifies_no_watch()
     {
         _store.Put("/1/k", "a", Now);
-        using V2Watch live = _store.Watch("/1/k", false, false, 0);
+        using V2Watch live = _store.Watch("/1/k", false, false, 0, tryHold: null);
         var refresh = new Request { Method = "PUT", Path = "/1/k", Refresh = true, Expiration = Now + 1 };
         Assert.Equal("a", _store.Apply(refresh).Event.Node.Value);
         Assert.Equal(Now + 1, _store.NextExpiration);
-        using V2Watch past = _store.Watch("/1/k", false, false, 2);
+        using V2Watch past = _store.Watch("/1/k", false, false, 2, tryHold: null);
         Assert.Empty(live.Drain() + past.Drain());
     }
 
     [Fact]
     public void Hidden_keys_notify_only_watches_at_or_below_the_hidden_name()
     {
-        using V2Watch above = _store.Watch("/1", true, true, 0);
-        using V2Watch at = _store.Watch("/1/_d", true, true, 0);
-        using V2Watch flat = _store.Watch("/1", false, true, 0);
+        using V2Watch above = _store.Watch("/1", true, true, 0, tryHold: null);
+        using V2Watch at = _store.Watch("/1/_d", true, true, 0, tryHold: null);
+        using V2Watch flat = _store.Watch("/1", false, true, 0, tryHold: null);
         _store.Put("/1/_d/k");
         _store.Put("/1/_d/_k");
         _store.Put("/1/k");
@@ -121,10 +121,10 @@ public sealed class V2StoreTests
     public void Deleting_a_directory_notifies_the_watches_of_its_contents()
     {
         _store.Put("/1/d/e/k");
-        using V2Watch below = _store.Watch("/1/d/e/k", false, false, 0);
-        using V2Watch missing = _store.Watch("/1/d/x", false, false, 0);
+        using V2Watch below = _store.Watch("/1/d/e/k", false, false, 0, tryHold: null);
+        using V2Watch missing = _store.Watch("/1/d/x", false, false, 0, tryHold: null);
         _store.DeleteTree("/1/d");
-        using V2Watch past = _store.Watch("/1/d/e/k", false, false, 2);
+        using V2Watch past = _store.Watch("/1/d/e/k", false, false, 2, tryHold: null);
         Assert.Equal(("delete /1/d", "", "delete /1/d"), (below.Drain(), missing.Drain(), past.Drain()));
         Assert.True(below.Events.Completion.IsCompleted);
         Assert.Equal(1, _store.WatcherCount);
@@ -135,10 +135,10 @@ public sealed class V2StoreTests
     {
         _store.Put("/1/k");
         _store.CountMembershipWrites(999);
-        using V2Watch kept = _store.Watch("/1/k", false, false, 1);
+        using V2Watch kept = _store.Watch("/1/k", false, false, 1, tryHold: null);
         Assert.Equal("set /1/k", kept.Drain());
         _store.CountMembershipWrites(1);
-        using V2Watch cleared = _store.Watch("/1/k", false, false, 1);
+        using V2Watch cleared = _store.Watch("/1/k", false, false, 1, tryHold: null);
         Assert.Equal("the requested history has been cleared [2/1]", cleared.Error?.Cause);
     }
 
@@ -149,15 +149,15 @@ public sealed class V2StoreTests
         for (int i = 0; i < 20; i++)
             _store.Put("/1/k", value);
         Assert.InRange(_store.Save().Length, 14 << 20, 17 << 20);
-        using V2Watch cleared = _store.Watch("/1/k", false, false, 1);
+        using V2Watch cleared = _store.Watch("/1/k", false, false, 1, tryHold: null);
         Assert.Equal(V2ErrorCodes.EventIndexCleared, cleared.Error?.Code);
     }
 
     [Fact]
     public void Stream_is_closed_when_it_overflows_or_the_store_is_replaced()
     {
-        using V2Watch slow = _store.Watch("/1/k", false, true, 0);
-        using V2Watch idle = _store.Watch("/1/other", false, true, 0);
+        using V2Watch slow = _store.Watch("/1/k", false, true, 0, tryHold: null);
+        using V2Watch idle = _store.Watch("/1/other", false, true, 0, tryHold: null);
         for (int i = 0; i <= V2Watch.BacklogMax; i++)
             _store.Put("/1/k");
         Assert.Equal(V2Watch.BacklogMax, slow.Drain().Split(", ").Length);

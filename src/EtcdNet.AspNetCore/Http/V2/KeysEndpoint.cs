@@ -209,17 +209,16 @@ internal sealed class KeysEndpoint(
 
     private async Task WaitAsync(HttpContext context, string key, Request request, V2User? user, V2Admission admission)
     {
-        using V2Watch watch = service.Watch(request);
+        MemoryReservation memory = context.Memory();
+        using StreamBacklog? backlog = request.Stream ? new StreamBacklog(memory.Account) : null;
+        using V2Watch watch = service.Watch(request, backlog is null ? null : backlog.TryHold);
         if (watch.Error is { } error)
         {
             V2Responses.WriteKeyError(context, error.Code, error.Cause, service.Store.Index);
             return;
         }
         using var ended = CancellationTokenSource.CreateLinkedTokenSource(context.RequestAborted, stopping);
-        MemoryReservation memory = context.Memory();
         memory.PinConnection();
-        using StreamBacklog? backlog = request.Stream ? new StreamBacklog(memory.Account) : null;
-        watch.TryHold = backlog is null ? null : backlog.TryHold;
         SetHeaders(context.Response, watch.StartIndex);
         // Clients take the headers as the sign that the watch is registered.
         await new WriteDeadline(time).FlushAsync(context, context.RequestAborted).ConfigureAwait(false);

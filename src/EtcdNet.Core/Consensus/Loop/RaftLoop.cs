@@ -74,11 +74,11 @@ public sealed class RaftLoop
     /// <summary>The node does not tick or campaign before this completes. Set it before running the loop.</summary>
     internal Task Admitted { get; set; } = Task.CompletedTask;
 
-    /// <summary>Returns whether the election timer is paused. Set it before running the loop.</summary>
-    internal Func<bool> DefersElection { get; set; } = static () => false;
+    /// <summary>Returns whether the election timer is paused.</summary>
+    public required Func<bool> DefersElection { get; init; }
 
-    /// <summary>Returns whether a follower keeps proposals to itself. Set it before running the loop.</summary>
-    internal Func<bool> HoldsProposals { get; set; } = static () => false;
+    /// <summary>Returns whether a follower keeps proposals to itself.</summary>
+    public required Func<bool> HoldsProposals { get; init; }
 
     /// <summary>The waiting proposals of other members.</summary>
     internal ForwardedProposals Forwarded { get; }

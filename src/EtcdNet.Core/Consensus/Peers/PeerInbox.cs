@@ -21,7 +21,7 @@ internal sealed class PeerInbox : IThreadPoolWorkItem
     }
 
     /// <summary>Returns whether the disk or the applier is too far behind to accept more entries.</summary>
-    public Func<bool> IsBacklogFull { get; init; } = static () => false;
+    public required Func<bool> IsBacklogFull { get; init; }
 
     public ulong MemberId => _state.MemberId;
 

@@ -129,7 +129,7 @@ public sealed class V2KeyAuthorizationTests
 
     private static KeysEndpoint CreateEndpoint(RunningMember member, bool clientCertAuth = true)
     {
-        var authorizer = new V2Authorizer(member.V2, clientCertAuth, bcryptCost: 4, Logger.None);
+        var authorizer = new V2Authorizer(member.V2, clientCertAuth, bcryptCost: 4, Logger.None) { Limits = null };
         return new KeysEndpoint(
             member.V2, member.Status, authorizer, GrpcTransport.Kestrel, TimeProvider.System,
             new V2HttpMetrics(new Prometheus.CollectorRegistry().Factory()), CancellationToken.None);

@@ -38,7 +38,7 @@ public sealed class V2OverloadTests
     public void A_stream_is_closed_when_its_unread_events_are_too_large(bool reads)
     {
         var store = new V2Store();
-        using V2Watch watch = store.Watch("/1", recursive: true, stream: true, sinceIndex: 0);
+        using V2Watch watch = store.Watch("/1", recursive: true, stream: true, sinceIndex: 0, tryHold: null);
         string value = new('v', 1 << 20);
         for (int i = 0; i < 10; i++)
         {
@@ -61,10 +61,9 @@ public sealed class V2OverloadTests
     {
         var memory = new TestBudget();
         var store = new V2Store();
-        using V2Watch watch = store.Watch("/1", recursive: true, stream: true, sinceIndex: 0);
         using (var backlog = new StreamBacklog(memory.Budget.Internal))
         {
-            watch.TryHold = backlog.TryHold;
+            using V2Watch watch = store.Watch("/1", recursive: true, stream: true, sinceIndex: 0, backlog.TryHold);
             backlog.SetBusy(true);
             for (int i = 0; i < 10; i++)
                 store.Apply(new Request { Method = "PUT", Path = $"/1/{i}", Val = new string('v', 100_000) });

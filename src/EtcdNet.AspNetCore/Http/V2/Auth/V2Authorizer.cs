@@ -22,7 +22,7 @@ internal sealed class V2Authorizer(V2Service service, bool clientCertAuth, int b
     public V2Passwords Passwords { get; } = new(bcryptCost);
 
     /// <summary>The client limits; null without a policy file.</summary>
-    public V2LimitGate? Limits { get; init; }
+    public required V2LimitGate? Limits { get; init; }
 
     /// <summary>The logger for auth events.</summary>
     public ILogger Log { get; } = log.ForContext<V2Authorizer>();
