@@ -10,9 +10,9 @@ using EtcdNet.AspNetCore.Platform;
 using EtcdNet.AspNetCore.Policies;
 using EtcdNet.AspNetCore.Tls;
 using EtcdNet.Core;
+using EtcdNet.Core.Backups;
 using EtcdNet.Core.Membership;
 using EtcdNet.Core.Metrics;
-using EtcdNet.Core.Migration;
 using EtcdNet.Core.Options;
 using EtcdNet.Grpc;
 using EtcdNet.Memory;
@@ -180,6 +180,7 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
             options.PeerLocalAddress, tls.ForPeer, peers.ServeAsync,
             new(options.ElectionTimeout, TimeProvider.System), owner.Token);
         MemberOptions settings = WithHooks(await mode.PrepareAsync(owner.Token).ConfigureAwait(false), states, owner);
+        var features = new MemberFeatures(options, serverLog.Logger);
         (CollectorRegistry registry, ServerMetrics metrics) = NewMetrics();
         using var expiry = new ExpiryMonitor(tls.Files, registry, FailureScope.Clock, serverLog.Logger);
         await using OtlpExport? export =
@@ -188,6 +189,7 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
         RunningMember member = new OpenPhase(options, owner, serverLog.Logger)
             .Run(settings, addresses, metrics, error => _fatal.TrySetResult(error));
         await using var stop = new StopPhase(options, owner, member, _fatal.Task, _lifecycle);
+        BackupListing backups = features.AttachTo(member);
         if (!await mode.MayStartAsync(member, owner.Token).ConfigureAwait(false))
             return;
         using IdleHeapTrimmer? trimmer = owner.OutlivesMember
@@ -198,8 +200,8 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
 
         using var files = new SettingsReporter(withKeys, Source, tls, member, registry, serverLog.Logger);
         await using var listeners = new Listeners(
-            options, addresses, peers, connections, tls.ForPeer, member, files, registry, metrics, export?.Tracing,
-            serverLog);
+            options, addresses, peers, connections, tls.ForPeer, member, files, backups, registry, metrics,
+            export?.Tracing, serverLog);
         await using JoinedMember? joined = mode.Attach(member, registry);
         bool isRemoved = await new ServePhase(options, owner, _fatal.Task, Ready, Time, _lifecycle)
             .RunAsync(settings, member, listeners, joined).ConfigureAwait(false);

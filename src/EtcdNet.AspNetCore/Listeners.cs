@@ -14,6 +14,7 @@ using EtcdNet.AspNetCore.Policies;
 using EtcdNet.AspNetCore.Rpc;
 using EtcdNet.AspNetCore.Tls;
 using EtcdNet.Core;
+using EtcdNet.Core.Backups;
 using EtcdNet.Core.Metrics;
 using EtcdNet.Grpc;
 using EtcdNet.Memory;
@@ -54,6 +55,7 @@ internal sealed class Listeners : IAsyncDisposable
     /// <param name="peerTls">Creates the TLS settings of a peer connection.</param>
     /// <param name="member">The member to serve.</param>
     /// <param name="settings">Reports the member's settings and files.</param>
+    /// <param name="backups">Lists the member's backups.</param>
     /// <param name="registry">The registry of all metrics.</param>
     /// <param name="metrics">The etcd metrics.</param>
     /// <param name="tracing">Creates spans for calls; null disables tracing.</param>
@@ -61,7 +63,8 @@ internal sealed class Listeners : IAsyncDisposable
     public Listeners(
         EtcdOptions options, ListenAddresses addresses, PeerListener peerListener, int connections,
         Func<SslClientAuthenticationOptions> peerTls, RunningMember member, SettingsReporter settings,
-        CollectorRegistry registry, ServerMetrics metrics, CallTracing? tracing, ServerLog serverLog)
+        BackupListing backups, CollectorRegistry registry, ServerMetrics metrics, CallTracing? tracing,
+        ServerLog serverLog)
     {
         ILogger log = serverLog.Logger;
         LimitReporter limits = serverLog.Limits;
@@ -85,7 +88,7 @@ internal sealed class Listeners : IAsyncDisposable
         _inspection = new Lazy<InspectionService>(() => new InspectionService(
             options.Name, member,
             new OverviewCollector(member, reporter, _peers!.Transport, TimeProvider.System, _stopping.Token),
-            settings, clients, metrics.Disk, TimeProvider.System));
+            settings, backups, clients, metrics.Disk, TimeProvider.System));
         methods = [.. methods, .. InspectionMethods.Of(gate, member, _inspection)];
         if (options.EnableConsole)
             http.Add(new ConsoleEndpoint(methods, ConsoleHostNames(options), log));

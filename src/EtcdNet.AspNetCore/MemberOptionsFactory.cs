@@ -1,4 +1,3 @@
-using EtcdNet.AspNetCore.Backups;
 using EtcdNet.AspNetCore.Configuration;
 using EtcdNet.AspNetCore.Configuration.Options;
 using EtcdNet.Core.Consensus.Proposals;
@@ -45,11 +44,7 @@ internal static class MemberOptionsFactory
             MemoryQuotaBytes = options.MemoryQuotaBytes,
             MemoryBudgetBytes = options.MemoryBudgetBytes,
             SessionScale = options.Transport.SessionScale,
-            AutoRecovery = options.AutoRecovery,
             LeaseCheckpoints = options.FeatureGates.Enabled["LeaseCheckpoint"],
-            Backups = BackupTargets.Plan(options.Name, options.Backups, log) is { } plan
-                ? plan with { IsEmptyStartChosen = options.Join is not null }
-                : null,
             AutoCompactionPeriod = options.AutoCompaction.Period,
             AutoCompactionRevisions = options.AutoCompaction.Revisions,
             CompactionBatch = checked((int)options.CompactionBatchLimit),

@@ -1,9 +1,14 @@
 using System.Diagnostics;
 using System.Globalization;
-using EtcdNet.Core.AutoRecovery;
+using EtcdNet.Core.Consensus;
 using EtcdNet.Core.Consensus.Proposals;
+using EtcdNet.Core.Features;
+using EtcdNet.Core.Leases;
 using EtcdNet.Core.Metrics;
+using EtcdNet.Core.Persistence;
 using EtcdNet.Core.Versioning;
+using EtcdNet.Core.Watch;
+using EtcdNet.Core.Wiring;
 using EtcdNet.Storage.WriteAhead;
 using Prometheus;
 
@@ -19,55 +24,67 @@ public static class MemberMetrics
     /// </summary>
     public static void Bind(CollectorRegistry registry, ServerMetrics metrics, RunningMember member)
     {
+        (MemberComponents parts, MemberContext context) = (member.Parts, member.Parts.Context);
         SetStaticMetrics(metrics.Consensus, member);
-        member.Housekeeping.Defragmented = metrics.Disk.BackendDefrag.Observe;
-        member.Housekeeping.Compacted = new CompactionMetrics(metrics.Mvcc).OnSlice;
-        var applied = new ApplyMetrics(metrics, member.SlowApply, member.Log);
-        member.ApplyObserver = applied;
-        member.WatchHub.SendObserver = metrics.WatchSends;
-        member.Snapshots.Sent = metrics.Disk.BackendSnapshot.Observe;
-        foreach (Backups.BackupSchedule backups in member.Backups)
-            metrics.Backups.Observe(backups);
-        AutoRecoveryMetrics.Bind(registry, metrics.Consensus, member.Promoter, member.Disarmer);
-        // Checkpoints are reported as etcd's snapshots. Snapshots received from the leader have separate series.
-        member.Checkpointed = result =>
-        {
-            metrics.Disk.SnapFsync.Observe(result.SyncDuration);
-            metrics.Disk.SnapSave.Observe(result.Duration);
-        };
-        member.StateSaved = (result, took) =>
-        {
-            metrics.Disk.ReceivedFsync.Observe(result.SyncDuration);
-            metrics.Disk.ReceivedSave.Observe(took);
-        };
+        var applied = new ApplyMetrics(metrics, context.Options.SlowApply, context.Log.ForContext<RunningMember>());
+        context.Core.Applier.Observer = applied;
+        parts.WatchHub.SendObserver = metrics.WatchSends;
+        foreach (IMemberFeature feature in member.Features)
+            feature.PublishMetrics(registry, metrics);
         BudgetMetrics.Bind(registry, member.Memory);
         HistoryMetrics.Bind(registry, member.History);
-        ProgressMetrics.Bind(registry, member.Progress, member.Handover);
+        ProgressMetrics.Bind(registry, member.Progress, context.Core.Handover);
         BindStateCheck(registry, member);
-        FreeSpaceMetrics.Bind(registry, member.Space, TimeProvider.System);
-        registry.GaugeFrom(
-            "etcdnet_mvcc_revisions", "Versions and deletions of keys that no compaction has removed yet.",
-            () => member.Machine.Store.Footprint.Revisions);
-        var scrub = new ScrubMetrics(registry);
+        BindStorage(registry, metrics, parts);
         registry.AddBeforeCollectCallback(() =>
         {
-            scrub.Read(member.RecordStore);
             ReadConsensus(metrics.Consensus, member);
-            ReadStore(metrics.Mvcc, member);
-            ReadWatches(metrics.Mvcc, member);
-            ReadLeases(metrics.Lease, member);
+            ReadStore(metrics.Mvcc, member.Machine);
+            ReadWatches(metrics.Mvcc, parts.WatchHub);
+            ReadLeases(metrics.Lease, parts.Leases.Expirer);
+            metrics.Lease.AuthRevision.Set(member.Machine.Auth.View.Revision);
             metrics.V2Store.Read(member.Machine.V2);
-            metrics.Disk.WalRetainedBytes.Set(member.WalRetention.RetainedBytes);
-            metrics.Disk.WalHoldsDropped.IncTo(member.WalRetention.DroppedHolds);
-            metrics.Memory.QuotaBytes.Set(Math.Max(0, member.Quota.Memory.Bytes));
-            metrics.Memory.UsedBytes.Set(member.Quota.Memory.UsedBytes);
-            metrics.Disk.DefragInflight.Set(member.Housekeeping.IsDefragmenting ? 1 : 0);
-            metrics.Consensus.SlowApplies.IncTo(member.SlowApplies + applied.SlowTotal + metrics.Consensus.SlowReads.Value);
+            metrics.Consensus.SlowApplies.IncTo(
+                context.Core.Applier.SlowApplies + applied.SlowTotal + metrics.Consensus.SlowReads.Value);
         });
     }
 
     /// <summary>Creates an observer that updates the WAL metrics.</summary>
     public static IWalObserver WalObserver(DiskMetrics metrics) => new WalMetrics(metrics);
+
+    private static void BindStorage(CollectorRegistry registry, ServerMetrics metrics, MemberComponents parts)
+    {
+        (MemberStorage storage, MemberCapacity capacity) = (parts.Context.Storage, parts.Capacity);
+        capacity.Housekeeping.Defragmented = metrics.Disk.BackendDefrag.Observe;
+        capacity.Housekeeping.Compacted = new CompactionMetrics(metrics.Mvcc).OnSlice;
+        parts.Snapshots.Sent = metrics.Disk.BackendSnapshot.Observe;
+        // Checkpoints are reported as etcd's snapshots. Snapshots received from the leader have separate series.
+        capacity.Housekeeping.Checkpointed = result =>
+        {
+            metrics.Disk.SnapFsync.Observe(result.SyncDuration);
+            metrics.Disk.SnapSave.Observe(result.Duration);
+        };
+        storage.StateSaved = (result, took) =>
+        {
+            metrics.Disk.ReceivedFsync.Observe(result.SyncDuration);
+            metrics.Disk.ReceivedSave.Observe(took);
+        };
+        FreeSpaceMetrics.Bind(registry, storage.Space, TimeProvider.System);
+        registry.GaugeFrom(
+            "etcdnet_mvcc_revisions", "Versions and deletions of keys that no compaction has removed yet.",
+            () => storage.Machine.Store.Footprint.Revisions);
+        var scrub = new ScrubMetrics(registry);
+        registry.AddBeforeCollectCallback(() =>
+        {
+            scrub.Read(storage.Backend);
+            metrics.Disk.WalRetainedBytes.Set(capacity.WalRetention.RetainedBytes);
+            metrics.Disk.WalHoldsDropped.IncTo(capacity.WalRetention.DroppedHolds);
+            metrics.Disk.DefragInflight.Set(capacity.Housekeeping.IsDefragmenting ? 1 : 0);
+            metrics.Memory.QuotaBytes.Set(Math.Max(0, capacity.Quota.Memory.Bytes));
+            metrics.Memory.UsedBytes.Set(capacity.Quota.Memory.UsedBytes);
+            metrics.Consensus.QuotaBackendBytes.Set(Math.Max(0, capacity.Quota.QuotaBytes));
+        });
+    }
 
     private static void BindStateCheck(CollectorRegistry registry, RunningMember member)
     {
@@ -80,8 +97,8 @@ public static class MemberMetrics
         registry.AddBeforeCollectCallback(() =>
         {
             diverged.Set(member.Divergence.IsFound ? 1 : 0);
-            comparisons.IncTo(member.StateCheck.Comparisons);
-            mismatches.IncTo(member.StateCheck.Mismatches);
+            comparisons.IncTo(member.Parts.Integrity.State.Comparisons);
+            mismatches.IncTo(member.Parts.Integrity.State.Mismatches);
         });
     }
 
@@ -96,23 +113,23 @@ public static class MemberMetrics
 
     private static void ReadConsensus(ConsensusMetrics metrics, RunningMember member)
     {
-        ConsensusStatus status = member.Status.Current;
+        MemberCore core = member.Parts.Context.Core;
+        ConsensusStatus status = core.State.Current;
         metrics.HasLeader.Set(status.Leader != 0 ? 1 : 0);
         metrics.IsLeader.Set(status.IsLeader ? 1 : 0);
         metrics.IsLearner.Set(status.IsLearner ? 1 : 0);
         metrics.ProposalsCommitted.Set(status.CommitIndex);
         metrics.ProposalsApplied.Set(status.AppliedIndex);
-        metrics.ProposalsPending.Set(member.PendingProposalCount);
-        metrics.LeaderChangesSeen.IncTo(member.LeaderChanges);
-        metrics.ProposalsFailed.IncTo(member.ProposalsFailed);
-        metrics.ReadIndexesFailed.IncTo(member.ReadGate.Failed);
-        metrics.SlowReadIndexes.IncTo(member.ReadGate.Slow);
-        metrics.HeartbeatSendFailures.IncTo(member.LateHeartbeats);
-        metrics.SnapshotApplyInProgress.Set(member.IsInstallingState ? 1 : 0);
-        metrics.CatchUps.Set(member.CatchUps.Count);
-        metrics.CatchUpsAbandoned.IncTo(member.CatchUps.Abandoned);
-        metrics.CatchUpEntries.IncTo(member.CatchUps.EntriesRead);
-        metrics.QuotaBackendBytes.Set(Math.Max(0, member.Quota.QuotaBytes));
+        metrics.ProposalsPending.Set(core.Pending.Count);
+        metrics.LeaderChangesSeen.IncTo(member.Events.LeaderChanges);
+        metrics.ProposalsFailed.IncTo(core.ProposalsFailed);
+        metrics.ReadIndexesFailed.IncTo(core.Reads.Failed);
+        metrics.SlowReadIndexes.IncTo(core.Reads.Slow);
+        metrics.HeartbeatSendFailures.IncTo(core.Loop.LateHeartbeats);
+        metrics.SnapshotApplyInProgress.Set(core.Loop.Incoming.IsInstalling ? 1 : 0);
+        metrics.CatchUps.Set(core.CatchUps.Count);
+        metrics.CatchUpsAbandoned.IncTo(core.CatchUps.Abandoned);
+        metrics.CatchUpEntries.IncTo(core.CatchUps.EntriesRead);
         metrics.ServerVersion.Tell(EtcdVersion.ServerIn(member.Machine.Members.ClusterVersion));
         metrics.ClusterVersion.Tell(ClusterVersion(member.Machine.Members.ClusterVersion));
     }
@@ -121,11 +138,11 @@ public static class MemberMetrics
     private static string ClusterVersion(string agreed) =>
         Version.TryParse(agreed, out Version? version) ? version.ToString(2) : "";
 
-    private static void ReadStore(MvccMetrics metrics, RunningMember member)
+    private static void ReadStore(MvccMetrics metrics, StateMachine.StateMachine machine)
     {
-        StateMachine.Mvcc.MvccStore store = member.Machine.Store;
-        metrics.DbSize.Set(member.Backend.SizeInBytes);
-        metrics.DbSizeInUse.Set(member.Backend.SizeInUseInBytes);
+        StateMachine.Mvcc.MvccStore store = machine.Store;
+        metrics.DbSize.Set(machine.Backend.SizeInBytes);
+        metrics.DbSizeInUse.Set(machine.Backend.SizeInUseInBytes);
         metrics.DbOpenReads.Set(store.Pins.Count);
         metrics.Puts.IncTo(store.PutTotal);
         metrics.Deletes.IncTo(store.DeleteTotal);
@@ -135,25 +152,24 @@ public static class MemberMetrics
         metrics.Keys.Set(store.LiveKeys);
         metrics.CurrentRevision.Set(store.CurrentRevision);
         metrics.CompactRevision.Set(store.CompactRevision);
-        metrics.CompactedKeys.IncTo(member.Machine.Compactor.ReleasedTotal);
+        metrics.CompactedKeys.IncTo(machine.Compactor.ReleasedTotal);
     }
 
-    private static void ReadWatches(MvccMetrics metrics, RunningMember member)
+    private static void ReadWatches(MvccMetrics metrics, WatchHub hub)
     {
-        metrics.Watchers.Set(member.WatchHub.WatcherTotal);
-        metrics.WatchStreams.Set(member.WatchHub.WatchStreamTotal);
-        metrics.SlowWatchers.Set(member.WatchHub.SlowWatcherTotal);
-        metrics.PendingEvents.Set(member.WatchHub.PendingEventsTotal);
-        metrics.Events.IncTo(member.WatchHub.EventsTotal);
+        metrics.Watchers.Set(hub.WatcherTotal);
+        metrics.WatchStreams.Set(hub.WatchStreamTotal);
+        metrics.SlowWatchers.Set(hub.SlowWatcherTotal);
+        metrics.PendingEvents.Set(hub.PendingEventsTotal);
+        metrics.Events.IncTo(hub.EventsTotal);
     }
 
-    private static void ReadLeases(LeaseMetrics metrics, RunningMember member)
+    private static void ReadLeases(LeaseMetrics metrics, LeaseExpirer leases)
     {
-        metrics.LeasesGranted.IncTo(member.Leases.GrantedTotal);
-        metrics.LeasesRevoked.IncTo(member.Leases.RevokedTotal);
-        metrics.LeasesRenewed.IncTo(member.Leases.RenewedTotal);
-        metrics.LeasesExpired.IncTo(member.Leases.ExpiredTotal);
-        metrics.AuthRevision.Set(member.Machine.Auth.View.Revision);
+        metrics.LeasesGranted.IncTo(leases.GrantedTotal);
+        metrics.LeasesRevoked.IncTo(leases.RevokedTotal);
+        metrics.LeasesRenewed.IncTo(leases.RenewedTotal);
+        metrics.LeasesExpired.IncTo(leases.ExpiredTotal);
     }
 
     /// <summary>Records the duration of a compaction, which runs in short slices. Runs on the applier thread.</summary>

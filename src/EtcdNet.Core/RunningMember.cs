@@ -1,32 +1,22 @@
 using EtcdNet.Core.Auth;
-using EtcdNet.Core.AutoRecovery;
-using EtcdNet.Core.Backups;
-using EtcdNet.Core.Compaction;
 using EtcdNet.Core.Consensus;
-using EtcdNet.Core.Consensus.Apply;
-using EtcdNet.Core.Consensus.Loop;
 using EtcdNet.Core.Consensus.Peers;
 using EtcdNet.Core.Consensus.Proposals;
-using EtcdNet.Core.Consensus.Reads;
 using EtcdNet.Core.Consensus.Stalls;
-using EtcdNet.Core.Corruption;
+using EtcdNet.Core.Features;
 using EtcdNet.Core.History;
 using EtcdNet.Core.Inspection;
-using EtcdNet.Core.Joining;
-using EtcdNet.Core.Leases;
-using EtcdNet.Core.Membership;
 using EtcdNet.Core.Options;
 using EtcdNet.Core.Persistence;
 using EtcdNet.Core.Policies;
-using EtcdNet.Core.Services;
 using EtcdNet.Core.Serving;
 using EtcdNet.Core.V2;
-using EtcdNet.Core.Watch;
+using EtcdNet.Core.Wiring;
 using EtcdNet.Memory;
 using EtcdNet.Raft;
 using EtcdNet.StateMachine.Errors;
 using EtcdNet.Storage.Disk;
-using EtcdNet.Storage.Faster;
+using EtcdNet.Storage.WriteAhead;
 using Serilog;
 
 namespace EtcdNet.Core;
@@ -36,58 +26,49 @@ namespace EtcdNet.Core;
 /// <see cref="Open"/> recovers the data, <see cref="StartAsync"/> completes when the member can serve, and
 /// <see cref="DisposeAsync"/> shuts it down gracefully.
 /// </summary>
-public sealed class RunningMember : IAsyncDisposable, ICoreOwner
+public sealed class RunningMember : IAsyncDisposable
 {
     private static readonly TimeSpan s_stopTimeout = TimeSpan.FromSeconds(10);
 
     private readonly MemberOptions _options;
     private readonly MemberStorage _storage;
-    private readonly TimeProvider _time;
     private readonly ILogger _log;
     private readonly MemberCore _core;
     private readonly ConsensusThreads _threads;
-    private readonly MemberComponents _parts;
-    private readonly Action<Exception> _fatal;
+    private readonly MemberStartup _startup;
     private readonly CancellationTokenSource _stopping = new();
-    private readonly TaskCompletionSource _removed = new(TaskCreationOptions.RunContinuationsAsynchronously);
-    private readonly TaskCompletionSource _leaderKnown = new(TaskCreationOptions.RunContinuationsAsynchronously);
-    private readonly List<Task> _jobs = [];
-    private BackupListing? _backupListing;
-    private IHistoryChannel? _historyChannel;
-    private bool _hasThreads;
-    private Task _started = Task.CompletedTask;
+    private readonly List<IMemberFeature> _features = [];
+    private Task? _started;
 
-    private RunningMember(MemberOptions options, MemberStorage storage, Action<Exception> fatal, TimeProvider time, ILogger log)
+    private RunningMember(
+        MemberOptions options, MemberStorage storage, Action<Exception> fatal, TimeProvider time, ILogger log)
     {
-        _options = options;
-        _storage = storage;
-        _fatal = fatal;
-        _time = time;
-        _log = log.ForContext<RunningMember>();
+        (_options, _storage, _log) = (options, storage, log.ForContext<RunningMember>());
+        Events = new MemberEvents(() => Parts!, _log);
         var recovered =
             new RecoveredState(storage.Log, storage.Entries, storage.Machine, storage.Configuration, storage);
         _core = new MemberCore(
-            recovered, options.ForCore(storage.MemberId, time, log), core => new StageRouter(core, this), time, log);
+            recovered, options.ForCore(storage.MemberId, time, log), core => new StageRouter(core, Events), time, log);
         StorageSizing.Report(storage, options, _log);
         _threads = new ConsensusThreads(_core.Loop, _core.Writer, _core.Applier, fatal, log);
         storage.WriteFailed = _threads.Fail;
-        _parts = new MemberComponents(
-            options, storage, _core, OnRemoved, result => Checkpointed?.Invoke(result), time, log, _stopping.Token);
-        V2 = new V2Service(storage.Machine, _core, _parts.Serving, _parts.V2StoreBytes, _stopping.Token);
-        Sponsor = new JoinSponsor(_core, storage.Machine.Members, options, time, log);
+        var context = new MemberContext(options, storage, _core, time, log, _stopping.Token);
+        Parts = new MemberComponents(context, Events.OnRemoved);
+        View = new MemberView(Parts);
+        _startup = new MemberStartup(Parts, _threads, fatal, _log);
     }
 
     /// <summary>The services that implement the client API.</summary>
-    public MemberServices Services => _parts.Services;
+    public MemberServices Services => Parts.Services;
 
     /// <summary>Lists keys, their versions and their usage.</summary>
-    public KeyInspector Keys => _parts.Keys;
+    public KeyInspector Keys => Parts.Keys;
 
     /// <summary>The service behind the v2 API.</summary>
-    public V2Service V2 { get; }
+    public V2Service V2 => Parts.V2;
 
-    /// <summary>Adds members that ask to join.</summary>
-    public JoinSponsor Sponsor { get; }
+    /// <summary>What features may use of this member.</summary>
+    public MemberView View { get; }
 
     /// <summary>This member's view of the consensus state.</summary>
     public IConsensusStatus Status => _core.State;
@@ -108,16 +89,13 @@ public sealed class RunningMember : IAsyncDisposable, ICoreOwner
     public MemberProgress Progress => _core.Progress;
 
     /// <summary>Whether this member may serve.</summary>
-    public MemberServing Serving => _parts.Serving;
+    public MemberServing Serving => Parts.Serving;
 
     /// <summary>How long a request may wait for the cluster.</summary>
     public TimeSpan RequestTimeout => _options.Proposals.RequestTimeout;
 
     /// <summary>The replicated state.</summary>
     public StateMachine.StateMachine Machine => _storage.Machine;
-
-    /// <summary>The store's backend, which reports its size.</summary>
-    public StateMachine.IBackend Backend => _storage.Machine.Backend;
 
     /// <summary>Confirms that reads are linearizable; for health checks.</summary>
     public IReadIndexGate Reads => _core.Reads;
@@ -126,102 +104,37 @@ public sealed class RunningMember : IAsyncDisposable, ICoreOwner
     /// Whether a new cluster still needs its root user. If so, do not serve clients until <see cref="StartAsync"/> has
     /// completed.
     /// </summary>
-    public bool AwaitsRoot => _parts.RootUserBootstrap is { IsDue: true };
+    public bool AwaitsRoot => Parts.Auth.RootUserBootstrap is { IsDue: true };
 
     /// <summary>Authorizes administrative requests that are not RPCs.</summary>
-    public IAdminAuthorizer Administration => Guard;
-
-    /// <summary>Lists the scheduled backups. It is created on first use.</summary>
-    public BackupListing BackupListing =>
-        LazyInitializer.EnsureInitialized(ref _backupListing, () => new BackupListing(Backups, _time, _stopping.Token));
+    public IAdminAuthorizer Administration => Parts.Auth.Guard;
 
     /// <summary>Receives messages and requests from the peer transport.</summary>
-    public IPeerReceiver Receiver => _parts.Receiver;
+    public IPeerReceiver Receiver => Parts.Receiver;
 
     /// <summary>
     /// Completes when this member has been permanently removed from its cluster. The process should exit a few election
     /// timeouts later, because peers may still need to learn from it that the removal is committed.
     /// </summary>
-    public Task Removed => _removed.Task;
+    public Task Removed => Events.Removed;
 
     /// <inheritdoc cref="ConsensusState.WasVoter"/>
     public bool WasVoter => _core.State.WasVoter;
 
     /// <summary>Whether this member is a voter and knows a leader.</summary>
-    public bool IsVoterWithLeader =>
-        _core.State.Leader != 0 && _core.State.AppliedConfiguration.Voters.Contains(_storage.MemberId);
+    public bool IsVoterWithLeader => _core.IsVoterWithLeader();
 
-    /// <summary>Called on the applier's thread for each checkpoint.</summary>
-    internal Action<CheckpointResult>? Checkpointed { get; set; }
+    /// <summary>The limits on queued log entries.</summary>
+    public EntryLimits EntryLimits => _options.Entries!;
 
-    /// <summary>Called when a received snapshot is durable, with the time since its first byte.</summary>
-    internal Action<CheckpointResult, TimeSpan> StateSaved
-    {
-        set => _storage.StateSaved = value;
-    }
+    /// <summary>The budget for connections and work in flight.</summary>
+    public MemoryBudget Memory => Parts.Capacity.Memory;
 
-    /// <summary>The number of heartbeats that this member sent late as the leader.</summary>
-    internal long LateHeartbeats => _core.Loop.LateHeartbeats;
+    internal MemberComponents Parts { get; }
 
-    /// <summary>Whether a snapshot from the leader is being installed.</summary>
-    internal bool IsInstallingState => _core.Loop.Incoming.IsInstalling;
+    internal MemberEvents Events { get; }
 
-    /// <summary>The current record store, which a snapshot from the leader replaces.</summary>
-    internal FasterBackend RecordStore => _storage.Backend;
-
-    internal DiskSpaceGuard Space => _storage.Space;
-
-    internal FollowerCatchUps CatchUps => _core.CatchUps;
-
-    internal LeaderHandover Handover => _core.Handover;
-
-    internal PeerInbox Peers => _core.Inbox;
-
-    internal ReadIndexGate ReadGate => _core.Reads;
-
-    internal int PendingProposalCount => _core.Pending.Count;
-
-    internal long ProposalsFailed => _core.ProposalsFailed;
-
-    internal long LeaderChanges { get; private set; }
-
-    internal long SlowApplies => _core.Applier.SlowApplies;
-
-    /// <summary>Sets the observer of applied requests. Set before <see cref="StartAsync"/>.</summary>
-    internal IApplyObserver? ApplyObserver
-    {
-        set => _core.Applier.Observer = value;
-    }
-
-    internal TimeSpan SlowApply => _options.SlowApply;
-
-    internal ILogger Log => _log;
-
-    internal LeaseExpirer Leases => _parts.Leases;
-
-    internal StateCheck StateCheck => _parts.Integrity.State;
-
-    internal HeaderSource Headers => _parts.Headers;
-
-    internal QuotaGuard Quota => _parts.Quota;
-
-    internal AutoPromoter? Promoter => _parts.Promoter;
-
-    internal AutoDisarmer? Disarmer => _parts.Disarmer;
-
-    internal WalRetentionGuard WalRetention => _parts.WalRetention;
-
-    internal AuthGuard Guard => _parts.Guard;
-
-    internal WatchHub WatchHub => _parts.WatchHub;
-
-    internal DatabaseSnapshots Snapshots => _parts.Snapshots;
-
-    internal IReadOnlyList<BackupSchedule> Backups => _parts.Backups.Schedules;
-
-    internal Housekeeping Housekeeping => _parts.Housekeeping;
-
-    IHousekeeping ICoreOwner.Housekeeping => _parts.Housekeeping;
+    internal IReadOnlyList<IMemberFeature> Features => _features;
 
     /// <summary>Recovers a member from its data directory, or bootstraps a new one if the directory is empty.</summary>
     /// <param name="options">The member's settings.</param>
@@ -231,17 +144,15 @@ public sealed class RunningMember : IAsyncDisposable, ICoreOwner
     /// <param name="walObserver">Notified of every WAL sync; may be null.</param>
     /// <exception cref="Storage.DataDirectoryException">The directory cannot be used.</exception>
     public static RunningMember Open(
-        MemberOptions options, Action<Exception> fatal, TimeProvider time, ILogger log, Storage.WriteAhead.IWalObserver? walObserver = null) =>
-        Open(options, FileDisk.Create(), fatal, time, log, walObserver);
+        MemberOptions options, Action<Exception> fatal, TimeProvider time, ILogger log,
+        IWalObserver? walObserver = null) => Open(options, FileDisk.Create(), fatal, time, log, walObserver);
 
     /// <summary>Opens a member on the given disk, which may be simulated.</summary>
     internal static RunningMember Open(
-        MemberOptions options, IDisk disk, Action<Exception> fatal, TimeProvider time, ILogger log, Storage.WriteAhead.IWalObserver? walObserver = null) =>
-        OpenFitted(MemorySizing.Fit(StorageSizing.Fit(options, disk)), disk, fatal, time, log, walObserver);
-
-    private static RunningMember OpenFitted(
-        MemberOptions options, IDisk disk, Action<Exception> fatal, TimeProvider time, ILogger log, Storage.WriteAhead.IWalObserver? walObserver)
+        MemberOptions options, IDisk disk, Action<Exception> fatal, TimeProvider time, ILogger log,
+        IWalObserver? walObserver = null)
     {
+        options = MemorySizing.Fit(StorageSizing.Fit(options, disk));
         MemberStorage storage = MemberStorage.Open(options, disk, time, log, walObserver);
         try
         {
@@ -255,22 +166,18 @@ public sealed class RunningMember : IAsyncDisposable, ICoreOwner
     }
 
     /// <inheritdoc cref="AuthGuard.IdentifyAsync"/>
-    public ValueTask<StateMachine.Auth.Caller> IdentifyAsync(Calls.CallContext call) => Guard.IdentifyAsync(call);
+    public ValueTask<StateMachine.Auth.Caller> IdentifyAsync(Calls.CallContext call) =>
+        Parts.Auth.Guard.IdentifyAsync(call);
 
     /// <summary>Prepares the member to enforce a policy. Call it at most once, before clients are served.</summary>
     /// <param name="rejected">Receives the limit and the policy entry of each rejection.</param>
     /// <param name="time">The clock of the rate limits; null for the system clock.</param>
     public PolicyEnforcer EnablePolicy(Action<string, string> rejected, TimeProvider? time = null) =>
-        _parts.EnablePolicy(Machine, _core, rejected, time ?? TimeProvider.System, _log);
+        Parts.EnablePolicy(rejected, time ?? TimeProvider.System, _log);
 
-    /// <summary>The limits on queued log entries.</summary>
-    public EntryLimits EntryLimits => _options.Entries!;
-
-    /// <summary>The budget for connections and work in flight.</summary>
-    public MemoryBudget Memory => _parts.Memory;
-
-    /// <inheritdoc cref="Capacity.Headroom.DescribeShortage"/>
-    public string DescribeSpaceShortage() => _parts.Headroom.DescribeShortage();
+    /// <summary>Adds a feature that uses <see cref="View"/>. Call before <see cref="StartAsync"/>.</summary>
+    public void Attach(IMemberFeature feature) =>
+        _features.Add(_started is null ? feature : throw new InvalidOperationException("the member has started"));
 
     /// <summary>Connects the member to its peers. Call before <see cref="StartAsync"/>.</summary>
     /// <param name="transport">Sends Raft messages.</param>
@@ -281,7 +188,7 @@ public sealed class RunningMember : IAsyncDisposable, ICoreOwner
     /// <param name="history">Exchanges history cards. If null, the member takes part in Raft at once.</param>
     public void Connect(IPeerTransport transport, IPeerClient? client = null, IHistoryChannel? history = null)
     {
-        _historyChannel = history;
+        _startup.HistoryChannel = history;
         if (history is not null)
             _core.Loop.Admitted = History.Admitted;
         _core.Connect(transport, client);
@@ -293,8 +200,8 @@ public sealed class RunningMember : IAsyncDisposable, ICoreOwner
     /// </summary>
     public Task LeaveLeadershipAsync(CancellationToken cancellation)
     {
-        Leases.StopExpiring();
-        return _parts.Leadership.LeaveAsync(cancellation);
+        Parts.Leases.Expirer.StopExpiring();
+        return Parts.Cluster.Leadership.LeaveAsync(cancellation);
     }
 
     /// <summary>
@@ -313,64 +220,8 @@ public sealed class RunningMember : IAsyncDisposable, ICoreOwner
     /// Starts the threads. Completes when a leader is known and the member has applied its log and published its name
     /// and URLs.
     /// </summary>
-    public Task StartAsync(CancellationToken cancellation) => _started = StartUntilStoppedAsync(cancellation);
-
-    private async Task StartUntilStoppedAsync(CancellationToken stop)
-    {
-        using var either = CancellationTokenSource.CreateLinkedTokenSource(stop, _stopping.Token);
-        CancellationToken cancellation = either.Token;
-        if (_options.InitialCorruptCheck)
-            await _parts.Integrity.Corruption.BeforeServingAsync(cancellation).ConfigureAwait(false);
-        _threads.Start();
-        _hasThreads = true;
-        if (_historyChannel is { } channel)
-            StartJob(end => History.RunAsync(channel, _options.BootstrapNeedsAllMembers, () => IsVoterWithLeader, end));
-        StartJob(new StoreScrub(_storage, _time, _log).RunAsync);
-        AdvanceFirstElection();
-        ClusterVersionMonitor versions = _parts.Versions;
-        await versions.Releases.WaitForClusterAsync(_leaderKnown.Task, cancellation).ConfigureAwait(false);
-        _storage.ReleaseRecoveryMemory();
-        await new AttributePublisher(_options, _core.State, _core.Proposer, versions.Releases, _time, _log).PublishAsync(cancellation).ConfigureAwait(false);
-        History.MarkCurrent();
-        // Compare hashes with the peers again now that the log is applied. The first check covered only the last
-        // checkpoint.
-        await _parts.Integrity.BeforeServingAsync(cancellation).ConfigureAwait(false);
-        // A sole voter can set the cluster version at once, so that the first clients see it.
-        if (_core.State.IsSoleLeader)
-            await versions.DecideAsync(cancellation).ConfigureAwait(false);
-        if (_parts.RootUserBootstrap is { } founding)
-            await founding.RunAsync(cancellation).ConfigureAwait(false);
-        var defragmentation = new DefragmentationAtStart(_options.DefragmentAtStartMegabytes, Backend, RunOnApplier, Housekeeping.DefragmentAsync, _log);
-        var v2Expirer = new V2Expirer(Machine.V2, _core.State, _core.Proposer, _time, _log);
-        StartJob(versions.RunAsync);
-        StartJob(_parts.Integrity.RunAsync);
-        StartJob(defragmentation.RunAsync);
-        StartJob(_parts.Backups.RunAsync);
-        StartJob(v2Expirer.RunAsync);
-        if (Promoter is { } promoter)
-            StartJob(promoter.RunAsync);
-        if (Disarmer is { } disarmer)
-            StartJob(disarmer.RunAsync);
-    }
-
-    /// <summary>Starts a job that runs until the member stops. Only startup calls this, so it needs no lock.</summary>
-    private void StartJob(Func<CancellationToken, Task> run) => _jobs.Add(MonitorAsync(run));
-
-    private void AdvanceFirstElection()
-    {
-        if (!_options.ElectionTickAdvance)
-        {
-            _log.Information("skipping initial election tick advance; {ElectionTicks}", _options.ElectionTicks);
-            return;
-        }
-        var election = new FirstElection(
-            _core.State, () => _core.Client, _core.Loop.AdvanceElection, _options.ElectionTicks, _time, _log);
-        StartJob(async cancellation =>
-        {
-            await _core.Loop.Admitted.WaitAsync(cancellation).ConfigureAwait(false);
-            await election.RunAsync(cancellation).ConfigureAwait(false);
-        });
-    }
+    public Task StartAsync(CancellationToken cancellation) =>
+        _started = _startup.RunAsync(Events.LeaderKnown, _features, cancellation);
 
     /// <summary>
     /// Shuts down gracefully: fails streams and waits with "server stopped", finishes the queued log work, writes a
@@ -381,19 +232,18 @@ public sealed class RunningMember : IAsyncDisposable, ICoreOwner
     {
         await _stopping.CancelAsync().ConfigureAwait(false);
         await Task.WhenAny(WaitForJobsAsync(), _threads.Failed).ConfigureAwait(false);
-        _parts.Stop();
+        Parts.Stop();
         if (!_threads.Stop())
         {
             await AbandonAsync().ConfigureAwait(false);
             return;
         }
-        _parts.StopTokens();
+        Parts.Auth.StopTokens();
         _core.Dispose();
-        if (_hasThreads && !Divergence.IsFound)
-            await _parts.Backups.FinishAsync().ConfigureAwait(false);
+        if (_startup.HasStartedThreads && !Divergence.IsFound)
+            await Task.WhenAll(_features.Select(static feature => feature.StopAsync())).ConfigureAwait(false);
         _storage.Dispose();
-        _parts.Dispose();
-        _stopping.Dispose();
+        Release();
     }
 
     /// <summary>
@@ -411,80 +261,29 @@ public sealed class RunningMember : IAsyncDisposable, ICoreOwner
         _core.EndWaits();
         _threads.FailClientsOfApplier();
         await WaitForJobsAsync().WaitAsync(s_stopTimeout).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        _parts.Stop();
+        Parts.Stop();
         bool hasEnded = _threads.Abandon(s_stopTimeout);
         if (hasEnded)
-            _parts.Housekeeping.Abandon();
-        _parts.StopTokens();
+            Parts.Capacity.Housekeeping.Abandon();
+        Parts.Auth.StopTokens();
         _core.Dispose();
         _storage.Abandon(isInUse: !hasEnded);
-        _parts.Dispose();
-        _stopping.Dispose();
+        Release();
         return hasEnded;
     }
 
     private async Task WaitForJobsAsync()
     {
         // Wait for startup first, because it starts the other jobs.
-        await _started.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        await Task.WhenAll(_jobs).ConfigureAwait(false);
+        await (_started ?? Task.CompletedTask).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await _startup.WaitForJobsAsync().ConfigureAwait(false);
     }
 
-    void ICoreOwner.OnLeaderChanged(LeaderChange change)
+    private void Release()
     {
-        Serving.Election.OnLeaderChanged(change);
-        if (change.Leader != 0)
-            LeaderChanges++;
-        if (change.Leader == _storage.MemberId)
-            return; // the leader is ready once the first entry of its term is applied
-        Leases.Demote();
-        if (change.Leader != 0)
-            _leaderKnown.TrySetResult();
+        Parts.Dispose();
+        foreach (IDisposable feature in _features.OfType<IDisposable>())
+            feature.Dispose();
+        _stopping.Dispose();
     }
-
-    // The applier may lag far behind the WAL, so the disk could fill up before it notices the growth.
-    void ICoreOwner.OnWalGrew() => _parts.CheckGrowth(_storage.Entries.BytesAfter(_core.State.AppliedIndex));
-
-    void ICoreOwner.OnStateReplaced() => WatchHub.OnRestored();
-
-    void ICoreOwner.OnRemoved() => OnRemoved();
-
-    private void OnRemoved()
-    {
-        if (_removed.TrySetResult())
-            _log.Error("the member has been permanently removed from the cluster; member {LocalMemberId:x}", _storage.MemberId);
-    }
-
-    void ICoreOwner.OnNewTermApplied(ulong term)
-    {
-        if (!Leases.Promote(term, _options.ElectionTimeout))
-            return;
-        _leaderKnown.TrySetResult();
-        _parts.Versions.Wake();
-    }
-
-    private async Task MonitorAsync(Func<CancellationToken, Task> run)
-    {
-        try
-        {
-            await run(_stopping.Token).ConfigureAwait(false);
-        }
-        catch (OperationCanceledException)
-        {
-            // The member is shutting down.
-        }
-        catch (EtcdException) when (_stopping.IsCancellationRequested)
-        {
-            // The background job's request failed because the member is shutting down.
-        }
-        catch (Exception error)
-        {
-            _fatal(error);
-        }
-    }
-
-    /// <summary>
-    /// Queues work to run on the applier's thread between batches. Returns false if the member is stopping.
-    /// </summary>
-    internal bool RunOnApplier(Action work) => _core.Applier.Run(work);
 }

@@ -1,6 +1,6 @@
 using EtcdNet.AspNetCore.Common;
 using EtcdNet.AspNetCore.Configuration.Flags;
-using EtcdNet.Core.Options;
+using EtcdNet.Core.AutoRecovery;
 
 namespace EtcdNet.AspNetCore.Configuration;
 

@@ -1,6 +1,7 @@
 using EtcdNet.AspNetCore.Configuration;
 using EtcdNet.AspNetCore.Rpc;
 using EtcdNet.Core;
+using EtcdNet.Core.Backups;
 using EtcdNet.Core.Calls;
 using EtcdNet.Core.Metrics;
 using EtcdNet.Core.Serving;
@@ -17,12 +18,13 @@ namespace EtcdNet.AspNetCore.Inspection;
 /// <param name="member">The member.</param>
 /// <param name="overview">Collects the state of the cluster.</param>
 /// <param name="settings">Reports the member's settings and files.</param>
+/// <param name="backups">Lists the member's backups.</param>
 /// <param name="clients">The connected clients.</param>
 /// <param name="disk">The fsync metrics.</param>
 /// <param name="time">The clock.</param>
 internal sealed class InspectionService(
-    string name, RunningMember member, OverviewCollector overview, SettingsReporter settings, ClientRegistry clients,
-    DiskMetrics disk, TimeProvider time)
+    string name, RunningMember member, OverviewCollector overview, SettingsReporter settings, BackupListing backups,
+    ClientRegistry clients, DiskMetrics disk, TimeProvider time)
 {
     // This is shorter than the default timeout of doctor, so that it learns why there is no result.
     private static readonly TimeSpan s_settingsTimeout = TimeSpan.FromSeconds(4);
@@ -80,7 +82,7 @@ internal sealed class InspectionService(
     public async ValueTask<BackupsResponse> BackupsAsync(CallContext call)
     {
         await member.Administration.RequireAdminAsync(call).ConfigureAwait(false);
-        return await member.BackupListing.DescribeAsync(call.Cancellation).ConfigureAwait(false);
+        return await backups.DescribeAsync(call.Cancellation).ConfigureAwait(false);
     }
 
     public async ValueTask<SettingsResponse> SettingsAsync(CallContext call)

@@ -36,7 +36,7 @@ internal sealed class LocalReporter(
             member.Services.Maintenance.LocalStatus(), Encoding.UTF8.GetString(metrics.WrittenSpan), Versions.EtcdNet,
             requiresCertificate)
         {
-            SpaceShortage = member.DescribeSpaceShortage(),
+            SpaceShortage = member.View.DescribeSpaceShortage(),
             Settings = files,
             ServesV2 = options.EnableV2,
             IsAuthEnabled = member.Administration.IsAuthEnabled,

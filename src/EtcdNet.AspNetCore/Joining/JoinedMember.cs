@@ -24,6 +24,7 @@ internal sealed class JoinedMember : IAsyncDisposable
     private readonly RunningMember _member;
     private readonly CancellationTokenSource _stopping = new();
     private readonly SeparatePeers _separate;
+    private readonly JoinSponsor _sponsor;
     private Task _watching = Task.CompletedTask;
     private JoinCard? _judged;
 
@@ -33,6 +34,7 @@ internal sealed class JoinedMember : IAsyncDisposable
     public JoinedMember(JoinSession session, RunningMember member, CollectorRegistry registry)
     {
         (_session, _member, _separate) = (session, member, new SeparatePeers(session.Time, session.Log));
+        _sponsor = new JoinSponsor(member.View, session.Options.AutoRecovery);
         JoinCard own = Card();
         if (new IdentityRules(own, member.StoredMembers.Members).MovesAlone)
             _movesTo = [.. own.PeerUrls];
@@ -146,10 +148,10 @@ internal sealed class JoinedMember : IAsyncDisposable
                 _separate.Notice(own, card);
         }
         IEnumerable<string> connected = IsListed(own.PeerUrls)
-            ? Members.Where(_member.Sponsor.IsActive).SelectMany(static one => one.PeerUrls)
+            ? Members.Where(_sponsor.IsActive).SelectMany(static one => one.PeerUrls)
             : [];
         IEnumerable<string> absent =
-            Members.Where(one => !_member.Sponsor.IsActive(one)).SelectMany(static one => one.PeerUrls);
+            Members.Where(one => !_sponsor.IsActive(one)).SelectMany(static one => one.PeerUrls);
         foreach (string url in own.ListedUrls.Except(connected).Union(absent).Except([.. own.PeerUrls, .. sent.Keys]))
             sent[url] = _session.Channel.ExchangeAsync([url], own, cancellation);
     }
@@ -159,7 +161,7 @@ internal sealed class JoinedMember : IAsyncDisposable
     {
         _session.Rules.Notice(sender);
         JoinStep.Wait? wait = sender is { AsksToJoin: true, CandidateId: > 0 and <= long.MaxValue }
-            ? await _member.Sponsor.AddAsync(
+            ? await _sponsor.AddAsync(
                 sender, () => CallBackAsync(sender, cancellation),
                 () => _movesTo is null
                     ? JoinAuthorization.Check(_session, _member, sender, certificate)

@@ -1,7 +1,7 @@
 using System.Buffers;
-using EtcdNet.Core;
 using EtcdNet.Core.Calls;
 using EtcdNet.Core.Services;
+using EtcdNet.Core.Wiring;
 using EtcdNet.Grpc;
 using EtcdNet.Memory;
 using EtcdNet.Protocol.Etcdserverpb;

@@ -1,7 +1,9 @@
 using EtcdNet.Core.Consensus.Peers;
 using EtcdNet.Core.Consensus.Proposals;
+using EtcdNet.Core.Metrics;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.StateMachine.Errors;
+using Prometheus;
 using Serilog;
 
 namespace EtcdNet.Core.AutoRecovery;
@@ -24,6 +26,20 @@ internal sealed class AutoDisarmer(IRecoveryCluster cluster, TimeSpan period, Ti
 
     /// <inheritdoc/>
     public override TimeSpan Wait => _backoff.Wait;
+
+    /// <inheritdoc/>
+    public override void PublishMetrics(CollectorRegistry registry, ServerMetrics metrics)
+    {
+        registry.GaugeFrom(
+            "etcdnet_auto_disarm_wait_seconds",
+            "How long all members must have free space before NOSPACE is cleared, including the backoff.",
+            () => Wait.TotalSeconds);
+        registry.CounterFrom(
+            "etcdnet_auto_disarms_total", "The number of times that this member cleared NOSPACE automatically.",
+            () => Completed);
+        PublishBlockers(
+            registry, "etcdnet_auto_disarm_blocked", "1 for each member that keeps the leader from clearing NOSPACE.");
+    }
 
     /// <inheritdoc/>
     public override async Task CheckAsync(CancellationToken cancellation)

@@ -1,8 +1,10 @@
 using EtcdNet.Core.Consensus.Peers;
 using EtcdNet.Core.Consensus.Proposals;
+using EtcdNet.Core.Metrics;
 using EtcdNet.Protocol;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.StateMachine.Errors;
+using Prometheus;
 using Serilog;
 using Member = EtcdNet.StateMachine.Cluster.Member;
 
@@ -25,6 +27,25 @@ internal sealed class AutoPromoter(
 
     /// <summary>Called with the outcome of each attempted promotion. Set it before the job runs.</summary>
     public Action<GrpcStatus>? Attempted { get; set; }
+
+    /// <inheritdoc/>
+    public override void PublishMetrics(CollectorRegistry registry, ServerMetrics metrics)
+    {
+        Attempted = code =>
+        {
+            if (code == GrpcStatus.OK)
+                metrics.Consensus.LearnerPromotions.Inc();
+            else
+                metrics.Consensus.LearnerPromotionFailures.WithLabels(code.ToString()).Inc();
+        };
+        registry.GaugeFrom(
+            "etcdnet_auto_promote_wait_seconds", "How long a learner must stay healthy before it is promoted.",
+            () => Wait.TotalSeconds);
+        registry.CounterFrom(
+            "etcdnet_auto_promotions_total", "The number of learners that this member promoted automatically.",
+            () => Completed);
+        PublishBlockers(registry, "etcdnet_auto_promote_blocked", "1 for each learner that the leader cannot promote.");
+    }
 
     /// <inheritdoc/>
     public override async Task CheckAsync(CancellationToken cancellation)

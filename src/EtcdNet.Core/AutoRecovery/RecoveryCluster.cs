@@ -1,71 +1,63 @@
-using EtcdNet.Core.Capacity;
-using EtcdNet.Core.Consensus;
 using EtcdNet.Core.Consensus.Peers;
 using EtcdNet.Core.Consensus.Proposals;
-using EtcdNet.Core.Membership;
+using EtcdNet.Core.Features;
 using EtcdNet.Protocol.Etcdserverpb;
-using EtcdNet.Raft;
 using Member = EtcdNet.StateMachine.Cluster.Member;
 
 namespace EtcdNet.Core.AutoRecovery;
 
 /// <summary>Connects automatic recovery to a running member.</summary>
-internal sealed class RecoveryCluster(
-    MemberCore core, StateMachine.StateMachine machine, MembershipChanges changes, Headroom headroom) : IRecoveryCluster
+internal sealed class RecoveryCluster(MemberView view) : IRecoveryCluster
 {
     /// <inheritdoc/>
-    public ConsensusStatus Status => core.State.Current;
+    public ConsensusStatus Status => view.Status.Current;
 
     /// <inheritdoc/>
-    public IReadOnlyList<Member> Members => machine.Members.Members;
+    public IReadOnlyList<Member> Members => view.Machine.Members.Members;
 
     /// <inheritdoc/>
-    public long Revision => machine.Store.CurrentRevision;
+    public long Revision => view.Machine.Store.CurrentRevision;
 
     /// <inheritdoc/>
-    public long NoSpaceClearCount => machine.Alarms.NoSpaceClearCount;
+    public long NoSpaceClearCount => view.Machine.Alarms.NoSpaceClearCount;
 
     /// <inheritdoc/>
-    public AlarmMember[] Alarms(AlarmType type) => machine.Alarms.Get(type);
+    public AlarmMember[] Alarms(AlarmType type) => view.Machine.Alarms.Get(type);
 
     /// <inheritdoc/>
-    public DateTimeOffset? ActiveSince(ulong member) => core.Client?.ActiveSince(member);
+    public DateTimeOffset? ActiveSince(ulong member) => view.Peers?.ActiveSince(member);
 
     /// <inheritdoc/>
-    public async Task<ulong> MatchIndexAsync(ulong member, CancellationToken cancellation)
-    {
-        RaftStatus status =
-            await core.Loop.InspectAsync(static node => node.Status, cancellation).ConfigureAwait(false);
-        return status.Progress.FirstOrDefault(progress => progress.Id == member).Match;
-    }
+    public Task<ulong> MatchIndexAsync(ulong member, CancellationToken cancellation) =>
+        view.MatchIndexAsync(member, cancellation);
 
     /// <inheritdoc/>
     public Task<MemberCondition> AskConditionAsync(ulong member, CancellationToken cancellation)
     {
-        if (member == core.State.MemberId)
+        if (member == Status.MemberId)
         {
             return Task.FromResult(new MemberCondition(true, null)
             {
-                AppliedIndex = core.State.AppliedIndex,
-                SpaceShortage = headroom.DescribeShortage(),
+                AppliedIndex = Status.AppliedIndex,
+                SpaceShortage = view.DescribeSpaceShortage(),
             });
         }
-        return core.Client?.AskConditionAsync(member, cancellation)
+        return view.Peers?.AskConditionAsync(member, cancellation)
             ?? Task.FromResult(new MemberCondition(false, "this member has no connection to it"));
     }
 
     /// <inheritdoc/>
     public Task<bool> HasCaughtUpAsync(ulong member, long revision, CancellationToken cancellation) =>
-        core.Client is { } client
+        view.Peers is { } client
             ? LearnerProbe.HasCaughtUpAsync(client, member, revision, cancellation)
             : Task.FromResult(false);
 
     /// <inheritdoc/>
-    public async Task PromoteAsync(ulong member, ulong term, CancellationToken cancellation) =>
-        await changes.PromoteAsLeaderAsync(member, term, cancellation).ConfigureAwait(false);
+    public Task PromoteAsync(ulong member, ulong term, CancellationToken cancellation) =>
+        view.PromoteAsync(member, term, cancellation);
 
     /// <inheritdoc/>
-    public async Task DisarmAsync(ulong member, ulong term, CancellationToken cancellation)
+    public Task DisarmAsync(ulong member, ulong term, CancellationToken cancellation)
     {
         // The entry needs no user. Both etcd and EtcdNet authorize alarm requests only in the RPC, not when applying.
         var alarm = new AlarmRequest
@@ -74,7 +66,6 @@ internal sealed class RecoveryCluster(
             MemberID = member,
             Alarm = AlarmType.Nospace,
         };
-        await core.Proposer.ProposeAsLeaderAsync(new InternalRaftRequest { Alarm = alarm }, term, cancellation)
-            .ConfigureAwait(false);
+        return view.ProposeAsync(new InternalRaftRequest { Alarm = alarm }, term, cancellation);
     }
 }

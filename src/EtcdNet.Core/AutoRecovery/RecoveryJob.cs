@@ -1,9 +1,13 @@
+using EtcdNet.Core.Features;
+using EtcdNet.Core.Metrics;
+using Prometheus;
+
 namespace EtcdNet.Core.AutoRecovery;
 
 /// <summary>Checks the cluster at intervals, and acts once a condition has held long enough.</summary>
 /// <param name="period">How long the condition must hold.</param>
 /// <param name="time">The clock.</param>
-internal abstract class RecoveryJob(TimeSpan period, TimeProvider time)
+internal abstract class RecoveryJob(TimeSpan period, TimeProvider time) : IMemberFeature
 {
     private const int ChecksPerPeriodMin = 5;
 
@@ -27,6 +31,9 @@ internal abstract class RecoveryJob(TimeSpan period, TimeProvider time)
 
     protected TimeProvider Time { get; } = time;
 
+    /// <inheritdoc/>
+    public abstract void PublishMetrics(CollectorRegistry registry, ServerMetrics metrics);
+
     /// <summary>Runs a check every second, or more often for a short period, until it is cancelled.</summary>
     public async Task RunAsync(CancellationToken cancellation)
     {
@@ -42,4 +49,20 @@ internal abstract class RecoveryJob(TimeSpan period, TimeProvider time)
     public abstract Task CheckAsync(CancellationToken cancellation);
 
     protected void CountCompleted() => Interlocked.Increment(ref _completed);
+
+    protected void PublishBlockers(CollectorRegistry registry, string name, string help)
+    {
+        Gauge gauge = registry.Factory().CreateGauge(name, help, ["member", "reason"]);
+        registry.AddBeforeCollectCallback(() =>
+        {
+            Blocker[] blockers = Blockers;
+            foreach (string[] labels in gauge.GetAllLabelValues())
+            {
+                if (!Array.Exists(blockers, each => $"{each.Member:x}" == labels[0] && each.Reason == labels[1]))
+                    gauge.RemoveLabelled(labels);
+            }
+            foreach (Blocker blocker in blockers)
+                gauge.WithLabels($"{blocker.Member:x}", blocker.Reason).Set(1);
+        });
+    }
 }

@@ -1,3 +1,4 @@
+using EtcdNet.Core.Services;
 using Serilog;
 
 namespace EtcdNet.Core.Backups;

@@ -5,7 +5,6 @@ using EtcdNet.Core.Consensus.Apply;
 using EtcdNet.Core.Consensus.Loop;
 using EtcdNet.Core.Options;
 using EtcdNet.Core.Persistence;
-using EtcdNet.StateMachine;
 using EtcdNet.StateMachine.Errors;
 using EtcdNet.Storage.Faster;
 using Serilog;
@@ -61,11 +60,10 @@ internal sealed class Housekeeping : IHousekeeping
     /// <param name="core">Provides the applier, and the WAL writer that releases segments after a checkpoint.</param>
     /// <param name="usedQuota">Returns the used fraction of the fuller quota.</param>
     /// <param name="storeGrew">Called when keys have been put, whichever member proposed them.</param>
-    /// <param name="checkpointed">Called for each checkpoint.</param>
     /// <param name="log">The process log.</param>
     public Housekeeping(
         MemberStorage storage, MemberOptions options, MemberCore core, Func<double> usedQuota, Action storeGrew,
-        Action<CheckpointResult> checkpointed, ILogger log)
+        ILogger log)
     {
         _storage = storage;
         _options = options;
@@ -82,7 +80,7 @@ internal sealed class Housekeeping : IHousekeeping
         var policy = new CollectionPolicy(deadBytesMin, quota, () => MemorySizing.QuotaOf(options));
         _collector = new StoreCollector(storage, policy, log);
         _checkpoints = new CheckpointScheduler(
-            storage, core, _collector, options.CheckpointAfterBytes, checkpointed, _log);
+            storage, core, _collector, options.CheckpointAfterBytes, result => Checkpointed?.Invoke(result), _log);
     }
 
     /// <summary>Called with the duration of each compaction slice, and whether it was the last one.</summary>
@@ -90,6 +88,9 @@ internal sealed class Housekeeping : IHousekeeping
 
     /// <summary>Called with the duration of each defragmentation.</summary>
     public Action<TimeSpan> Defragmented { get; set; } = static _ => { };
+
+    /// <summary>Called on the applier's thread for each checkpoint.</summary>
+    public Action<CheckpointResult>? Checkpointed { get; set; }
 
     /// <summary>The store is being defragmented. Thread-safe.</summary>
     public bool IsDefragmenting => Volatile.Read(ref _defragmentation) is not null;

@@ -6,7 +6,6 @@ using EtcdNet.Core.Consensus.Proposals;
 using EtcdNet.Core.Consensus.Reads;
 using EtcdNet.Core.Consensus.Snapshots;
 using EtcdNet.Core.Consensus.Stalls;
-using EtcdNet.Core.Threading;
 using EtcdNet.Raft;
 using EtcdNet.StateMachine.Cluster;
 using EtcdNet.StateMachine.Errors;
@@ -133,6 +132,8 @@ internal sealed class MemberCore : IDisposable
 
     /// <summary>The number of proposals that exceeded the client's deadline or the request timeout.</summary>
     public long ProposalsFailed => _expired + Proposer.Expired;
+
+    public bool IsVoterWithLeader() => State.Leader != 0 && State.AppliedConfiguration.Voters.Contains(State.MemberId);
 
     /// <summary>
     /// Connects the core to its peers. The transport needs <see cref="Inbox"/>, so it cannot be a constructor argument.

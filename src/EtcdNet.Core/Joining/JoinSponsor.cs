@@ -1,6 +1,6 @@
-using EtcdNet.Core.Consensus;
+using EtcdNet.Core.AutoRecovery;
 using EtcdNet.Core.Consensus.Proposals;
-using EtcdNet.Core.Options;
+using EtcdNet.Core.Features;
 using EtcdNet.Protocol.Etcdnetpb;
 using EtcdNet.Raft;
 using EtcdNet.StateMachine.Cluster;
@@ -10,27 +10,22 @@ using Serilog;
 namespace EtcdNet.Core.Joining;
 
 /// <summary>Adds the members that ask the leader to join, one membership change at a time. Thread-safe.</summary>
-public sealed class JoinSponsor
+/// <param name="view">The member that may lead.</param>
+/// <param name="recovery">Tells which learners await a promotion; null if none does.</param>
+public sealed class JoinSponsor(MemberView view, AutoRecoveryOptions? recovery)
 {
     private static readonly TimeSpan s_abandonedAfter = TimeSpan.FromMinutes(1);
 
-    private readonly MemberCore _core;
-    private readonly MembershipStore _members;
-    private readonly MemberOptions _options;
-    private readonly TimeProvider _time;
-    private readonly ILogger _log;
+    private readonly TimeProvider _time = view.Time;
+    private readonly ILogger _log = view.Log.ForContext<JoinSponsor>();
 
     // When each learner was first and last found to be inactive while a candidate waited.
     private readonly Dictionary<ulong, (long First, long Last)> _absences = [];
     private int _isBusy;
 
-    internal JoinSponsor(
-        MemberCore core, MembershipStore members, MemberOptions options, TimeProvider time, ILogger log) =>
-        (_core, _members, _options, _time, _log) = (core, members, options, time, log.ForContext<JoinSponsor>());
-
     /// <summary>Whether a member is this one or is connected to it.</summary>
     public bool IsActive(Member member) =>
-        member.Id == _core.State.MemberId || _core.Client?.ActiveSince(member.Id) is not null;
+        member.Id == view.Status.Current.MemberId || view.Peers?.ActiveSince(member.Id) is not null;
 
     /// <summary>Adds a candidate as a learner. Returns null if it is a member, or else why it is not.</summary>
     /// <param name="candidate">The authenticated request.</param>
@@ -47,14 +42,14 @@ public sealed class JoinSponsor
             return new JoinStep.Wait("turn", "the leader is adding another member");
         try
         {
-            ConsensusStatus status = _core.State.Current;
+            ConsensusStatus status = view.Status.Current;
             if (!status.IsLeader)
                 throw EtcdError.NotLeader.ToException();
-            await _core.Reads.WaitAsync(cancellation).ConfigureAwait(false);
+            await view.Reads.WaitAsync(cancellation).ConfigureAwait(false);
             if (authorize() is { } rejection)
                 return rejection;
-            while (SponsorRules.Decide(candidate, _members.Members, _options.MaxLearners, IsActive, IsAbandoned)
-                is { } step)
+            while (SponsorRules.Decide(
+                candidate, view.Machine.Members.Members, view.Options.MaxLearners, IsActive, IsAbandoned) is { } step)
             {
                 if ((step as JoinStep.Wait ?? unverified) is { } wait)
                     return wait;
@@ -64,7 +59,7 @@ public sealed class JoinSponsor
         }
         catch (EtcdException error)
         {
-            return new JoinStep.Wait("leader", $"{_options.Name} could not change the membership: {error.Message}");
+            return new JoinStep.Wait("leader", $"{view.Options.Name} could not change the membership: {error.Message}");
         }
         finally
         {
@@ -80,7 +75,7 @@ public sealed class JoinSponsor
         ConfChange change = step is JoinStep.Remove(var old)
             ? new() { Type = ConfChangeType.RemoveNode, NodeId = old }
             : new() { Type = ConfChangeType.AddLearnerNode, NodeId = learner.Id, Context = context };
-        await _core.Proposer.ProposeConfChangeAsync(change, term, cancellation).ConfigureAwait(false);
+        await view.ChangeMemberAsync(change, term, cancellation).ConfigureAwait(false);
         _absences.Clear();
         ILogger line = _log.ForContext("joining-name", candidate.Name).ForContext("peer-urls", learner.PeerUrls);
         if (step is JoinStep.Remove)
@@ -92,7 +87,7 @@ public sealed class JoinSponsor
     private bool IsAbandoned(Member learner)
     {
         _absences.Remove(learner.Id, out (long First, long Last) absence);
-        if (IsActive(learner) || _options.AutoRecovery is not { PromoteAfter: not null } promotion
+        if (IsActive(learner) || recovery is not { PromoteAfter: not null } promotion
             || promotion.PermanentLearners.Contains(learner.Name))
             return false;
         long now = _time.GetTimestamp();

@@ -30,9 +30,6 @@ public sealed class ServerMetrics(IMetricFactory factory)
     /// <summary>Keys, revisions, watches, compaction.</summary>
     public MvccMetrics Mvcc { get; } = new(factory);
 
-    /// <summary>Scheduled backups.</summary>
-    public BackupMetrics Backups { get; } = new(factory);
-
     /// <summary>The memory quota.</summary>
     public MemoryMetrics Memory { get; } = new(factory);
 

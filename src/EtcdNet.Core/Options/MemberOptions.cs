@@ -1,5 +1,4 @@
 using EtcdNet.Core.Auth;
-using EtcdNet.Core.Backups;
 using EtcdNet.Core.Consensus;
 using EtcdNet.Core.Consensus.Loop;
 using EtcdNet.Core.Consensus.Proposals;
@@ -150,9 +149,6 @@ public sealed record MemberOptions
     /// <summary>The memory budget in bytes. 0 derives it from the heap limit, and a negative value lifts it.</summary>
     public long MemoryBudgetBytes { get; init; }
 
-    /// <summary>Automatic promotion and disarming; null if both are off.</summary>
-    public AutoRecoveryOptions? AutoRecovery { get; init; }
-
     /// <summary>Returns the current limit of the managed heap. Writes call it, so it must be fast.</summary>
     public Func<long> HeapLimit { get; init; } = static () => MemorySizing.InitialHeapLimit;
 
@@ -188,9 +184,6 @@ public sealed record MemberOptions
 
     /// <summary>Shows <see cref="Progress"/> to a user during an import; may be null.</summary>
     public IImportObserver? ImportObserver { get; init; }
-
-    /// <summary>The plan for scheduled backups (<c>--backup-interval</c>); null disables them.</summary>
-    public BackupPlan? Backups { get; init; }
 
     /// <summary>
     /// The period of history that auto-compaction retains; 0 disables it (<c>--auto-compaction-mode periodic</c>).

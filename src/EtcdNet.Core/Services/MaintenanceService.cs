@@ -1,5 +1,4 @@
 using EtcdNet.Core.Auth;
-using EtcdNet.Core.Backups;
 using EtcdNet.Core.Calls;
 using EtcdNet.Core.Consensus;
 using EtcdNet.Core.Consensus.Apply;

@@ -3,6 +3,7 @@ using EtcdNet.Core.Auth;
 using EtcdNet.Core.Calls;
 using EtcdNet.Core.Services;
 using EtcdNet.Core.Tests.Cluster;
+using EtcdNet.Core.Wiring;
 using EtcdNet.Protocol.Authpb;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.StateMachine.Errors;

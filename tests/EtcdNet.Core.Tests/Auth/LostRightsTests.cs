@@ -2,6 +2,7 @@ using System.Globalization;
 using EtcdNet.Core.Calls;
 using EtcdNet.Core.Services;
 using EtcdNet.Core.Tests.Cluster;
+using EtcdNet.Core.Wiring;
 using EtcdNet.Protocol.Authpb;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.V3electionpb;

@@ -1,5 +1,6 @@
 using EtcdNet.Core.Calls;
 using EtcdNet.Core.Services;
+using EtcdNet.Core.Wiring;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.StateMachine.Errors;
 using EtcdNet.Testing.Permissions;

@@ -1,3 +1,4 @@
+using EtcdNet.Core.AutoRecovery;
 using EtcdNet.Core.Capacity;
 using EtcdNet.Core.Tests.Cluster;
 using EtcdNet.StateMachine.Mvcc;
@@ -14,8 +15,7 @@ public sealed class HeadroomTests
     {
         await using var world = new ClusterWorld(1);
         await world.StartAllAsync();
-        Assert.Null(world[1].Promoter);
-        Assert.Null(world[1].Disarmer);
+        Assert.Empty(new AutoRecoveryOptions().CreateJobs(world[1].View));
         await ClusterWorld.PutAsync(world[1], "key", new string('v', 100_000));
         StateMachine.StateMachine machine = world[1].Machine;
         long stored = machine.Backend.SizeInUseInBytes;

@@ -2,6 +2,7 @@ using System.Collections.Concurrent;
 using EtcdNet.Core.Backups;
 using EtcdNet.Core.Consensus;
 using EtcdNet.Core.Consensus.Apply;
+using EtcdNet.Core.Services;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Raft;
 using EtcdNet.StateMachine.Errors;

@@ -125,12 +125,12 @@ public sealed class RandomRestartTests(ITestOutputHelper output)
     {
         MemberOptions options = MemberYard.Options with
         {
-            Backups = plan,
             LogSegmentBytes = 32 << 10,
             CheckpointAfterBytes = 8 << 10,
         };
         fatal ??= static error => Assert.Fail(error.ToString());
         RunningMember member = RunningMember.Open(options, disk ?? _disk, fatal, TimeProvider.System, _log.Logger);
+        member.Attach(new MemberBackups(plan, member.View));
         await member.StartAsync(CancellationToken.None).WaitAsync(Deadline.Limit);
         return member;
     }

@@ -1,7 +1,6 @@
 using System.Text;
 using EtcdNet.Core.Backups;
 using EtcdNet.Core.Metrics;
-using EtcdNet.Core.Options;
 using EtcdNet.Core.Tests.Damage;
 using EtcdNet.Storage;
 using EtcdNet.Storage.Disk;
@@ -29,17 +28,15 @@ public sealed class SilentPlaceTests
         using var place = new SilentTarget(operation);
         var disk = new SimDisk();
         var log = new RecordedLog();
-        MemberOptions options = MemberYard.Options with
+        var plan = new BackupPlan("m", TimeSpan.FromHours(1), default, [place], WithLog: true)
         {
-            Backups = new BackupPlan("m", TimeSpan.FromHours(1), default, [place], WithLog: true)
-            {
-                ShutdownLimit = TimeSpan.FromMilliseconds(50),
-            },
+            ShutdownLimit = TimeSpan.FromMilliseconds(50),
         };
         try
         {
             RunningMember member = RunningMember.Open(
-                options, disk, static error => Assert.Fail(error.ToString()), TimeProvider.System, log.Logger);
+                MemberYard.Options, disk, static error => Assert.Fail($"{error}"), TimeProvider.System, log.Logger);
+            member.Attach(new MemberBackups(plan, member.View));
             await member.StartAsync(CancellationToken.None).WaitAsync(s_limit);
             await place.Called.WaitAsync(s_limit);
             ulong last = member.Status.Current.AppliedIndex;
@@ -47,7 +44,8 @@ public sealed class SilentPlaceTests
             Assert.Single(log.Containing("failed to archive the log at shutdown"));
 
             // The directory lock is released, and the last checkpoint covers every entry.
-            using MemberFiles files = MemberFiles.Open(disk, options.DataDirectory, new MemberFilesOptions { Faster = options.Store });
+            using MemberFiles files = MemberFiles.Open(
+                disk, MemberYard.Options.DataDirectory, new MemberFilesOptions { Faster = MemberYard.Options.Store });
             files.Start(null, static (_, _) => { });
             Assert.Equal(last, files.Recovered!.Image.AppliedIndex);
         }
@@ -61,8 +59,11 @@ public sealed class SilentPlaceTests
     public async Task The_time_up_to_which_revisions_can_be_restored_is_shown_before_there_is_one()
     {
         using var place = new SilentTarget("");
-        MemberOptions options = MemberYard.Options with { Backups = new BackupPlan("m", TimeSpan.FromHours(1), default, [place], WithLog: true) };
-        await using RunningMember member = RunningMember.Open(options, new SimDisk(), static error => Assert.Fail(error.ToString()), TimeProvider.System, Logger.None);
+        var plan = new BackupPlan("m", TimeSpan.FromHours(1), default, [place], WithLog: true);
+        await using RunningMember member = RunningMember.Open(
+            MemberYard.Options, new SimDisk(), static error => Assert.Fail($"{error}"), TimeProvider.System,
+            Logger.None);
+        member.Attach(new MemberBackups(plan, member.View));
         var registry = new CollectorRegistry();
         MemberMetrics.Bind(registry, new ServerMetrics(registry.Factory()), member);
         using var text = new MemoryStream();

@@ -63,10 +63,10 @@ public sealed class MemoryQuotaTests
         long heap = 400 * MiB;
         await using var world = new ClusterWorld(1) { Adjust = options => options with { HeapLimit = () => heap } };
         await world.StartAllAsync();
-        Assert.Equal(300 * MiB, world[1].Quota.Memory.Bytes);
+        Assert.Equal(300 * MiB, world[1].Parts.Capacity.Quota.Memory.Bytes);
 
         heap = 96 * MiB;
-        Assert.Equal(48 * MiB, world[1].Quota.Memory.Bytes);
+        Assert.Equal(48 * MiB, world[1].Parts.Capacity.Quota.Memory.Bytes);
         await world.UntilAsync(() => world[1].Memory.Bytes <= 48 * MiB, "a smaller budget");
     }
 

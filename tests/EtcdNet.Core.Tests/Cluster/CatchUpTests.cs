@@ -127,7 +127,7 @@ public sealed class CatchUpTests : IAsyncLifetime
         await WriteAsync(count: 10);
 
         Assert.Empty(_leader.Machine.Alarms.Get(AlarmType.Nospace));
-        Assert.Equal(1, _leader.WalRetention.DroppedHolds);
+        Assert.Equal(1, _leader.Parts.Capacity.WalRetention.DroppedHolds);
         await _world.UntilAsync(() => _leader.CatchUps.Abandoned == 1, "the end of the catch-up");
         await CompleteAsync();
         Assert.Equal(2, _world.Network.Snapshots);
@@ -237,7 +237,7 @@ public sealed class CatchUpTests : IAsyncLifetime
     /// <summary>Writes until checkpoints would have released several segments that the follower needs.</summary>
     private async Task WriteUntilRetainedAsync()
     {
-        for (int i = 0; _leader.WalRetention.RetainedBytes < 10 * ValueBytes; i++)
+        for (int i = 0; _leader.Parts.Capacity.WalRetention.RetainedBytes < 10 * ValueBytes; i++)
         {
             Assert.True(i < 5000, "the leader retains no WAL segments");
             await WriteAsync(count: 1);
@@ -254,7 +254,7 @@ public sealed class CatchUpTests : IAsyncLifetime
     }
 
     private Task AwaitNoRetentionAsync() => _world.UntilAsync(
-        () => _leader is { CatchUps.Count: 0, WalRetention.RetainedBytes: 0 }, "the release of the retained WAL");
+        () => _leader is { CatchUps.Count: 0, Parts.Capacity.WalRetention.RetainedBytes: 0 }, "the release of the retained WAL");
 
     private string[] Segments() =>
     [

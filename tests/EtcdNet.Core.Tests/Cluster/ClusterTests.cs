@@ -294,7 +294,7 @@ public sealed class ClusterTests
             world.Network.Cut(member.Peers.MemberId);
         await world.UntilAsync(() => all.All(static member => member.Status.Current.Leader == 0), "no leader");
         Task[] puts = [.. all.Select(static member => ClusterWorld.PutOnceAsync(member, $"held{member.Peers.MemberId}", "1"))];
-        await world.UntilAsync(() => all.All(static member => member.PendingProposalCount == 1), "the puts to wait");
+        await world.UntilAsync(() => all.All(static member => member.Consensus.Pending.Count == 1), "the puts to wait");
         world.Network.Heal();
         await Task.WhenAll(puts).WaitAsync(TimeSpan.FromSeconds(90));
         await world.AgreeAsync();

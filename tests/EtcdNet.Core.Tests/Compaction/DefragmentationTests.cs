@@ -107,7 +107,7 @@ public sealed class DefragmentationTests
         await using (RunningMember member = await StartAsync(disk))
         {
             await PutAsync(member, "a", 1000);
-            member.Checkpointed = _ => checkpoints++;
+            member.Housekeeping.Checkpointed = _ => checkpoints++;
             (disk.Free, disk.FilesLeft) = (freeBytes, freeFiles);
         }
         Assert.Equal(0, checkpoints);

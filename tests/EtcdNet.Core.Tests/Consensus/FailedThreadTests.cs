@@ -27,7 +27,7 @@ public sealed class FailedThreadTests
     {
         await using var world = new ClusterWorld(1) { RequestTimeout = 3 * Deadline.Limit };
         using var observer = new FailingObserver();
-        world.Opened = member => member.ApplyObserver = observer;
+        world.Opened = member => member.Consensus.Applier.Observer = observer;
         Task starting = world.StartAsync(1);
         await observer.IsApplying.WaitAsync(Deadline.Limit);
 

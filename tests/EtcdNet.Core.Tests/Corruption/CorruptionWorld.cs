@@ -1,6 +1,7 @@
 using EtcdNet.Core.Consensus.Peers;
 using EtcdNet.Core.Corruption;
 using EtcdNet.Core.Tests.Membership;
+using EtcdNet.Core.Wiring;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.StateMachine.Errors;
 using EtcdNet.StateMachine.Mvcc;

@@ -33,7 +33,7 @@ public sealed class DivergedMemberTests
 
         // The diverged member still counts toward the quorum.
         RunningMember[] others = [.. world.Running.Where(member => member != victim)];
-        await world.UntilAsync(() => others.All(static other => other.StateCheck.Mismatches > 0), "their comparisons");
+        await world.UntilAsync(() => others.All(static other => other.Parts.Integrity.State.Mismatches > 0), "their comparisons");
         Assert.DoesNotContain(others, static other => other.Divergence.IsFound);
         await world.StopAsync(world.NumberOf(others[1]));
         await ClusterWorld.PutAsync(others[0], "b", "1");
@@ -74,8 +74,8 @@ public sealed class DivergedMemberTests
                 var all = await Task.WhenAll(world.Running.Select(static one => one.Receiver.SummarizeAsync(default)));
                 return all.All(summaries => summaries[0].Checksum is not null && summaries[0] == all[0][0]);
             }, TimeSpan.FromSeconds(90));
-            await world.UntilAsync(() => world[3].StateCheck.Comparisons > 0, "a comparison");
-            Assert.All(world.Running, static member => Assert.Equal(0, member.StateCheck.Mismatches));
+            await world.UntilAsync(() => world[3].Parts.Integrity.State.Comparisons > 0, "a comparison");
+            Assert.All(world.Running, static member => Assert.Equal(0, member.Parts.Integrity.State.Mismatches));
         }
     }
 }

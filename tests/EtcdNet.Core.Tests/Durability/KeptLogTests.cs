@@ -16,7 +16,7 @@ public sealed class KeptLogTests
         await world.StartAllAsync();
         RunningMember member = world[1];
         var needed = new ConcurrentQueue<ulong>();
-        member.Checkpointed += result => needed.Enqueue(result.LowestNeededIndex);
+        member.Housekeeping.Checkpointed += result => needed.Enqueue(result.LowestNeededIndex);
         ulong before = member.Status.Current.AppliedIndex;
         await ClusterWorld.PutAsync(member, "k", new string('v', 1 << 20));
         await Deadline.UntilAsync(() => !needed.IsEmpty && !member.Housekeeping.IsReclaimingSpace, "the checkpoint after the put");
@@ -37,7 +37,7 @@ public sealed class KeptLogTests
         await world.StopAsync(1);
         await world.StartAsync(1);
         var needed = new ConcurrentQueue<ulong>();
-        world[1].Checkpointed += result => needed.Enqueue(result.LowestNeededIndex);
+        world[1].Housekeeping.Checkpointed += result => needed.Enqueue(result.LowestNeededIndex);
 
         world.DiskOf(1).Free = TightBytes;
 
@@ -53,7 +53,7 @@ public sealed class KeptLogTests
         int away = Enumerable.Range(1, 3).First(number => world[number] != leader);
         RunningMember member = world[away];
         var made = new ConcurrentQueue<ulong>();
-        member.Checkpointed += result => made.Enqueue(result.Checkpoint.Image.AppliedIndex);
+        member.Housekeeping.Checkpointed += result => made.Enqueue(result.Checkpoint.Image.AppliedIndex);
         await ClusterWorld.PutAsync(leader, "k", new string('v', 1 << 20));
         await world.AgreeAsync();
         world.Network.Cut(ClusterWorld.IdOf(away));
@@ -64,7 +64,7 @@ public sealed class KeptLogTests
         var goOn = new TaskCompletionSource();
         world.DiskOf(away).BeforeChange = (operation, path) =>
         {
-            if (operation == "fdatasync" && path.Contains("/wal/", StringComparison.Ordinal) && member.IsInstallingState && isHeld.TrySetResult())
+            if (operation == "fdatasync" && path.Contains("/wal/", StringComparison.Ordinal) && member.Consensus.Loop.Incoming.IsInstalling && isHeld.TrySetResult())
                 goOn.Task.Wait(Deadline.Limit);
         };
         world.Network.Heal();

@@ -1,5 +1,6 @@
 using EtcdNet.Core.Calls;
 using EtcdNet.Core.Tests.Cluster;
+using EtcdNet.Core.Wiring;
 using EtcdNet.Memory;
 using EtcdNet.Protocol;
 using EtcdNet.Protocol.Etcdserverpb;

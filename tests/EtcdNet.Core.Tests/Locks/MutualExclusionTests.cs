@@ -1,5 +1,6 @@
 using EtcdNet.Core.Calls;
 using EtcdNet.Core.Tests.Cluster;
+using EtcdNet.Core.Wiring;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.Mvccpb;
 using EtcdNet.Protocol.V3electionpb;

@@ -23,7 +23,7 @@ public sealed class DatabaseSnapshotTests : IAsyncLifetime, IAsyncDisposable
     public async Task It_is_a_file_in_pieces_and_its_checksum()
     {
         int sent = 0;
-        Member.Snapshots.Sent = _ => Interlocked.Increment(ref sent);
+        Member.Parts.Snapshots.Sent = _ => Interlocked.Increment(ref sent);
         string value = new('v', 1000);
         for (int i = 0; i < 300; i++)
             await ClusterWorld.PutOnceAsync(Member, $"key{i}", value);

@@ -2,6 +2,7 @@ using EtcdNet.Core.Calls;
 using EtcdNet.Core.Consensus.Snapshots;
 using EtcdNet.Core.Persistence;
 using EtcdNet.Core.Tests.Damage;
+using EtcdNet.Core.Wiring;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Raft;
 using EtcdNet.StateMachine;

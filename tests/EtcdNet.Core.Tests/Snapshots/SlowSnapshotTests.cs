@@ -1,5 +1,5 @@
-using EtcdNet.Core.Backups;
 using EtcdNet.Core.Calls;
+using EtcdNet.Core.Services;
 using EtcdNet.Memory;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.StateMachine.Errors;

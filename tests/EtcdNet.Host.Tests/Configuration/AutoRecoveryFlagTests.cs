@@ -1,4 +1,4 @@
-using EtcdNet.Core.Options;
+using EtcdNet.Core.AutoRecovery;
 
 namespace EtcdNet.Host.Tests.Configuration;
 

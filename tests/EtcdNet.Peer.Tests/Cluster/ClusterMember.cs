@@ -2,6 +2,7 @@ using System.Net;
 using EtcdNet.Core;
 using EtcdNet.Core.Calls;
 using EtcdNet.Core.Options;
+using EtcdNet.Core.Wiring;
 using EtcdNet.Peer.Endpoints;
 using EtcdNet.Peer.Tests.Support;
 using EtcdNet.Peer.Transport;

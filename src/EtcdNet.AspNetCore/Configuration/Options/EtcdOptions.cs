@@ -173,7 +173,7 @@ public sealed record EtcdOptions
     public long MemoryBudgetBytes { get; init; }
 
     /// <summary>Automatic promotion and disarming; null if both are off.</summary>
-    public Core.Options.AutoRecoveryOptions? AutoRecovery { get; init; }
+    public Core.AutoRecovery.AutoRecoveryOptions? AutoRecovery { get; init; }
 
     /// <summary>Automatic joining; null if it is off.</summary>
     public JoinOptions? Join { get; init; }

@@ -3,7 +3,7 @@ using EtcdNet.Core.Corruption;
 using EtcdNet.Core.Options;
 using Serilog;
 
-namespace EtcdNet.Core;
+namespace EtcdNet.Core.Wiring;
 
 /// <summary>Wires up the checks that compare a member's data with that of its peers.</summary>
 internal sealed class MemberIntegrity : IDisposable

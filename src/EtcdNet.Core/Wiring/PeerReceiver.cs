@@ -11,7 +11,7 @@ using EtcdNet.StateMachine.Errors;
 using EtcdNet.StateMachine.Mvcc;
 using Member = EtcdNet.StateMachine.Cluster.Member;
 
-namespace EtcdNet.Core;
+namespace EtcdNet.Core.Wiring;
 
 /// <summary>
 /// Handles peer traffic for a running member. Raft messages go to the inbox. Other requests are handled locally and

@@ -1,7 +1,7 @@
-using EtcdNet.Core.Backups;
+using EtcdNet.Core.Metrics;
 using Prometheus;
 
-namespace EtcdNet.Core.Metrics;
+namespace EtcdNet.Core.Backups;
 
 /// <summary>Metrics of scheduled backups, labelled by destination type.</summary>
 public sealed class BackupMetrics(IMetricFactory factory)

@@ -6,7 +6,7 @@ using EtcdNet.Storage.Bolt;
 using Google.Protobuf;
 using Serilog;
 
-namespace EtcdNet.Core.Backups;
+namespace EtcdNet.Core.Services;
 
 /// <summary>
 /// Serves one Maintenance/Snapshot call: generates an etcd database file from a pinned state while sending it, then

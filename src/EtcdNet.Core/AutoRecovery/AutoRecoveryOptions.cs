@@ -1,4 +1,6 @@
-namespace EtcdNet.Core.Options;
+using EtcdNet.Core.Features;
+
+namespace EtcdNet.Core.AutoRecovery;
 
 /// <summary>The recovery steps that a member takes without an operator while it is the leader.</summary>
 public sealed record AutoRecoveryOptions
@@ -11,4 +13,14 @@ public sealed record AutoRecoveryOptions
 
     /// <summary>How long all members must have free space before NOSPACE is cleared; null to never clear it.</summary>
     public TimeSpan? DisarmAfter { get; init; }
+
+    /// <summary>Creates the jobs of the steps that are enabled.</summary>
+    public IEnumerable<IMemberFeature> CreateJobs(MemberView member)
+    {
+        var cluster = new RecoveryCluster(member);
+        if (PromoteAfter is { } healthyFor)
+            yield return new AutoPromoter(cluster, healthyFor, PermanentLearners, member.Time, member.Log);
+        if (DisarmAfter is { } freeFor)
+            yield return new AutoDisarmer(cluster, freeFor, member.Time, member.Log);
+    }
 }

@@ -1,7 +1,7 @@
 using EtcdNet.Core.Locks;
 using EtcdNet.Core.Services;
 
-namespace EtcdNet.Core;
+namespace EtcdNet.Core.Wiring;
 
 /// <summary>The API of one member.</summary>
 /// <param name="Kv">etcdserverpb.KV.</param>
@@ -14,5 +14,5 @@ namespace EtcdNet.Core;
 /// <param name="Election">v3electionpb.Election.</param>
 /// <param name="Health">grpc.health.v1.Health.</param>
 public sealed record MemberServices(
-    KvService Kv, WatchService Watch, LeaseService Lease, ClusterService Cluster, MaintenanceService Maintenance, AuthService Auth,
-    LockService Lock, ElectionService Election, HealthService Health);
+    KvService Kv, WatchService Watch, LeaseService Lease, ClusterService Cluster, MaintenanceService Maintenance,
+    AuthService Auth, LockService Lock, ElectionService Election, HealthService Health);

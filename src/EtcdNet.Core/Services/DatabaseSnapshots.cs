@@ -7,7 +7,7 @@ using EtcdNet.StateMachine.Errors;
 using EtcdNet.StateMachine.Mvcc;
 using Serilog;
 
-namespace EtcdNet.Core.Backups;
+namespace EtcdNet.Core.Services;
 
 /// <summary>
 /// Streams this member's state as an etcd database file. The memory budget limits the concurrent snapshots.

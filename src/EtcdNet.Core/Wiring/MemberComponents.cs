@@ -1,0 +1,119 @@
+using EtcdNet.Core.Consensus;
+using EtcdNet.Core.Consensus.Peers;
+using EtcdNet.Core.Inspection;
+using EtcdNet.Core.Options;
+using EtcdNet.Core.Persistence;
+using EtcdNet.Core.Policies;
+using EtcdNet.Core.Services;
+using EtcdNet.Core.Serving;
+using EtcdNet.Core.V2;
+using EtcdNet.Core.Watch;
+using Serilog;
+
+namespace EtcdNet.Core.Wiring;
+
+/// <summary>Holds the components around a member's consensus core. Each subject has its own wiring class.</summary>
+internal sealed class MemberComponents : IDisposable
+{
+    private readonly CancellationTokenSource _serving;
+    private PolicyEnforcer? _policy;
+    private bool _isStopped;
+
+    /// <param name="context">The member's settings, storage and consensus components.</param>
+    /// <param name="removed">Called when a peer reports that this member was removed.</param>
+    public MemberComponents(MemberContext context, Action removed)
+    {
+        Context = context;
+        (MemberOptions options, MemberStorage storage, MemberCore core, TimeProvider time, ILogger log, _) = context;
+        StateMachine.StateMachine machine = context.Machine;
+        Headers = new HeaderSource(core.State);
+        Capacity = new MemberCapacity(context);
+        WatchHub = new WatchHub(machine.Store, options.ForWatches(), Capacity.Memory, time);
+        machine.Store.WatchSink = WatchHub;
+        WatchHub.SubscribeToAuthChanges(machine.Auth);
+        Leader = new LeaderMonitor(core.State, time, options.ElectionTimeout);
+        Serving = new MemberServing(
+            core, storage.History, machine, options.Proposals.RequestTimeout, options.ElectionTimeout, time);
+        Auth = new MemberAuth(context, Serving);
+        Keys = new KeyInspector(machine, core, Auth.Guard);
+        Leases = new MemberLeases(context);
+        Cluster = new MemberCluster(context);
+        Integrity = new MemberIntegrity(options, machine, core, time, log);
+        Snapshots = new DatabaseSnapshots(machine, core.Applier.Run, time, log, core.Stopped);
+
+        _serving = CancellationTokenSource.CreateLinkedTokenSource(context.Stopping, core.State.Divergence.Found);
+        Services = ServiceFactory.Create(this, _serving.Token);
+        core.State.Divergence.Found.Register(Leases.Expirer.StopExpiring);
+        V2 = new V2Service(
+            machine, core, Serving, () => V2Sizing.StoreBytes(options, Capacity.Quota.Memory.UsedBytes),
+            context.Stopping);
+        Receiver = new PeerReceiver(
+            core.Inbox, removed, Leases.Router, Services.Cluster.PromoteForwardedAsync, machine, Integrity.Hasher,
+            core.Applier.Run, () => storage.Capture(core.Applier.Configuration), core.Stopped)
+        {
+            Diverged = core.State.Divergence.Found,
+        };
+    }
+
+    public MemberContext Context { get; }
+
+    public HeaderSource Headers { get; }
+
+    public MemberCapacity Capacity { get; }
+
+    public WatchHub WatchHub { get; }
+
+    public LeaderMonitor Leader { get; }
+
+    public MemberServing Serving { get; }
+
+    public MemberAuth Auth { get; }
+
+    public KeyInspector Keys { get; }
+
+    public MemberLeases Leases { get; }
+
+    public MemberCluster Cluster { get; }
+
+    public MemberIntegrity Integrity { get; }
+
+    public DatabaseSnapshots Snapshots { get; }
+
+    public MemberServices Services { get; }
+
+    public V2Service V2 { get; }
+
+    public IPeerReceiver Receiver { get; }
+
+    /// <summary>Creates the components that enforce a policy file.</summary>
+    public PolicyEnforcer EnablePolicy(Action<string, string> rejected, TimeProvider time, ILogger log)
+    {
+        (StateMachine.StateMachine machine, MemberCore core) = (Context.Machine, Context.Core);
+        var quotas = new QuotaTracker(machine, core.Applier.Run, time, log);
+        Services.Kv.PrefixQuotas = new QuotaProposer(
+            quotas, new QuotaLedger(rejected), Auth.Guard, machine.Leases, core.Proposer, core.Reads, time);
+        var clients = new ClientLimiter(machine, Auth.Tokens, rejected, Capacity.Memory, time);
+        return _policy = new PolicyEnforcer(clients, quotas);
+    }
+
+    /// <summary>Stops the background components. Call before the consensus threads stop.</summary>
+    public void Stop()
+    {
+        if (_isStopped)
+            return;
+        _isStopped = true;
+        Keys.Dispose();
+        _policy?.Stop();
+        Capacity.Dispose();
+        Leases.Expirer.Dispose();
+        Leader.Dispose();
+    }
+
+    /// <summary>Releases the remaining resources. Call after the threads have stopped.</summary>
+    public void Dispose()
+    {
+        Cluster.Versions.Dispose();
+        Integrity.Dispose();
+        _serving.Dispose();
+    }
+}

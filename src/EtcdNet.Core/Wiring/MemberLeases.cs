@@ -1,0 +1,33 @@
+using EtcdNet.Core.Auth;
+using EtcdNet.Core.Consensus;
+using EtcdNet.Core.Leases;
+using EtcdNet.Core.Options;
+using Serilog;
+
+namespace EtcdNet.Core.Wiring;
+
+/// <summary>Wires up the expiry of leases, and the routing of renewals to the leader.</summary>
+internal sealed class MemberLeases
+{
+    public MemberLeases(MemberContext context)
+    {
+        (MemberOptions options, _, MemberCore core, TimeProvider time, ILogger log, _) = context;
+        var proposer = new RootProposer(core.Proposer, context.Machine.Auth);
+        var expiry = new LeaseExpirerOptions
+        {
+            Checkpoints = options.LeaseCheckpoints,
+            Timestamps = core.Progress.GetLeaseTimestamp,
+        };
+        Expirer = new LeaseExpirer(context.Machine.Leases, proposer, core.Reads, core.State, time, expiry, log);
+        var timeouts = new LeaseServiceOptions
+        {
+            RequestTimeout = options.Proposals.RequestTimeout,
+            ElectionTimeout = options.ElectionTimeout,
+        };
+        Router = new LeaseRouter(Expirer, core.Reads, core.State, () => core.Client, time, timeouts);
+    }
+
+    public LeaseExpirer Expirer { get; }
+
+    public LeaseRouter Router { get; }
+}
