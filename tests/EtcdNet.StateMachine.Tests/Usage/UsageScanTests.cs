@@ -1,8 +1,11 @@
+using System.Buffers;
 using EtcdNet.Protocol.Etcdnetpb;
 using EtcdNet.StateMachine.Auth;
 using EtcdNet.StateMachine.Inspection;
+using EtcdNet.StateMachine.Slabs;
 using EtcdNet.StateMachine.Tests.Support;
 using EtcdNet.StateMachine.Usage;
+using Google.Protobuf;
 
 namespace EtcdNet.StateMachine.Tests.Usage;
 
@@ -53,7 +56,24 @@ public sealed class UsageScanTests
     [Fact]
     public void A_cancelled_scan_stops_and_releases_its_pin()
     {
-        Assert.Throws<OperationCanceledException>(() => Scan(new CancellationToken(canceled: true)));
+        for (int i = 0; i < 10_000; i++)
+            _machine.Put($"k/{i}");
+        KeySelection keys = KeySelection.Of("k"u8.ToArray(), AuthView.Initial, Caller.Anonymous);
+        using var stop = new CancellationTokenSource();
+        long atStart = PageAccesses.OnThisThread, atCancel = atStart;
+        // The scan reads the request's prefix after its first pass, and then descends into the only folder.
+        using var prefix = new ObservedBytes("k"u8.ToArray(), onRead: () =>
+        {
+            Assert.Equal(1, _machine.Store.Pins.Count);
+            atCancel = PageAccesses.OnThisThread;
+            stop.Cancel();
+        });
+        var request = new UsageRequest { Prefix = UnsafeByteOperations.UnsafeWrap(prefix.Memory), Descend = true };
+
+        Assert.Throws<OperationCanceledException>(() => UsageScan.Run(_machine.Store, keys, request, stop.Token));
+
+        long before = atCancel - atStart, after = PageAccesses.OnThisThread - atCancel;
+        Assert.True(after < before / 4, $"{before} page accesses before the cancellation, and {after} after it");
         Assert.Equal(0, _machine.Store.Pins.Count);
     }
 
@@ -80,7 +100,27 @@ public sealed class UsageScanTests
     private long SizeAt(long revision) =>
         _machine.Range("a", "z", revision).Kvs.Sum(static pair => pair.CalculateSize());
 
-    private UsageResponse Scan(CancellationToken cancellation = default) => UsageScan.Run(
+    private UsageResponse Scan() => UsageScan.Run(
         _machine.Store, KeySelection.Of(default, AuthView.Initial, Caller.Anonymous),
-        new UsageRequest(), cancellation);
+        new UsageRequest(), CancellationToken.None);
+
+    /// <summary>Memory that runs an action whenever its bytes are read.</summary>
+    private sealed class ObservedBytes(byte[] bytes, Action onRead) : MemoryManager<byte>
+    {
+        public override Memory<byte> Memory => CreateMemory(bytes.Length);
+
+        public override Span<byte> GetSpan()
+        {
+            onRead();
+            return bytes;
+        }
+
+        public override MemoryHandle Pin(int elementIndex = 0) => throw new NotSupportedException();
+
+        public override void Unpin() => throw new NotSupportedException();
+
+        protected override void Dispose(bool disposing)
+        {
+        }
+    }
 }
