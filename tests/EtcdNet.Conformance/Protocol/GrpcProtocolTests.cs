@@ -95,7 +95,12 @@ public sealed class GrpcProtocolTests(ServerFixture fixture) : IClassFixture<Ser
     [Fact]
     public async Task A_deadline_ends_a_watch()
     {
-        using var watch = await WatchWithDeadlineAsync(milliseconds: 300);
+        // The deadline leaves a busy machine enough time to create the watch.
+        var headers = new Dictionary<string, string> { ["grpc-timeout"] = "5S" };
+        using var watch = _client.Open<WatchRequest, WatchResponse>("/etcdserverpb.Watch/Watch", headers);
+        var create = new WatchCreateRequest { Key = ByteString.CopyFromUtf8("quiet") };
+        watch.Send(new WatchRequest { CreateRequest = create });
+        Assert.True((await watch.NextAsync()).Created);
         try
         {
             Assert.Null(await watch.ReadAsync());
@@ -166,24 +171,5 @@ public sealed class GrpcProtocolTests(ServerFixture fixture) : IClassFixture<Ser
         Assert.Equal(GrpcStatus.OK, reply.Status);
         // Field 1, SERVING = 1.
         Assert.Equal([0x08, 0x01], reply.Value!);
-    }
-
-    /// <summary>Creates a watch. If the deadline passes before that, as on a busy machine, it is doubled.</summary>
-    private async Task<GrpcStream<WatchRequest, WatchResponse>> WatchWithDeadlineAsync(int milliseconds)
-    {
-        var headers = new Dictionary<string, string> { ["grpc-timeout"] = $"{milliseconds}m" };
-        var watch = _client.Open<WatchRequest, WatchResponse>("/etcdserverpb.Watch/Watch", headers);
-        var create = new WatchCreateRequest { Key = ByteString.CopyFromUtf8("quiet") };
-        watch.Send(new WatchRequest { CreateRequest = create });
-        try
-        {
-            Assert.True((await watch.NextAsync()).Created);
-            return watch;
-        }
-        catch (GrpcCallException) when (watch.End?.Status == GrpcStatus.DeadlineExceeded && milliseconds < 5000)
-        {
-            watch.Dispose();
-            return await WatchWithDeadlineAsync(2 * milliseconds);
-        }
     }
 }
