@@ -12,6 +12,9 @@
 #   CLASS        the beginning of test names, after the project's namespace. The longest match decides which job runs a
 #                test, and the job without a class runs all other tests of its project.
 
+# The default tier's only tests of real clusters. The other tiers run them in the jobs of Cluster.Tests below.
+[ "$tier" != default ] || extra_job scenarios Cluster.Tests 10 threads=1 only=tier=default
+
 # Unit tests, which run while the native executable is compiled.
 job core Core.Tests 10
 job host Host.Tests 7
@@ -25,6 +28,7 @@ job raft Raft.Tests idle
 job state-machine StateMachine.Tests idle
 job model Model.Tests idle
 job protocol Protocol.Tests idle
+[ "$tier" != default ] || return 0
 
 # Tests that start processes.
 job containers Containers.Tests 6 threads=1 hang=25m
@@ -44,11 +48,11 @@ job overload Cluster.Tests alone Overload.
 
 if [ -z "${ETCDNET_TRANSPORT:-}" ]; then
   extra_job grpc-epoll Grpc.Tests 7 ETCDNET_TRANSPORT=epoll
-  # The process tests of the default tier cover every feature once.
-  if [ "$tier" != default ] && ! is_selection; then
-    extra_job epoll Conformance 8 threads=2 ETCDNET_TRANSPORT=epoll only=tier=default \
+  # The tests with this trait cover each feature that depends on the transport.
+  if ! is_selection; then
+    extra_job epoll Conformance 8 threads=2 ETCDNET_TRANSPORT=epoll only=repeat=epoll \
       Authentication. Coordination. EtcdCtl. Gateway. LanguageClients. Protocol. Semantics. Tls. V2.
-    extra_job cluster-epoll Cluster.Tests 8 threads=1 ETCDNET_TRANSPORT=epoll only=tier=default \
+    extra_job cluster-epoll Cluster.Tests 8 threads=1 ETCDNET_TRANSPORT=epoll only=repeat=epoll \
       Faults. Growth. Joining. Mixed.
   fi
 fi

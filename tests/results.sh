@@ -31,8 +31,7 @@ describe_job() {
     passed=$(count passed "$results/$name.trx") failed=$(count failed "$results/$name.trx")
   fi
   [ "$status$passed" != 00 ] || return 0
-  printf '%3d:%02d  %-20s %4d s  passed: %d, failed: %d\n' $((SECONDS / 60)) $((SECONDS % 60)) \
-    "$name" "$seconds" "$passed" "$failed"
+  report "$(printf '%-20s %4d s  passed: %d, failed: %d' "$name" "$seconds" "$passed" "$failed")"
   [ "$status" = 0 ] || [ "$failed" != 0 ] || tail -n 20 "$results/$name.log"
 }
 
@@ -64,15 +63,26 @@ count_results() {
   done < <(find "$1" -name '*.status' | sort)
 }
 
+# Succeeds if a class has a cluster scenario of the default tier that this machine must not skip for the given reason.
+# The reference etcd is exempt, because Debian unstable can replace its version at any time.
+is_required_scenario() {
+  [[ $tier = default && $1 == EtcdNet.Cluster.Tests.* && $2 != "needs etcd 3.5;"* ]] && expects_scenarios
+}
+
+# Names the cluster scenarios that the default tier has skipped, because they are its only tests of real clusters.
+warn_of_skipped_scenarios() {
+  awk -F'\t' 'sub(/^EtcdNet\.Cluster\.Tests\./, "", $3) { print "WARNING: did not run " $3 ": " $1 }' "$1/skips.tsv"
+}
+
 # Prints the skips in a directory by reason, and adds them to $skipped. Given the text of a list of expected skips, it
-# adds all others to $failed.
+# adds all others to $failed. It always adds the skips of required scenarios to $failed.
 count_skips() {
   local skips=$1/skips.tsv trx reason class test
   find "$1" -name '*.trx' | while read -r trx; do list_skips "$trx"; done > "$skips"
   cut -f1,2 "$skips" | LC_ALL=C sort | uniq -c | sed -E 's/^ *([0-9]+) /\1\t/' |
     awk -F'\t' '$2 != reason { reason = $2; print "skipped: " reason } { printf "%6d %s\n", $1, $3 }'
   while IFS=$'\t' read -r reason class test; do
-    if [ -z "$2" ] || grep -qxF "$class: $reason" <<< "$2"; then
+    if { [ -z "$2" ] || grep -qxF "$class: $reason" <<< "$2"; } && ! is_required_scenario "$class" "$reason"; then
       skipped=$((skipped + 1))
     else
       failed=$((failed + 1))

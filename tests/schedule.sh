@@ -23,7 +23,7 @@ job() {
   done
 }
 
-# Defines a job that takes no tests from the others: it repeats some with other settings, or runs those of the release
+# Defines a job that takes no tests from the others: it repeats some with other settings, or runs those of one
 # tier. The option only=FILTER narrows it.
 extra_job() { job "$@"; job_is_extra[$1]=1; }
 
@@ -60,11 +60,8 @@ filter_of() {
   if [[ ${job_options[$name]} =~ only=([^ ]+) ]]; then
     conditions+=("${BASH_REMATCH[1]}")
   elif [ -z "$filter" ]; then
-    if [ "$tier" = default ] && ! is_unit_project "$project"; then
-      conditions+=(tier=default)
-    else
-      conditions+=('tier!=release')
-    fi
+    conditions+=('tier!=release')
+    [ "$tier" != default ] || conditions+=('tier!=full')
   fi
   [ $fast = 0 ] || conditions+=('needs!=tools')
   [ -z "$filter" ] || conditions+=("($filter)")
@@ -148,7 +145,7 @@ end_children() {
 # Runs all jobs, and saves their results in the given directory. Jobs that start servers wait for build_servers.
 # Sets $is_aborted if some jobs could not run.
 run_jobs() {
-  local results=$1 name index status ends pending=()
+  local results=$1 name index status ends pending=() reported=$SECONDS
   local -A running=()
   for name in "${jobs[@]}"; do [ -n "${job_is_omitted[$name]:-}" ] || pending+=("$name"); done
   mkdir -p "$results"
@@ -165,6 +162,10 @@ run_jobs() {
     if ! read -r -t 10 -u "$ends" name status; then
       # A process that was killed cannot report its end.
       for name in "${!running[@]}"; do kill -0 "${running[$name]}" 2> /dev/null || echo "$name 137" >&"$ends"; done
+      if ((SECONDS - reported >= progress_seconds)); then
+        report "running: ${!running[*]}; jobs waiting: ${#pending[@]}"
+        reported=$SECONDS
+      fi
       continue
     fi
     [ -n "${running[$name]:-}" ] || continue
@@ -174,6 +175,7 @@ run_jobs() {
       pending=() is_aborted=1
     elif [ "$name" != servers ]; then
       describe_job "$results" "$name"
+      reported=$SECONDS
     fi
   done
   exec {ends}>&-

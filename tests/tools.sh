@@ -1,5 +1,6 @@
 # shellcheck shell=bash
 # The part of tests/run that installs tools. A failure is not fatal: the tests that need a missing tool are skipped.
+source tests/progress.sh
 source tests/sid.sh
 
 # The reference etcd. Later minor versions lack the v2 API, and patch releases change responses that tests compare.
@@ -30,15 +31,20 @@ install_packages() {
     need openssl openssl
   fi
   if starts_servers || runs Storage.Tests; then need mkfs.ext4 e2fsprogs; fi
-  if starts_servers; then need /bin/kill procps; fi
-  if runs Windows.Tests; then need /usr/lib/wine/wine64 wine64; fi
   if starts_servers; then
+    need /bin/kill procps
+    need ip iproute2
+    need prometheus prometheus
+  fi
+  if runs Windows.Tests; then need /usr/lib/wine/wine64 wine64; fi
+  if starts_servers && [ "$tier" != default ]; then
     need h2load nghttp2-client
     need /usr/sbin/haproxy haproxy
     need promtool prometheus
     need curl curl
-    need ip iproute2
     need nft nftables
+  fi
+  if starts_servers && [[ $tier != default || $native = 1 ]]; then
     need gcc gcc
     [ -e /usr/include/stdlib.h ] || missing+=(libc6-dev)
   fi
@@ -76,7 +82,7 @@ apt_install() (
     echo "nothing was installed, because that needs apt-get and root"
     exit 0
   fi
-  as_root apt-get -qq update || true
+  with_progress "updating the package lists" as_root apt-get -qq update || true
   # A temporary policy-rc.d keeps apt from starting the daemons (etcd, prometheus, haproxy, patroni).
   # A temporary setting also keeps the PostgreSQL package from creating a cluster.
   policy=/usr/sbin/policy-rc.d cluster=/etc/postgresql-common/createcluster.d/etcdnet-tests.conf
@@ -89,13 +95,22 @@ apt_install() (
     printf '#!/bin/sh\nexit 101\n' | as_root tee $policy >/dev/null
     as_root chmod +x $policy
   fi
-  install=(as_root env DEBIAN_FRONTEND=noninteractive apt-get -qq install -y --no-install-recommends)
-  if "${install[@]}" "$@" >/dev/null; then exit 0; fi
+  install() {
+    as_root env DEBIAN_FRONTEND=noninteractive apt-get -qq install -y --no-install-recommends "$@" >/dev/null
+  }
+  if with_progress "installing the packages" install "$@"; then exit 0; fi
   # One unavailable package makes apt reject all of them.
   for package in "$@"; do
-    "${install[@]}" -o Acquire::Retries=0 "$package" >/dev/null 2>&1 || echo "could not install $package"
+    with_progress "installing $package" install -o Acquire::Retries=0 "$package" 2>/dev/null ||
+      echo "could not install $package"
   done
 )
+
+# Succeeds if Debian's packages for the cluster scenarios of the default tier are installed, or could have been.
+expects_scenarios() {
+  { [ -x /usr/bin/etcd ] && [ -x /usr/bin/etcdctl ] && command -v prometheus; } >/dev/null ||
+    { command -v apt-get && { [ "$(id -u)" = 0 ] || sudo -n true; }; } >/dev/null 2>&1
+}
 
 has_pinned_etcd() { [[ $("$1/usr/bin/etcd" --version 2>/dev/null) == "etcd Version: $etcd_version"$'\n'* ]]; }
 

@@ -4,7 +4,6 @@ using EtcdNet.Testing.Processes;
 namespace EtcdNet.Containers.Tests;
 
 /// <summary>Checks what <c>docker/chart</c> renders and rejects.</summary>
-[Trait("tier", "default")]
 public sealed class ChartTests
 {
     private static readonly string s_options = $"--values={DockerEngine.Project}/kubernetes/options.yaml";

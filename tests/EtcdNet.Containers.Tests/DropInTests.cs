@@ -60,7 +60,6 @@ public sealed class DropInTests(DockerEngine engine)
     [Theory]
     [InlineData(Default)]
     [InlineData(DropIn)]
-    [Trait("tier", "default")]
     public async Task Any_user_can_run_a_member_on_a_directory_of_its_own(string image)
     {
         await using Shell shell = await OpenAsync("milvus", image);

@@ -5,7 +5,6 @@ using Microsoft.Extensions.Logging;
 
 namespace EtcdNet.Embedded.Tests;
 
-[Trait("tier", "default")]
 public abstract class EtcdMemberTests
 {
     [Fact]

@@ -3,7 +3,6 @@ using PublicApiGenerator;
 namespace EtcdNet.Embedded.Tests;
 
 /// <summary>Compares the public API of the package with the recorded one.</summary>
-[Trait("tier", "default")]
 public sealed class PublicApiTests
 {
     private const string Recorded = "tests/EtcdNet.Embedded.Tests/PublicApi.txt";

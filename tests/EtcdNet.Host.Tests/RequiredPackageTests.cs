@@ -11,7 +11,6 @@ namespace EtcdNet.Host.Tests;
 /// Checks that the packages that the project is required to use do their work, and are not only referenced. Without
 /// precompiled code, the runtime compiles a method at its first call, and lists it in the process's perf map.
 /// </summary>
-[Trait("tier", "default")]
 public sealed class RequiredPackageTests : IDisposable
 {
     private static readonly TimeSpan s_limit = TimeSpan.FromMinutes(3);

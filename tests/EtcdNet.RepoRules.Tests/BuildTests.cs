@@ -22,6 +22,7 @@ public sealed class BuildTests : IDisposable
     public void Dispose() => _directory.Dispose();
 
     [Fact]
+    [Trait("tier", "full")]
     public async Task Warnings_fail_only_a_strict_build_even_after_a_plain_one()
     {
         File.WriteAllText(
@@ -37,6 +38,7 @@ public sealed class BuildTests : IDisposable
     }
 
     [Fact]
+    [Trait("tier", "full")]
     public async Task An_advisory_fails_only_a_strict_build_even_after_a_plain_one()
     {
         string url = $"http://127.0.0.1:{FreePorts.Take(1)[0]}/";

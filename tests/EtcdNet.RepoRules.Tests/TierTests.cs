@@ -5,22 +5,29 @@ namespace EtcdNet.RepoRules.Tests;
 /// <summary>Checks the traits and jobs from which tests/run selects its tiers.</summary>
 public sealed partial class TierTests
 {
-    private static readonly string[] s_processProjects =
-        ["Cluster.Tests", "Conformance", "Containers.Tests", "Embedded.Tests", "Windows.Tests"];
-
-    /// <summary>Each top-level folder of a project that starts servers stands for a feature.</summary>
+    /// <summary>The trait has no effect in other projects, and each further test makes the tier slower.</summary>
     [Fact]
-    public void The_default_tier_has_a_process_test_of_every_feature() => Assert.Empty(
-        from project in s_processProjects
-        from path in Repository.SourceFiles($"tests/EtcdNet.{project}")
-        where path.EndsWith("Tests.cs")
-        group path by string.Join('/', Path.GetDirectoryName(path)!.Split('/').Take(3)) into feature
-        where !feature.SelectMany(TiersOf).Contains("default")
-        select feature.Key);
+    public void The_default_tier_has_a_failover_a_rolling_restart_and_a_scrape() => Assert.Equal(
+        [
+            "tests/EtcdNet.Cluster.Tests/Faults/FailoverTests.cs",
+            "tests/EtcdNet.Cluster.Tests/Faults/RollingRestartTests.cs",
+            "tests/EtcdNet.Cluster.Tests/Observing/DashboardTests.cs",
+        ],
+        FilesWith("tier", "default").Order());
+
+    /// <summary>Otherwise a folder would not run on epoll, or a trait would have no effect.</summary>
+    [Fact]
+    public void The_folders_that_jobs_repeat_on_epoll_are_those_with_the_trait() => Assert.Equal(
+        (from job in Jobs()
+         where job.Value.Contains("only=repeat=epoll")
+         from name in job.Groups["class"].Captures
+         select $"tests/EtcdNet.{job.Groups["project"]}/{name.Value.TrimEnd('.')}").Order(),
+        FilesWith("repeat", "epoll").Select(static path => string.Join('/', path.Split('/')[..3])).Distinct().Order());
 
     [Fact]
     public void Tests_name_only_known_tiers() => Assert.Equal(
-        ["default", "release"], Repository.SourceFiles("tests").SelectMany(TiersOf).Distinct().Order());
+        ["default", "full", "release"],
+        Repository.SourceFiles("tests").SelectMany(static path => ValuesOf("tier", path)).Distinct().Order());
 
     /// <summary>Without such a job, tests/run would omit a project's tests without a failure.</summary>
     [Fact]
@@ -42,12 +49,15 @@ public sealed partial class TierTests
     private static MatchCollection Jobs() =>
         Job().Matches(string.Join('\n', Repository.Lines("tests/jobs.sh")).Replace("\\\n", ""));
 
-    private static IEnumerable<string> TiersOf(string path) =>
-        Repository.Lines(path).Select(static line => Tier().Match(line))
-            .Where(static match => match.Success).Select(static match => match.Groups[1].Value);
+    private static IEnumerable<string> FilesWith(string trait, string value) =>
+        Repository.SourceFiles("tests").Where(path => ValuesOf(trait, path).Contains(value));
 
-    [GeneratedRegex("""^\s*\[Trait\("tier", "(.*)"\)\]""")]
-    private static partial Regex Tier();
+    private static IEnumerable<string> ValuesOf(string trait, string path) =>
+        Repository.Lines(path).Select(static line => Trait().Match(line))
+            .Where(match => match.Groups[1].Value == trait).Select(static match => match.Groups[2].Value);
+
+    [GeneratedRegex("""^\s*\[Trait\("(\w+)", "(.*)"\)\]""")]
+    private static partial Regex Trait();
 
     [GeneratedRegex(@"(?m)^ *(?<extra>extra_)?job \S+ (?<project>\S+) \S+(?: +(?:(?<class>[A-Z][\w.]*\.)|\S+))*$")]
     private static partial Regex Job();

@@ -34,6 +34,7 @@ public sealed class SeedTests
     }
 
     [Fact]
+    [Trait("tier", "full")]
     public void A_long_run_keeps_its_promises() => Assert.Null(Runs.Run(4711, 10 * Runs.DefaultLength));
 
     [Theory]
@@ -62,6 +63,7 @@ public sealed class SeedTests
     }
 
     [Fact]
+    [Trait("tier", "full")]
     public void Everything_that_can_happen_does_happen()
     {
         string stories = string.Concat(Enumerable.Range(1, 60).Select(Tell));

@@ -33,6 +33,7 @@ public sealed class GrowthTests(ITestOutputHelper output)
     [InlineData("ascending")]
     [InlineData("descending")]
     [InlineData("random")]
+    [Trait("tier", "full")]
     public void Work_grows_no_faster_than_n_log_n(string writeOrder)
     {
         Dictionary<string, long> small = new Run(SmallKeys, writeOrder).Measure();

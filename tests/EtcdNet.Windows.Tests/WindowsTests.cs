@@ -23,7 +23,6 @@ public sealed class WindowsTests(Wine wine) : IClassFixture<Wine>, IDisposable
     public void Dispose() => _directory.Dispose();
 
     [Fact]
-    [Trait("tier", "default")]
     public async Task The_daemon_serves_keys_watches_and_leases_and_keeps_acknowledged_writes_after_a_kill()
     {
         string data = $"--data-dir={At("dätä 1")}";

@@ -9,7 +9,6 @@ namespace EtcdNet.Cluster.Tests.Deployment;
 /// <summary>
 /// Checks that the files in <c>docker/</c> are documented and that the programs that read them accept them.
 /// </summary>
-[Trait("tier", "default")]
 public sealed partial class FileTests
 {
     private static readonly string[] _composeFiles = ["compose.yaml", "compose.cluster.yaml"];

@@ -11,7 +11,6 @@ namespace EtcdNet.Cluster.Tests.Entries;
 /// Checks that every member can apply each request that a member accepts into the log, including on replay after a
 /// restart.
 /// </summary>
-[Trait("tier", "default")]
 public sealed class AcceptedEntryTests
 {
     private const string Put = "/etcdserverpb.KV/Put";

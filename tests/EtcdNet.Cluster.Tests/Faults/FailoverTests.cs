@@ -4,6 +4,7 @@ using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Testing.Clients;
 using EtcdNet.Testing.Clusters;
 using EtcdNet.Testing.Load;
+using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Cluster.Tests.Faults;
 
@@ -37,6 +38,35 @@ public sealed class FailoverTests
         catch (Exception error)
         {
             throw new InvalidOperationException($"{error.Message}\nlogs: {cluster.Logs}", error);
+        }
+    }
+
+    [Fact]
+    [Trait("tier", "default")]
+    public async Task Etcdctl_keeps_its_data_and_its_watch_when_the_leader_dies()
+    {
+        string etcdctl = Require.Program("/usr/bin/etcdctl");
+        await using ProcessCluster cluster = await ProcessCluster.StartAsync(new());
+        ClusterMember leader = await cluster.LeaderAsync();
+        await using Command watch =
+            Command.Start(etcdctl, ["--endpoints", cluster.Endpoints, "watch", "--rev", "1", "--prefix", "key/"]);
+        await PutAndWatchAsync("key/before");
+
+        await leader.Server.KillAsync();
+        await cluster.LeaderAsync();
+        await PutAndWatchAsync("key/during");
+        await leader.Server.StartAsync();
+
+        Assert.Equal(
+            "key/before\nvalue\nkey/during\nvalue\n",
+            await EtcdCtl.UntilDoneAsync(leader.Server.Endpoint, "get", "--prefix", "key/"));
+
+        async Task PutAndWatchAsync(string key)
+        {
+            CommandResult put = await EtcdCtl.TryAsync(cluster.Endpoints, "put", key, "value");
+            Assert.True(put.ExitCode == 0, $"{put.Error}\nlogs: {cluster.Logs}");
+            foreach (string line in (string[])["PUT", key, "value"])
+                Assert.Equal(line, await watch.ReadLineAsync(ProcessCluster.Limit));
         }
     }
 

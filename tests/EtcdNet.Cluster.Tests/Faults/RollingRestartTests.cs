@@ -6,6 +6,7 @@ namespace EtcdNet.Cluster.Tests.Faults;
 
 /// <summary>Tests graceful restarts with Go clients that use password authentication.</summary>
 [Collection(nameof(RunsAlone))]
+[Trait("tier", "default")]
 public sealed class RollingRestartTests
 {
     private static readonly TimeSpan s_limit = TimeSpan.FromSeconds(60);

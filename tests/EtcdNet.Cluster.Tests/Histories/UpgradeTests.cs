@@ -26,7 +26,6 @@ public sealed class UpgradeTests
     private int _written;
 
     [Fact]
-    [Trait("tier", "default")]
     public async Task A_cluster_that_ran_etcd_gets_an_ID_and_a_member_that_lost_the_file_adopts_it()
     {
         await using ProcessCluster cluster = await ProcessCluster.StartAsync(new() { Target = ServerTarget.Oracle });

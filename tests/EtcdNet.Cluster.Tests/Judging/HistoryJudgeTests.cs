@@ -4,7 +4,6 @@ using EtcdNet.Testing.Simulated;
 namespace EtcdNet.Cluster.Tests.Judging;
 
 /// <summary>Tests that the history checker detects each kind of violation and accepts correct histories.</summary>
-[Trait("tier", "default")]
 public sealed class HistoryJudgeTests
 {
     private const long Unknown = long.MaxValue;

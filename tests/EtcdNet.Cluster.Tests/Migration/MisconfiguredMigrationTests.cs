@@ -4,7 +4,6 @@ namespace EtcdNet.Cluster.Tests.Migration;
 
 /// <summary>Migrates a member of a real cluster with services that have the wrong settings.</summary>
 [Trait("needs", "tools")]
-[Trait("tier", "default")]
 public sealed class MisconfiguredMigrationTests
 {
     private const string Etcd = "etcd";

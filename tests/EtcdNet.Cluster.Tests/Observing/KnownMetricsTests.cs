@@ -7,7 +7,6 @@ namespace EtcdNet.Cluster.Tests.Observing;
 /// Checks the types and labels of the metrics that common dashboards and alerts use. They must exist before any
 /// activity, because a rate misses the first event of a series that starts with that event.
 /// </summary>
-[Trait("tier", "default")]
 public sealed class KnownMetricsTests
 {
     private static readonly TimeSpan s_limit = TimeSpan.FromSeconds(60);

@@ -31,14 +31,12 @@ public sealed class OverloadTests(ITestOutputHelper output)
     private string Peaks => string.Join(", ", _members.Select(static member => member.PeakBytes >> 20)) + " MiB";
 
     [Fact]
-    [Trait("tier", "default")]
     public void The_load_has_every_RPC() => Assert.Equal(
         RpcSamples.Methods.Keys.Select(RpcSamples.PathOf).Order(),
         LoadCatalog.All(new LoadData()).Where(static request => request.Wire == Wire.Grpc)
             .Select(static request => request.Path).Distinct().Order());
 
     [Fact]
-    [Trait("tier", "default")]
     public Task Members_survive_in_the_smallest_container() => OverloadAsync(128, s_transports[0]);
 
     [Theory]

@@ -10,7 +10,6 @@ using Google.Protobuf;
 namespace EtcdNet.Cluster.Tests.Policies;
 
 /// <summary>Tests the policy file on three members, across a leader change, a restart and reloads.</summary>
-[Trait("tier", "default")]
 public sealed class PolicyClusterTests
 {
     private const string Quota = "quotas: [{prefix: q/, keys: 2}]\n";

@@ -49,7 +49,6 @@ public sealed partial class SingleMistakeTests(ITestOutputHelper output)
         RunAsync([.. Rows.Where(static row => row.IsRepetition)], Sites);
 
     [Fact]
-    [Trait("tier", "default")]
     public Task A_member_that_misses_a_revocation_is_named() => RunAsync(
         [.. Rows.Where(static row => $"{row}" is "revoke: no mistake" or "revoke: copy the files to 3, skipped")], 1);
 

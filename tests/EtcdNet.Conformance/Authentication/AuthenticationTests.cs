@@ -10,7 +10,7 @@ namespace EtcdNet.Conformance.Authentication;
 /// Tests authentication outside gRPC: health checks, the JSON gateway, restarts and files. Scripts/auth.txt covers the
 /// RPCs.
 /// </summary>
-[Trait("tier", "default")]
+[Trait("repeat", "epoll")]
 public sealed class AuthenticationTests : IDisposable
 {
     private const string Password = "correct-horse-battery";

@@ -7,7 +7,6 @@ namespace EtcdNet.Conformance.Budgets;
 /// Limits the allocated bytes and thread wakeups per request. Unlike timings, these counts barely depend on machine
 /// load. Lower a budget whenever a change reduces the cost.
 /// </summary>
-[Trait("tier", "default")]
 public sealed class RequestBudgetTests(DefaultBudgetServer byDefault, EpollBudgetServer epoll, ITestOutputHelper output)
     : IClassFixture<DefaultBudgetServer>, IClassFixture<EpollBudgetServer>
 {

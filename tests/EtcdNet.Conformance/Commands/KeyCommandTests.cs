@@ -11,7 +11,6 @@ namespace EtcdNet.Conformance.Commands;
 
 /// <summary>Compares <c>put</c>, <c>get</c>, <c>del</c> and <c>watch</c> with etcdctl, on EtcdNet and etcd.</summary>
 [Trait("needs", "tools")]
-[Trait("tier", "default")]
 public sealed class KeyCommandTests
 {
     private static readonly TimeSpan s_limit = TimeSpan.FromSeconds(60);

@@ -5,7 +5,6 @@ using EtcdNet.Testing.Processes;
 namespace EtcdNet.Conformance.Commands;
 
 /// <summary>Tests <c>etcdnet local-cluster</c> and <c>etcdnet health</c>.</summary>
-[Trait("tier", "default")]
 public sealed class LocalClusterTests : IDisposable
 {
     private const string Export = "export ETCDCTL_ENDPOINTS=";

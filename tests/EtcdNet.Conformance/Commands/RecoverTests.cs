@@ -10,7 +10,6 @@ namespace EtcdNet.Conformance.Commands;
 /// <summary>
 /// Tests recovery from permanent loss of two of three members. The survivor forms a cluster and accepts new members.
 /// </summary>
-[Trait("tier", "default")]
 public sealed class RecoverTests : IDisposable
 {
     private readonly TempDirectory _directory = new();

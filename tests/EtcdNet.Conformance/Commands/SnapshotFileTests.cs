@@ -6,7 +6,6 @@ using EtcdNet.Testing.Processes;
 namespace EtcdNet.Conformance.Commands;
 
 /// <summary>Tests the output of the snapshot commands for valid and damaged files.</summary>
-[Trait("tier", "default")]
 public sealed class SnapshotFileTests : IDisposable
 {
     private static readonly string[] s_forms = ["simple", "json", "table", "fields"];

@@ -10,7 +10,6 @@ namespace EtcdNet.Conformance.Configuration;
 /// Passes the same configurations to a real etcd and to EtcdNet. Both must reject a configuration, or both must start
 /// with the same IDs and settings. Environment: ETCDNET_CONFIGURATIONS (number of generated cases), ETCDNET_SEED.
 /// </summary>
-[Trait("tier", "default")]
 public sealed class ConfigurationTests(ITestOutputHelper output)
 {
     private const int Usual = 160;

@@ -14,7 +14,6 @@ namespace EtcdNet.Conformance.Crash;
 /// write must be applied fully or not at all, and old revisions and hashes must be unchanged. Environment:
 /// ETCDNET_KILL_ROUNDS (default 40), ETCDNET_SEED.
 /// </summary>
-[Trait("tier", "default")]
 public sealed class KillRoundsTests(ITestOutputHelper output)
 {
     private const int Clients = 16;

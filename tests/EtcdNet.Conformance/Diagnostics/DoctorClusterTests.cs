@@ -21,7 +21,6 @@ public sealed class DoctorClusterTests
 
     [Theory]
     [MemberData(nameof(DoctorClient.Products), MemberType = typeof(DoctorClient))]
-    [Trait("tier", "default")]
     public async Task A_healthy_cluster_has_no_errors_and_repeated_leader_changes_are_reported(string product)
     {
         ServerTarget target = DoctorClient.Target(product);

@@ -11,7 +11,6 @@ namespace EtcdNet.Conformance.Differential;
 /// Compares every response, error and watch event, and finally the history hash. Environment:
 /// ETCDNET_DIFFERENTIAL_REQUESTS (default 20,000), ETCDNET_SEED.
 /// </summary>
-[Trait("tier", "default")]
 public sealed class DifferentialTests(ITestOutputHelper output)
 {
     private const int Usual = 20_000;

@@ -7,7 +7,6 @@ namespace EtcdNet.Conformance.Documentation;
 /// Follows the manual from <c>etcdnet init</c> to a renewal under load and a revert, on a system without etcdctl and
 /// openssl. The package's service is the first member. The others are units with their own /etc/etcdnet.
 /// </summary>
-[Trait("tier", "default")]
 public sealed class SecureSetupTests
 {
     private const string Install = """

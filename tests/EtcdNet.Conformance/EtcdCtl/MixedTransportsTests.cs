@@ -4,7 +4,7 @@ using EtcdNet.Testing.Processes;
 namespace EtcdNet.Conformance.EtcdCtl;
 
 /// <summary>A cluster whose members use different transports, as during a rolling change of the flag.</summary>
-[Trait("tier", "default")]
+[Trait("repeat", "epoll")]
 public sealed class MixedTransportsTests
 {
     private static readonly string[] s_transports = ["kestrel", "epoll", "kestrel"];

@@ -10,7 +10,6 @@ namespace EtcdNet.Conformance.Faults;
 /// Tests a member that runs out of disk space or inodes. Writes must fail with NOSPACE before the disk is full, reads
 /// must continue, and acknowledged writes must survive.
 /// </summary>
-[Trait("tier", "default")]
 public sealed class FullDiskTests
 {
     private const string NoSpace = "etcdserver: mvcc: database space exceeded";

@@ -14,7 +14,6 @@ namespace EtcdNet.Conformance.Garbage;
 /// Sends invalid data to both ports on many connections while a normal client writes from another process.
 /// ETCDNET_GARBAGE_SECONDS sets the duration (default 15).
 /// </summary>
-[Trait("tier", "default")]
 public sealed class GarbageTests(ITestOutputHelper output)
 {
     private const int Attackers = 4;

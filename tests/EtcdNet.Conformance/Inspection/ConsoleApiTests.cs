@@ -6,7 +6,6 @@ using EtcdNet.Testing.Processes;
 namespace EtcdNet.Conformance.Inspection;
 
 /// <summary>The console's API and the Inspection methods behind it, on a server process.</summary>
-[Trait("tier", "default")]
 public sealed class ConsoleApiTests
 {
     private const string Key = """{"key":"YQ=="}""";

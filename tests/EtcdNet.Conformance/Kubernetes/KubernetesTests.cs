@@ -15,7 +15,6 @@ public sealed class KubernetesTests(KubernetesCluster cluster) : IClassFixture<K
     private ApiServer Api => cluster.Api;
 
     [Fact]
-    [Trait("tier", "default")]
     public async Task Objects_are_applied_changed_by_several_and_deleted()
     {
         await Api.RunAsync(null, "create", "namespace", "shop");

@@ -5,7 +5,6 @@ using EtcdNet.Testing.Processes;
 namespace EtcdNet.Conformance.Maintenance;
 
 /// <summary>Tests scheduled backups and verifies them with etcd's snapshot tool.</summary>
-[Trait("tier", "default")]
 public sealed class BackupTests : IDisposable
 {
     private static readonly TimeSpan s_limit = TimeSpan.FromSeconds(30);

@@ -7,7 +7,6 @@ using Google.Protobuf;
 namespace EtcdNet.Conformance.Maintenance;
 
 /// <summary>Tests defragmentation of a small store.</summary>
-[Trait("tier", "default")]
 public sealed class DefragmentationTests
 {
     private const int ValueBytes = 300_000;

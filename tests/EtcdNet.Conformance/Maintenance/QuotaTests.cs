@@ -9,7 +9,6 @@ namespace EtcdNet.Conformance.Maintenance;
 /// <summary>
 /// Tests exceeding the quota and the standard recovery procedure. See "Quota" in docs/internals/state-machine.md.
 /// </summary>
-[Trait("tier", "default")]
 public sealed class QuotaTests
 {
     private const int ValueBytes = 1 << 20;

@@ -216,7 +216,6 @@ public sealed class S3BackupTests : IAsyncLifetime, IDisposable
     }
 
     [Fact]
-    [Trait("tier", "default")]
     public async Task A_revert_reads_the_bucket()
     {
         ServerTarget.RequireEtcdNet();

@@ -8,7 +8,6 @@ using Google.Protobuf;
 namespace EtcdNet.Conformance.Observing;
 
 /// <summary>Tests /etcdnetpb.Inspection/Clients against a server process.</summary>
-[Trait("tier", "default")]
 public sealed class ConnectedClientsTests
 {
     private const string Auth = "/etcdserverpb.Auth/";

@@ -3,7 +3,6 @@ using EtcdNet.Testing.Processes;
 namespace EtcdNet.Conformance.Packages;
 
 /// <summary>Tests the release archive by running its executable in an empty directory.</summary>
-[Trait("tier", "default")]
 public sealed class ArchiveTests : IDisposable
 {
     private readonly TempDirectory _directory = new();

@@ -17,7 +17,6 @@ public static class PatroniTests
     public sealed class Plain
     {
         [Fact]
-        [Trait("tier", "default")]
         public async Task It_elects_fails_over_switches_over_and_outlives_the_death_of_etcd()
         {
             await using var etcd = await ServerProcess.StartAsync();

@@ -9,7 +9,6 @@ namespace EtcdNet.Conformance.Startup;
 /// Tests directory layouts on a real file system. Each start of EtcdNet is compared with <c>config check</c>. The shell
 /// scripts run in a directory in which <c>data</c> is the data directory.
 /// </summary>
-[Trait("tier", "default")]
 public sealed class LayoutTests : IDisposable
 {
     private const string Clutter = """

@@ -4,7 +4,6 @@ using EtcdNet.Testing.Processes;
 namespace EtcdNet.Conformance.Startup;
 
 /// <summary>Tests signals during a shutdown. Wrappers such as <c>timeout</c> deliver each signal twice.</summary>
-[Trait("tier", "default")]
 public sealed class RepeatedSignalTests
 {
     private static readonly TimeSpan s_limit = TimeSpan.FromSeconds(60);

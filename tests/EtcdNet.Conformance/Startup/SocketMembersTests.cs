@@ -6,7 +6,6 @@ using EtcdNet.Testing.Processes;
 namespace EtcdNet.Conformance.Startup;
 
 /// <summary>Tests a cluster whose members communicate over Unix sockets.</summary>
-[Trait("tier", "default")]
 public sealed class SocketMembersTests
 {
     [Fact]

@@ -13,7 +13,6 @@ namespace EtcdNet.Conformance.StoredData;
 /// <c>formatN-COMMIT.tgz</c> with the data directory <c>keep</c> of a killed member, and the expected
 /// <see cref="StoredDataReport"/> in <c>formatN-COMMIT.txt</c>.
 /// </summary>
-[Trait("tier", "default")]
 public sealed class StoredDataTests
 {
     public static TheoryData<string> Fixtures { get; } = [.. Directory.GetFiles(Folder, "format*.tgz").Select(static path => Path.GetFileNameWithoutExtension(path))];

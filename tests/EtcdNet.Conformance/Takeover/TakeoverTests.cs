@@ -14,7 +14,6 @@ namespace EtcdNet.Conformance.Takeover;
 /// Tests that EtcdNet imports a real etcd's data directory with the same identity and data, and that etcd can take the
 /// data back afterwards.
 /// </summary>
-[Trait("tier", "default")]
 public sealed class TakeoverTests(ITestOutputHelper output) : IDisposable
 {
     private const int Keys = 50_000;

@@ -29,7 +29,6 @@ public sealed class TracingTests
 
     /// <summary>The attributes must match etcd 3.6. Everything else is compared with the local etcd.</summary>
     [Fact]
-    [Trait("tier", "default")]
     public async Task A_span_is_that_of_etcd()
     {
         var (expectedSpan, expectedResource) = await OneSpanAsync(ServerTarget.Oracle);

@@ -6,7 +6,7 @@ using EtcdNet.Testing.Processes;
 namespace EtcdNet.Conformance.Tls;
 
 /// <summary>Tests a cluster whose members use mutual TLS.</summary>
-[Trait("tier", "default")]
+[Trait("repeat", "epoll")]
 public sealed class SecureClusterTests
 {
     [Fact]

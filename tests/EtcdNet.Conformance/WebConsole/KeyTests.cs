@@ -40,7 +40,6 @@ public sealed class KeyTests(ConsoleFixture console)
     }
 
     [Fact]
-    [Trait("tier", "default")]
     public async Task Edit_delete_and_create_do_not_overwrite_a_concurrent_change()
     {
         await Cluster.PutAsync("/guarded", "original");

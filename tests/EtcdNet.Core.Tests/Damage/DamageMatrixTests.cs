@@ -37,6 +37,7 @@ public sealed partial class DamageMatrixTests(ITestOutputHelper output)
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
+    [Trait("tier", "full")]
     public async Task Every_damage_is_repaired_or_refused(bool isRecycled)
     {
         int cases = TestSeed.Setting("ETCDNET_DAMAGE_CASES", 1400);
@@ -81,6 +82,7 @@ public sealed partial class DamageMatrixTests(ITestOutputHelper output)
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
+    [Trait("tier", "full")]
     public async Task Every_cut_of_the_log_is_repaired_or_refused(bool isRecycled)
     {
         output.WriteLine($"seed {_seed}");

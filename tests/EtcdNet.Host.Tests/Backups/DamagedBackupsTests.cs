@@ -28,6 +28,7 @@ public sealed class DamagedBackupsTests(ITestOutputHelper output)
     private string _endpoint = "";
 
     [Fact]
+    [Trait("tier", "full")]
     public async Task Every_revert_and_restore_gives_the_requested_state_or_writes_nothing()
     {
         int seed = TestSeed.Next(), rounds = TestSeed.Setting("ETCDNET_DAMAGED_BACKUPS", 60), successes = 0;
