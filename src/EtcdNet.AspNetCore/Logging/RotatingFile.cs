@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.IO.Compression;
+using EtcdNet.Memory;
 
 namespace EtcdNet.AspNetCore.Logging;
 
@@ -11,7 +12,7 @@ namespace EtcdNet.AspNetCore.Logging;
 /// <remarks>
 /// Serilog.Sinks.File is not used because it switches to new names (<c>etcd_001.log</c>) and does not compress.
 /// </remarks>
-internal sealed class RotatingFile : Stream
+internal sealed class RotatingFile : SequentialStream
 {
     private const string TimeFormat = "yyyy-MM-dd'T'HH-mm-ss.fff";
     private const string Gz = ".gz";
@@ -26,26 +27,13 @@ internal sealed class RotatingFile : Stream
     /// <exception cref="IOException">The file cannot be opened.</exception>
     /// <exception cref="UnauthorizedAccessException">The file may not be written.</exception>
     public RotatingFile(string path, LogRotation rotation, TimeProvider time)
+        : base(FileAccess.Write)
     {
         _path = Path.GetFullPath(path);
         _rotation = rotation;
         _time = time;
         _file = LogFile.Append(_path);
         Tidy();
-    }
-
-    public override bool CanRead => false;
-
-    public override bool CanSeek => false;
-
-    public override bool CanWrite => true;
-
-    public override long Length => throw new NotSupportedException();
-
-    public override long Position
-    {
-        get => throw new NotSupportedException();
-        set => throw new NotSupportedException();
     }
 
     /// <summary>Completes when the latest compression and deletion of old files has finished.</summary>
@@ -78,17 +66,6 @@ internal sealed class RotatingFile : Stream
 
     public override void Write(byte[] buffer, int offset, int count) => Write(buffer.AsSpan(offset, count));
 
-    public override void Flush()
-    {
-        // Nothing is buffered.
-    }
-
-    public override int Read(byte[] buffer, int offset, int count) => throw new NotSupportedException();
-
-    public override long Seek(long offset, SeekOrigin origin) => throw new NotSupportedException();
-
-    public override void SetLength(long value) => throw new NotSupportedException();
-
     protected override void Dispose(bool disposing)
     {
         if (disposing)
@@ -120,7 +97,8 @@ internal sealed class RotatingFile : Stream
         DateTimeOffset now = _rotation.LocalTime ? _time.GetLocalNow() : _time.GetUtcNow();
         while (true)
         {
-            string path = Path.Combine(Path.GetDirectoryName(_path)!, $"{Prefix}{now.ToString(TimeFormat, CultureInfo.InvariantCulture)}{Path.GetExtension(_path)}");
+            string time = now.ToString(TimeFormat, CultureInfo.InvariantCulture);
+            string path = Path.Combine(Path.GetDirectoryName(_path)!, $"{Prefix}{time}{Path.GetExtension(_path)}");
             if (!File.Exists(path) && !File.Exists(path + Gz))
                 return path;
             // The name is taken by a rotation in the same millisecond, so try the next timestamp.
@@ -152,7 +130,8 @@ internal sealed class RotatingFile : Stream
             return;
         List<(string Path, DateTime Time)> backups = Backups();
         DateTime oldest = _rotation.MaxAge > TimeSpan.Zero
-            ? (_rotation.LocalTime ? _time.GetLocalNow() : _time.GetUtcNow()).DateTime - _rotation.MaxAge : DateTime.MinValue;
+            ? (_rotation.LocalTime ? _time.GetLocalNow() : _time.GetUtcNow()).DateTime - _rotation.MaxAge
+            : DateTime.MinValue;
         for (int i = 0; i < backups.Count; i++)
         {
             (string path, DateTime time) = backups[i];
@@ -172,10 +151,12 @@ internal sealed class RotatingFile : Stream
         {
             string name = Path.GetFileName(path);
             string plain = name.EndsWith(extension + Gz, StringComparison.Ordinal) ? name[..^Gz.Length] : name;
-            if (plain.Length <= Prefix.Length + extension.Length || !plain.EndsWith(extension, StringComparison.Ordinal))
+            if (plain.Length <= Prefix.Length + extension.Length
+                || !plain.EndsWith(extension, StringComparison.Ordinal))
                 continue;
             string time = plain[Prefix.Length..^extension.Length];
-            if (DateTime.TryParseExact(time, TimeFormat, CultureInfo.InvariantCulture, DateTimeStyles.None, out DateTime rotated))
+            if (DateTime.TryParseExact(
+                time, TimeFormat, CultureInfo.InvariantCulture, DateTimeStyles.None, out DateTime rotated))
                 found.Add((path, rotated));
         }
         found.Sort(static (a, b) => b.Time.CompareTo(a.Time));

@@ -1,4 +1,5 @@
 using System.Runtime.InteropServices;
+using EtcdNet.Memory;
 using Microsoft.Win32.SafeHandles;
 
 namespace EtcdNet.AspNetCore.Platform;
@@ -7,7 +8,7 @@ namespace EtcdNet.AspNetCore.Platform;
 /// Standard output or error, unbuffered. On Linux it bypasses <see cref="Console"/>, whose first write sends an escape
 /// sequence to a terminal and which does not report a closed pipe. On Windows it does so for redirected output.
 /// </summary>
-internal sealed partial class StandardStream : Stream
+internal sealed partial class StandardStream : SequentialStream
 {
     private const int DuplicateCloseOnExec = 1030;
     private const int FirstFreeDescriptor = 3;
@@ -17,24 +18,10 @@ internal sealed partial class StandardStream : Stream
 
     private readonly SafeFileHandle _handle;
 
-    private StandardStream(SafeFileHandle handle) => _handle = handle;
+    private StandardStream(SafeFileHandle handle) : base(FileAccess.Write) => _handle = handle;
 
     /// <summary>Whether the reader of the pipe has closed it. Such writes are discarded.</summary>
     public bool IsBroken { get; private set; }
-
-    public override bool CanRead => false;
-
-    public override bool CanSeek => false;
-
-    public override bool CanWrite => true;
-
-    public override long Length => throw new NotSupportedException();
-
-    public override long Position
-    {
-        get => throw new NotSupportedException();
-        set => throw new NotSupportedException();
-    }
 
     /// <summary>Opens standard output. Disposing the stream leaves the process's own descriptor open.</summary>
     public static Stream OpenOutput()
@@ -81,17 +68,6 @@ internal sealed partial class StandardStream : Stream
                 throw new IOException(Marshal.GetPInvokeErrorMessage(error));
         }
     }
-
-    public override void Flush()
-    {
-        // Nothing is buffered.
-    }
-
-    public override int Read(byte[] buffer, int offset, int count) => throw new NotSupportedException();
-
-    public override long Seek(long offset, SeekOrigin origin) => throw new NotSupportedException();
-
-    public override void SetLength(long value) => throw new NotSupportedException();
 
     protected override void Dispose(bool disposing)
     {

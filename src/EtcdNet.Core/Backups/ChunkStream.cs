@@ -1,7 +1,10 @@
+using EtcdNet.Memory;
+
 namespace EtcdNet.Core.Backups;
 
 /// <summary>Reads a file of a destination as a stream. Only commands may use the blocking methods.</summary>
-internal sealed class ChunkStream(IBackupTarget target, string name, CancellationToken cancellation) : Stream
+internal sealed class ChunkStream(IBackupTarget target, string name, CancellationToken cancellation)
+    : SequentialStream(FileAccess.Read)
 {
     private IAsyncEnumerator<ReadOnlyMemory<byte>>? _chunks =
         target.ReadAsync(name, cancellation).GetAsyncEnumerator(cancellation);
@@ -13,20 +16,6 @@ internal sealed class ChunkStream(IBackupTarget target, string name, Cancellatio
 
     /// <summary>The last four bytes read, as a little-endian number.</summary>
     public uint LastWord { get; private set; }
-
-    public override bool CanRead => true;
-
-    public override bool CanSeek => false;
-
-    public override bool CanWrite => false;
-
-    public override long Length => throw new NotSupportedException();
-
-    public override long Position
-    {
-        get => throw new NotSupportedException();
-        set => throw new NotSupportedException();
-    }
 
     public override async ValueTask<int> ReadAsync(Memory<byte> buffer, CancellationToken cancellationToken = default)
     {
@@ -47,17 +36,6 @@ internal sealed class ChunkStream(IBackupTarget target, string name, Cancellatio
         await CloseAsync().ConfigureAwait(false);
         await base.DisposeAsync().ConfigureAwait(false);
     }
-
-    public override void Flush()
-    {
-        // The stream is read-only.
-    }
-
-    public override long Seek(long offset, SeekOrigin origin) => throw new NotSupportedException();
-
-    public override void SetLength(long value) => throw new NotSupportedException();
-
-    public override void Write(byte[] buffer, int offset, int count) => throw new NotSupportedException();
 
     protected override void Dispose(bool disposing)
     {

@@ -1,26 +1,13 @@
 using System.Buffers;
 using System.IO.Pipelines;
 using System.Net.Sockets;
+using EtcdNet.Memory;
 
 namespace EtcdNet.Epoll.Sockets;
 
 /// <summary>A <c>Stream</c> over an outgoing connection. Read continuations run on the socket loop's thread.</summary>
-internal sealed class LoopStream(SocketConnection connection) : Stream
+internal sealed class LoopStream(SocketConnection connection) : SequentialStream(FileAccess.ReadWrite)
 {
-    public override bool CanRead => true;
-
-    public override bool CanWrite => true;
-
-    public override bool CanSeek => false;
-
-    public override long Length => throw new NotSupportedException();
-
-    public override long Position
-    {
-        get => throw new NotSupportedException();
-        set => throw new NotSupportedException();
-    }
-
     public override async ValueTask<int> ReadAsync(Memory<byte> buffer, CancellationToken cancellationToken = default)
     {
         ReadResult read = await connection.Input.ReadAsync(cancellationToken).ConfigureAwait(false);
@@ -31,7 +18,8 @@ internal sealed class LoopStream(SocketConnection connection) : Stream
         return count;
     }
 
-    public override async ValueTask WriteAsync(ReadOnlyMemory<byte> buffer, CancellationToken cancellationToken = default)
+    public override async ValueTask WriteAsync(
+        ReadOnlyMemory<byte> buffer, CancellationToken cancellationToken = default)
     {
         try
         {
@@ -49,19 +37,13 @@ internal sealed class LoopStream(SocketConnection connection) : Stream
     public override Task WriteAsync(byte[] buffer, int offset, int count, CancellationToken cancellationToken) =>
         WriteAsync(buffer.AsMemory(offset, count), cancellationToken).AsTask();
 
-    public override int Read(byte[] buffer, int offset, int count) => throw new NotSupportedException("blocking I/O is not supported");
+    public override int Read(byte[] buffer, int offset, int count) =>
+        throw new NotSupportedException("blocking I/O is not supported");
 
-    public override void Write(byte[] buffer, int offset, int count) => throw new NotSupportedException("blocking I/O is not supported");
-
-    public override void Flush()
-    {
-    }
+    public override void Write(byte[] buffer, int offset, int count) =>
+        throw new NotSupportedException("blocking I/O is not supported");
 
     public override Task FlushAsync(CancellationToken cancellationToken) => Task.CompletedTask;
-
-    public override long Seek(long offset, SeekOrigin origin) => throw new NotSupportedException();
-
-    public override void SetLength(long value) => throw new NotSupportedException();
 
     protected override void Dispose(bool disposing)
     {

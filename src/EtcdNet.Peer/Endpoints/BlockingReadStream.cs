@@ -1,3 +1,4 @@
+using EtcdNet.Memory;
 using EtcdNet.Peer.Transport;
 
 namespace EtcdNet.Peer.Endpoints;
@@ -5,7 +6,8 @@ namespace EtcdNet.Peer.Endpoints;
 /// <summary>
 /// Provides blocking reads of a request or response body, and fails if the sender stalls. It owns the body.
 /// </summary>
-internal sealed class BlockingReadStream(Stream body, PeerTransportOptions options, CancellationToken aborted) : Stream
+internal sealed class BlockingReadStream(Stream body, PeerTransportOptions options, CancellationToken aborted)
+    : SequentialStream(FileAccess.Read)
 {
     /// <summary>
     /// How long a read waits for data. It equals the sender's stall timeout and is longer than any disk sync.
@@ -13,20 +15,6 @@ internal sealed class BlockingReadStream(Stream body, PeerTransportOptions optio
     private static readonly TimeSpan StallLimit = TimeSpan.FromSeconds(60);
 
     private readonly IdleWatchdog _watch = new(options, aborted);
-
-    public override bool CanRead => true;
-
-    public override bool CanSeek => false;
-
-    public override bool CanWrite => false;
-
-    public override long Length => throw new NotSupportedException();
-
-    public override long Position
-    {
-        get => throw new NotSupportedException();
-        set => throw new NotSupportedException();
-    }
 
     public override int Read(byte[] buffer, int offset, int count)
     {
@@ -37,23 +25,14 @@ internal sealed class BlockingReadStream(Stream body, PeerTransportOptions optio
         }
         catch (OperationCanceledException)
         {
-            throw new IOException(aborted.IsCancellationRequested ? "the sender closed the connection" : "the sender has stalled");
+            throw new IOException(
+                aborted.IsCancellationRequested ? "the sender closed the connection" : "the sender has stalled");
         }
         finally
         {
             _watch.Expect(Timeout.InfiniteTimeSpan);
         }
     }
-
-    public override void Flush()
-    {
-    }
-
-    public override void Write(byte[] buffer, int offset, int count) => throw new NotSupportedException();
-
-    public override long Seek(long offset, SeekOrigin origin) => throw new NotSupportedException();
-
-    public override void SetLength(long value) => throw new NotSupportedException();
 
     protected override void Dispose(bool disposing)
     {

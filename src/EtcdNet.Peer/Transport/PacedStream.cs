@@ -1,3 +1,4 @@
+using EtcdNet.Memory;
 using Prometheus;
 
 namespace EtcdNet.Peer.Transport;
@@ -5,7 +6,8 @@ namespace EtcdNet.Peer.Transport;
 /// <summary>
 /// Lets a blocking writer write to the network in large chunks, with a rate limit and a timeout for a stalled receiver.
 /// </summary>
-internal sealed class PacedStream(Stream network, PeerTransportOptions options, IdleWatchdog watch, Counter.Child sent) : Stream
+internal sealed class PacedStream(Stream network, PeerTransportOptions options, IdleWatchdog watch, Counter.Child sent)
+    : SequentialStream(FileAccess.Write)
 {
     private const int ChunkBytes = 128 << 10;
 
@@ -18,20 +20,6 @@ internal sealed class PacedStream(Stream network, PeerTransportOptions options, 
     private readonly byte[] _chunk = new byte[ChunkBytes];
     private int _filled;
     private long _written;
-
-    public override bool CanRead => false;
-
-    public override bool CanSeek => false;
-
-    public override bool CanWrite => true;
-
-    public override long Length => throw new NotSupportedException();
-
-    public override long Position
-    {
-        get => throw new NotSupportedException();
-        set => throw new NotSupportedException();
-    }
 
     public override void Write(ReadOnlySpan<byte> buffer)
     {
@@ -55,12 +43,6 @@ internal sealed class PacedStream(Stream network, PeerTransportOptions options, 
         SendAsync().GetAwaiter().GetResult();
         _filled = 0;
     }
-
-    public override int Read(byte[] buffer, int offset, int count) => throw new NotSupportedException();
-
-    public override long Seek(long offset, SeekOrigin origin) => throw new NotSupportedException();
-
-    public override void SetLength(long value) => throw new NotSupportedException();
 
     private async Task SendAsync()
     {

@@ -1,3 +1,5 @@
+using EtcdNet.Memory;
+
 namespace EtcdNet.Storage.Snapshots;
 
 /// <summary>
@@ -7,26 +9,13 @@ namespace EtcdNet.Storage.Snapshots;
 /// <param name="inner">The decompressor, which this stream owns.</param>
 /// <param name="subject">How error messages refer to the data.</param>
 /// <param name="expectedCrc">The CRC-32 of the complete content; null to skip the check.</param>
-internal sealed class DecompressedStream(Stream inner, string subject, uint? expectedCrc = null) : Stream
+internal sealed class DecompressedStream(Stream inner, string subject, uint? expectedCrc = null)
+    : SequentialStream(FileAccess.Read)
 {
     private const uint Polynomial = 0xEDB88320;
     private static readonly uint[] s_crcTable = [.. Enumerable.Range(0, 256).Select(CrcOfByte)];
 
     private uint _crc = uint.MaxValue;
-
-    public override bool CanRead => true;
-
-    public override bool CanSeek => false;
-
-    public override bool CanWrite => false;
-
-    public override long Length => throw new NotSupportedException();
-
-    public override long Position
-    {
-        get => throw new NotSupportedException();
-        set => throw new NotSupportedException();
-    }
 
     public override int Read(byte[] buffer, int offset, int count) => Read(buffer.AsSpan(offset, count));
 
@@ -51,16 +40,6 @@ internal sealed class DecompressedStream(Stream inner, string subject, uint? exp
             throw new InvalidDataException($"{subject} is damaged: its CRC-32 does not match");
         return read;
     }
-
-    public override void Flush()
-    {
-    }
-
-    public override long Seek(long offset, SeekOrigin origin) => throw new NotSupportedException();
-
-    public override void SetLength(long value) => throw new NotSupportedException();
-
-    public override void Write(byte[] buffer, int offset, int count) => throw new NotSupportedException();
 
     protected override void Dispose(bool disposing)
     {
