@@ -43,6 +43,9 @@ public abstract class GrpcMethod
     /// <summary>The method, <c>Put</c>.</summary>
     public string Name { get; }
 
+    /// <summary>The paths at which a JSON gateway serves the method.</summary>
+    public IReadOnlyList<string> HttpPaths { get; private set; } = [];
+
     /// <summary>Which sides are streams.</summary>
     public MethodType Kind { get; }
 
@@ -85,7 +88,8 @@ public abstract class GrpcMethod
     /// Creates a unary method whose handler may write the response to <see cref="GrpcCall.Output"/> and return null.
     /// </summary>
     public static GrpcMethod LargeUnary<TRequest, TResponse>(
-        string path, MessageParser<TRequest> parser, Func<TRequest, GrpcCall, ValueTask<TResponse?>> handler, GrpcMessageReader<TRequest>? reader = null)
+        string path, MessageParser<TRequest> parser, Func<TRequest, GrpcCall, ValueTask<TResponse?>> handler,
+        GrpcMessageReader<TRequest>? reader = null)
         where TRequest : class, IMessage<TRequest>, new()
         where TResponse : class, IMessage<TResponse>, new() =>
         new LargeUnaryMethod<TRequest, TResponse>(path, parser, handler, reader);
@@ -129,6 +133,13 @@ public abstract class GrpcMethod
     public GrpcMethod Essential()
     {
         IsEssential = true;
+        return this;
+    }
+
+    /// <summary>Sets <see cref="HttpPaths"/>. Returns this.</summary>
+    public GrpcMethod At(params string[] httpPaths)
+    {
+        HttpPaths = httpPaths;
         return this;
     }
 

@@ -1,5 +1,6 @@
 using System.Buffers;
 using EtcdNet.Core.Calls;
+using EtcdNet.Core.Locks;
 using EtcdNet.Core.Services;
 using EtcdNet.Core.Wiring;
 using EtcdNet.Grpc;
@@ -17,9 +18,13 @@ using static EtcdNet.AspNetCore.Rpc.RpcTraits;
 namespace EtcdNet.AspNetCore.Rpc;
 
 /// <summary>
-/// The list of etcd's RPCs, from which the gRPC endpoints and the <c>grpc_server_*</c> metrics are built. Inspection
-/// and reflection have their own lists. Other methods return Unimplemented.
+/// The list of etcd's RPCs, from which the gRPC endpoints, the JSON gateway and the <c>grpc_server_*</c> metrics are
+/// built. Inspection and reflection have their own lists. Other methods return Unimplemented.
 /// </summary>
+/// <remarks>
+/// The gateway's paths come from the annotations in etcd's proto files and follow no pattern. As in etcd, RangeStream
+/// and the health service have none.
+/// </remarks>
 internal sealed class RpcTable(CallGate gate, MemoryBudget memory)
 {
     /// <summary>
@@ -37,78 +42,139 @@ internal sealed class RpcTable(CallGate gate, MemoryBudget memory)
     /// <summary>Binds the methods to the services of one member.</summary>
     public IReadOnlyList<GrpcMethod> Build(MemberServices services) =>
     [
+        .. Rows(services.Kv), .. Rows(services.Watch), .. Rows(services.Lease), .. Rows(services.Cluster),
+        .. Rows(services.Maintenance), .. Rows(services.Auth), .. Rows(services.Lock), .. Rows(services.Election),
+        .. Rows(services.Health),
+    ];
+
+    private GrpcMethod[] Rows(KvService kv) =>
+    [
         gate.Unary<RangeRequest, RangeResponse>(
             "/etcdserverpb.KV/Range", RangeRequest.Parser, TraitsOf,
-            (request, call, context) => RangeAsync(services.Kv, request, call, context), ReaderOf<RangeRequest>(),
-            writesOutput: true),
-        ServerStreaming("/etcdserverpb.KV/RangeStream", RangeRequest.Parser, (RangeRequest request, IResponseStream<RangeStreamResponse> responses, CallContext call) =>
-            services.Kv.RangeStreamAsync(request, responses, call)).Finite(),
-        Unary("/etcdserverpb.KV/Put", PutRequest.Parser, services.Kv.PutAsync, reader: LargePutParser.TryRead),
-        Unary("/etcdserverpb.KV/DeleteRange", DeleteRangeRequest.Parser, services.Kv.DeleteRangeAsync),
-        Unary("/etcdserverpb.KV/Txn", s_txnParser, services.Kv.TxnAsync, reader: RejectHugeTxn),
-        Unary("/etcdserverpb.KV/Compact", CompactionRequest.Parser, services.Kv.CompactAsync),
-        Duplex("/etcdserverpb.Watch/Watch", WatchRequest.Parser, (IRequestStream<WatchRequest> requests, IResponseStream<WatchResponse> responses, CallContext call) =>
-            services.Watch.WatchAsync(requests, responses, call), Resumed),
-        Unary("/etcdserverpb.Lease/LeaseGrant", LeaseGrantRequest.Parser, services.Lease.LeaseGrantAsync, Repeatable),
-        Unary("/etcdserverpb.Lease/LeaseRevoke", LeaseRevokeRequest.Parser, services.Lease.LeaseRevokeAsync,
-            Repeatable),
-        Duplex("/etcdserverpb.Lease/LeaseKeepAlive", LeaseKeepAliveRequest.Parser, (IRequestStream<LeaseKeepAliveRequest> requests, IResponseStream<LeaseKeepAliveResponse> responses, CallContext call) =>
-            services.Lease.LeaseKeepAliveAsync(requests, responses, call), Reopened | Unlimited).Essential(),
-        Unary("/etcdserverpb.Lease/LeaseTimeToLive", LeaseTimeToLiveRequest.Parser, services.Lease.LeaseTimeToLiveAsync,
-            Repeatable),
-        Unary("/etcdserverpb.Lease/LeaseLeases", LeaseLeasesRequest.Parser, services.Lease.LeaseLeasesAsync,
-            Repeatable),
-        Unary("/etcdserverpb.Cluster/MemberAdd", MemberAddRequest.Parser, services.Cluster.MemberAddAsync),
-        Unary("/etcdserverpb.Cluster/MemberRemove", MemberRemoveRequest.Parser, services.Cluster.MemberRemoveAsync),
-        Unary("/etcdserverpb.Cluster/MemberUpdate", MemberUpdateRequest.Parser, services.Cluster.MemberUpdateAsync),
-        Unary("/etcdserverpb.Cluster/MemberPromote", MemberPromoteRequest.Parser, services.Cluster.MemberPromoteAsync),
-        Unary("/etcdserverpb.Cluster/MemberList", MemberListRequest.Parser, services.Cluster.MemberListAsync, TraitsOf),
-        Unary("/etcdserverpb.Maintenance/Alarm", AlarmRequest.Parser, services.Maintenance.AlarmAsync,
-            TraitsOf).Essential(),
-        Unary("/etcdserverpb.Maintenance/Status", StatusRequest.Parser, services.Maintenance.StatusAsync,
-            Always | Unlimited).Essential(),
-        Unary("/etcdserverpb.Maintenance/Defragment", DefragmentRequest.Parser, services.Maintenance.DefragmentAsync,
-            Local),
-        Unary("/etcdserverpb.Maintenance/Hash", HashRequest.Parser, services.Maintenance.HashAsync, Diagnostic),
-        Unary("/etcdserverpb.Maintenance/HashKV", HashKVRequest.Parser, services.Maintenance.HashKvAsync, Diagnostic),
-        ServerStreaming("/etcdserverpb.Maintenance/Snapshot", SnapshotRequest.Parser, (SnapshotRequest request, IResponseStream<SnapshotResponse> responses, CallContext call) =>
-            services.Maintenance.SnapshotAsync(request, responses, call), Diagnostic | OnLearner).Finite(),
-        Unary("/etcdserverpb.Maintenance/MoveLeader", MoveLeaderRequest.Parser, services.Maintenance.MoveLeaderAsync,
-            Diagnostic),
-        Unary("/etcdserverpb.Maintenance/Downgrade", DowngradeRequest.Parser, services.Maintenance.DowngradeAsync),
-        Unary("/etcdserverpb.Auth/AuthEnable", AuthEnableRequest.Parser, services.Auth.AuthEnableAsync),
-        Unary("/etcdserverpb.Auth/AuthDisable", AuthDisableRequest.Parser, services.Auth.AuthDisableAsync),
-        Unary("/etcdserverpb.Auth/AuthStatus", AuthStatusRequest.Parser, services.Auth.AuthStatusAsync,
-            OnDiverged | OnNewMember),
-        Unary("/etcdserverpb.Auth/Authenticate", AuthenticateRequest.Parser, services.Auth.AuthenticateAsync,
-            OnDiverged | OnNewMember),
-        Unary("/etcdserverpb.Auth/UserAdd", AuthUserAddRequest.Parser, services.Auth.UserAddAsync),
-        Unary("/etcdserverpb.Auth/UserGet", AuthUserGetRequest.Parser, services.Auth.UserGetAsync),
-        Unary("/etcdserverpb.Auth/UserList", AuthUserListRequest.Parser, services.Auth.UserListAsync),
-        Unary("/etcdserverpb.Auth/UserDelete", AuthUserDeleteRequest.Parser, services.Auth.UserDeleteAsync),
-        Unary("/etcdserverpb.Auth/UserChangePassword", AuthUserChangePasswordRequest.Parser, services.Auth.UserChangePasswordAsync),
-        Unary("/etcdserverpb.Auth/UserGrantRole", AuthUserGrantRoleRequest.Parser, services.Auth.UserGrantRoleAsync),
-        Unary("/etcdserverpb.Auth/UserRevokeRole", AuthUserRevokeRoleRequest.Parser, services.Auth.UserRevokeRoleAsync),
-        Unary("/etcdserverpb.Auth/RoleAdd", AuthRoleAddRequest.Parser, services.Auth.RoleAddAsync),
-        Unary("/etcdserverpb.Auth/RoleGet", AuthRoleGetRequest.Parser, services.Auth.RoleGetAsync),
-        Unary("/etcdserverpb.Auth/RoleList", AuthRoleListRequest.Parser, services.Auth.RoleListAsync),
-        Unary("/etcdserverpb.Auth/RoleDelete", AuthRoleDeleteRequest.Parser, services.Auth.RoleDeleteAsync),
-        Unary("/etcdserverpb.Auth/RoleGrantPermission", AuthRoleGrantPermissionRequest.Parser, services.Auth.RoleGrantPermissionAsync),
-        Unary("/etcdserverpb.Auth/RoleRevokePermission", AuthRoleRevokePermissionRequest.Parser, services.Auth.RoleRevokePermissionAsync),
-        Unary("/v3lockpb.Lock/Lock", LockRequest.Parser, services.Lock.LockAsync).Blocking(),
-        Unary("/v3lockpb.Lock/Unlock", UnlockRequest.Parser, services.Lock.UnlockAsync),
-        Unary("/v3electionpb.Election/Campaign", CampaignRequest.Parser, services.Election.CampaignAsync).Blocking(),
-        Unary("/v3electionpb.Election/Proclaim", ProclaimRequest.Parser, services.Election.ProclaimAsync),
-        Unary("/v3electionpb.Election/Leader", LeaderRequest.Parser, services.Election.LeaderAsync),
-        ServerStreaming("/v3electionpb.Election/Observe", LeaderRequest.Parser, (LeaderRequest request, IResponseStream<LeaderResponse> responses, CallContext call) =>
-            services.Election.ObserveAsync(request, responses, call)),
-        Unary("/v3electionpb.Election/Resign", ResignRequest.Parser, services.Election.ResignAsync),
-        Unary("/grpc.health.v1.Health/Check", HealthCheckRequest.Parser, services.Health.CheckAsync,
-            Always | Unlimited).Essential(),
-        Unary("/grpc.health.v1.Health/List", HealthListRequest.Parser, services.Health.ListAsync,
-            Always | Unlimited).Essential(),
-        ServerStreaming("/grpc.health.v1.Health/Watch", HealthCheckRequest.Parser, (HealthCheckRequest request, IResponseStream<HealthCheckResponse> responses, CallContext call) =>
-            services.Health.WatchAsync(request, responses, call), Always | Unlimited).Essential(),
+            (request, call, context) => RangeAsync(kv, request, call, context), ReaderOf<RangeRequest>(),
+            writesOutput: true).At("/v3/kv/range"),
+        ServerStreaming<RangeRequest, RangeStreamResponse>(
+            "/etcdserverpb.KV/RangeStream", RangeRequest.Parser, kv.RangeStreamAsync).Finite(),
+        Unary("/etcdserverpb.KV/Put", PutRequest.Parser, kv.PutAsync, reader: LargePutParser.TryRead).At("/v3/kv/put"),
+        Unary("/etcdserverpb.KV/DeleteRange", DeleteRangeRequest.Parser, kv.DeleteRangeAsync).At("/v3/kv/deleterange"),
+        Unary("/etcdserverpb.KV/Txn", s_txnParser, kv.TxnAsync, reader: RejectHugeTxn).At("/v3/kv/txn"),
+        Unary("/etcdserverpb.KV/Compact", CompactionRequest.Parser, kv.CompactAsync).At("/v3/kv/compaction"),
+    ];
+
+    private GrpcMethod[] Rows(WatchService watch) =>
+    [
+        Duplex<WatchRequest, WatchResponse>(
+            "/etcdserverpb.Watch/Watch", WatchRequest.Parser, watch.WatchAsync, Resumed).At("/v3/watch"),
+    ];
+
+    private GrpcMethod[] Rows(LeaseService lease) =>
+    [
+        Unary("/etcdserverpb.Lease/LeaseGrant", LeaseGrantRequest.Parser, lease.LeaseGrantAsync, Repeatable)
+            .At("/v3/lease/grant"),
+        Unary("/etcdserverpb.Lease/LeaseRevoke", LeaseRevokeRequest.Parser, lease.LeaseRevokeAsync, Repeatable)
+            .At("/v3/lease/revoke", "/v3/kv/lease/revoke"),
+        Duplex<LeaseKeepAliveRequest, LeaseKeepAliveResponse>(
+            "/etcdserverpb.Lease/LeaseKeepAlive", LeaseKeepAliveRequest.Parser, lease.LeaseKeepAliveAsync,
+            Reopened | Unlimited).Essential().At("/v3/lease/keepalive"),
+        Unary("/etcdserverpb.Lease/LeaseTimeToLive", LeaseTimeToLiveRequest.Parser, lease.LeaseTimeToLiveAsync,
+            Repeatable).At("/v3/lease/timetolive", "/v3/kv/lease/timetolive"),
+        Unary("/etcdserverpb.Lease/LeaseLeases", LeaseLeasesRequest.Parser, lease.LeaseLeasesAsync, Repeatable)
+            .At("/v3/lease/leases", "/v3/kv/lease/leases"),
+    ];
+
+    private GrpcMethod[] Rows(ClusterService cluster) =>
+    [
+        Unary("/etcdserverpb.Cluster/MemberAdd", MemberAddRequest.Parser, cluster.MemberAddAsync)
+            .At("/v3/cluster/member/add"),
+        Unary("/etcdserverpb.Cluster/MemberRemove", MemberRemoveRequest.Parser, cluster.MemberRemoveAsync)
+            .At("/v3/cluster/member/remove"),
+        Unary("/etcdserverpb.Cluster/MemberUpdate", MemberUpdateRequest.Parser, cluster.MemberUpdateAsync)
+            .At("/v3/cluster/member/update"),
+        Unary("/etcdserverpb.Cluster/MemberPromote", MemberPromoteRequest.Parser, cluster.MemberPromoteAsync)
+            .At("/v3/cluster/member/promote"),
+        Unary("/etcdserverpb.Cluster/MemberList", MemberListRequest.Parser, cluster.MemberListAsync, TraitsOf)
+            .At("/v3/cluster/member/list"),
+    ];
+
+    private GrpcMethod[] Rows(MaintenanceService maintenance) =>
+    [
+        Unary("/etcdserverpb.Maintenance/Alarm", AlarmRequest.Parser, maintenance.AlarmAsync, TraitsOf)
+            .Essential().At("/v3/maintenance/alarm"),
+        Unary("/etcdserverpb.Maintenance/Status", StatusRequest.Parser, maintenance.StatusAsync, Always | Unlimited)
+            .Essential().At("/v3/maintenance/status"),
+        Unary("/etcdserverpb.Maintenance/Defragment", DefragmentRequest.Parser, maintenance.DefragmentAsync, Local)
+            .At("/v3/maintenance/defragment"),
+        Unary("/etcdserverpb.Maintenance/Hash", HashRequest.Parser, maintenance.HashAsync, Diagnostic)
+            .At("/v3/maintenance/hash"),
+        Unary("/etcdserverpb.Maintenance/HashKV", HashKVRequest.Parser, maintenance.HashKvAsync, Diagnostic)
+            .At("/v3/maintenance/hashkv"),
+        ServerStreaming<SnapshotRequest, SnapshotResponse>(
+            "/etcdserverpb.Maintenance/Snapshot", SnapshotRequest.Parser, maintenance.SnapshotAsync,
+            Diagnostic | OnLearner).Finite().At("/v3/maintenance/snapshot"),
+        Unary("/etcdserverpb.Maintenance/MoveLeader", MoveLeaderRequest.Parser, maintenance.MoveLeaderAsync, Diagnostic)
+            .At("/v3/maintenance/transfer-leadership"),
+        Unary("/etcdserverpb.Maintenance/Downgrade", DowngradeRequest.Parser, maintenance.DowngradeAsync)
+            .At("/v3/maintenance/downgrade"),
+    ];
+
+    private GrpcMethod[] Rows(AuthService auth) =>
+    [
+        Unary("/etcdserverpb.Auth/AuthEnable", AuthEnableRequest.Parser, auth.AuthEnableAsync).At("/v3/auth/enable"),
+        Unary("/etcdserverpb.Auth/AuthDisable", AuthDisableRequest.Parser, auth.AuthDisableAsync)
+            .At("/v3/auth/disable"),
+        Unary("/etcdserverpb.Auth/AuthStatus", AuthStatusRequest.Parser, auth.AuthStatusAsync, OnDiverged | OnNewMember)
+            .At("/v3/auth/status"),
+        Unary("/etcdserverpb.Auth/Authenticate", AuthenticateRequest.Parser, auth.AuthenticateAsync,
+            OnDiverged | OnNewMember).At("/v3/auth/authenticate"),
+        Unary("/etcdserverpb.Auth/UserAdd", AuthUserAddRequest.Parser, auth.UserAddAsync).At("/v3/auth/user/add"),
+        Unary("/etcdserverpb.Auth/UserGet", AuthUserGetRequest.Parser, auth.UserGetAsync).At("/v3/auth/user/get"),
+        Unary("/etcdserverpb.Auth/UserList", AuthUserListRequest.Parser, auth.UserListAsync).At("/v3/auth/user/list"),
+        Unary("/etcdserverpb.Auth/UserDelete", AuthUserDeleteRequest.Parser, auth.UserDeleteAsync)
+            .At("/v3/auth/user/delete"),
+        Unary("/etcdserverpb.Auth/UserChangePassword", AuthUserChangePasswordRequest.Parser,
+            auth.UserChangePasswordAsync).At("/v3/auth/user/changepw"),
+        Unary("/etcdserverpb.Auth/UserGrantRole", AuthUserGrantRoleRequest.Parser, auth.UserGrantRoleAsync)
+            .At("/v3/auth/user/grant"),
+        Unary("/etcdserverpb.Auth/UserRevokeRole", AuthUserRevokeRoleRequest.Parser, auth.UserRevokeRoleAsync)
+            .At("/v3/auth/user/revoke"),
+        Unary("/etcdserverpb.Auth/RoleAdd", AuthRoleAddRequest.Parser, auth.RoleAddAsync).At("/v3/auth/role/add"),
+        Unary("/etcdserverpb.Auth/RoleGet", AuthRoleGetRequest.Parser, auth.RoleGetAsync).At("/v3/auth/role/get"),
+        Unary("/etcdserverpb.Auth/RoleList", AuthRoleListRequest.Parser, auth.RoleListAsync).At("/v3/auth/role/list"),
+        Unary("/etcdserverpb.Auth/RoleDelete", AuthRoleDeleteRequest.Parser, auth.RoleDeleteAsync)
+            .At("/v3/auth/role/delete"),
+        Unary("/etcdserverpb.Auth/RoleGrantPermission", AuthRoleGrantPermissionRequest.Parser,
+            auth.RoleGrantPermissionAsync).At("/v3/auth/role/grant"),
+        Unary("/etcdserverpb.Auth/RoleRevokePermission", AuthRoleRevokePermissionRequest.Parser,
+            auth.RoleRevokePermissionAsync).At("/v3/auth/role/revoke"),
+    ];
+
+    private GrpcMethod[] Rows(LockService locks) =>
+    [
+        Unary("/v3lockpb.Lock/Lock", LockRequest.Parser, locks.LockAsync).Blocking().At("/v3/lock/lock"),
+        Unary("/v3lockpb.Lock/Unlock", UnlockRequest.Parser, locks.UnlockAsync).At("/v3/lock/unlock"),
+    ];
+
+    private GrpcMethod[] Rows(ElectionService election) =>
+    [
+        Unary("/v3electionpb.Election/Campaign", CampaignRequest.Parser, election.CampaignAsync)
+            .Blocking().At("/v3/election/campaign"),
+        Unary("/v3electionpb.Election/Proclaim", ProclaimRequest.Parser, election.ProclaimAsync)
+            .At("/v3/election/proclaim"),
+        Unary("/v3electionpb.Election/Leader", LeaderRequest.Parser, election.LeaderAsync).At("/v3/election/leader"),
+        ServerStreaming<LeaderRequest, LeaderResponse>(
+            "/v3electionpb.Election/Observe", LeaderRequest.Parser, election.ObserveAsync).At("/v3/election/observe"),
+        Unary("/v3electionpb.Election/Resign", ResignRequest.Parser, election.ResignAsync).At("/v3/election/resign"),
+    ];
+
+    private GrpcMethod[] Rows(HealthService health) =>
+    [
+        Unary("/grpc.health.v1.Health/Check", HealthCheckRequest.Parser, health.CheckAsync, Always | Unlimited)
+            .Essential(),
+        Unary("/grpc.health.v1.Health/List", HealthListRequest.Parser, health.ListAsync, Always | Unlimited)
+            .Essential(),
+        ServerStreaming<HealthCheckRequest, HealthCheckResponse>(
+            "/grpc.health.v1.Health/Watch", HealthCheckRequest.Parser, health.WatchAsync, Always | Unlimited)
+            .Essential(),
     ];
 
     // "etcdctl endpoint health" reads the key "health".
@@ -148,7 +214,8 @@ internal sealed class RpcTable(CallGate gate, MemoryBudget memory)
         return answer.Encoded is null ? new(answer.Message) : AnswerAsync(new(answer), call);
     }
 
-    private static async ValueTask<RangeResponse?> AnswerAsync(ValueTask<(RangeResponse?, IEncodedResponse?)> answering, GrpcCall call)
+    private static async ValueTask<RangeResponse?> AnswerAsync(
+        ValueTask<(RangeResponse?, IEncodedResponse?)> answering, GrpcCall call)
     {
         (RangeResponse? message, IEncodedResponse? encoded) = await answering.ConfigureAwait(false);
         if (encoded is not null)

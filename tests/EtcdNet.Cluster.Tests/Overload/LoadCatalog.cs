@@ -30,7 +30,7 @@ internal static partial class LoadCatalog
 
     public static LoadRequest[] All(LoadData data)
     {
-        var (gateway, console) = (Routes("GatewayRoutes.cs"), Routes("ConsoleRoutes.cs"));
+        var (gateway, console) = (Routes("RpcTable.cs"), Routes("ConsoleRoutes.cs"));
         List<LoadRequest> all = [.. Plain()];
         foreach (RpcSample sample in RpcSamples.All(data))
         {
@@ -104,6 +104,6 @@ internal static partial class LoadCatalog
         return routes;
     }
 
-    [GeneratedRegex("""(/[\w.]+/\w+)"(?:,\s+\[|\s+=>\s+)(?:"([^"]+)"(?:, )?)+""")]
+    [GeneratedRegex("""(/[\w.]+/\w+)"(?:,[^"]*\.At\(|\s+=>\s+)(?:"([^"]+)"(?:, )?)+""")]
     private static partial Regex Route();
 }

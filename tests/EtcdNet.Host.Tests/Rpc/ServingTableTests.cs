@@ -113,7 +113,7 @@ public sealed class ServingTableTests
 
         Assert.Equal(calls.Select(call => $"{call.Name}: {Expected(call)}"), outcomes);
         using HttpClient http = ClientOf(host);
-        var routes = isGoClient ? [] : GatewayRoutes.For(etcd).Concat(ConsoleRoutes.For(methods));
+        var routes = isGoClient ? [] : JsonGateway.RoutesOf(etcd).Concat(ConsoleRoutes.For(methods));
         await Task.WhenAll(routes.Select(async route =>
         {
             string? expected = Expected((route.Value.Name, route.Value, []));
@@ -137,6 +137,24 @@ public sealed class ServingTableTests
                 ? NotExecuted
                 : rule.Error.Message;
         }
+    }
+
+    [Fact]
+    public async Task Every_RPC_has_a_gateway_path_except_those_without_one_in_etcd()
+    {
+        using var directory = new TempDirectory();
+        await using RunningMember member = Open(directory);
+        var metrics = new ServerMetrics(new Prometheus.CollectorRegistry().Factory());
+        var gate = new CallGate(metrics, member, new InstantDelays()) { RequestTimeout = TimeSpan.FromSeconds(7) };
+
+        IReadOnlyList<GrpcMethod> methods = new RpcTable(gate, member.Memory).Build(member.Services);
+
+        Assert.Equal(
+            [
+                "/etcdserverpb.KV/RangeStream", "/grpc.health.v1.Health/Check", "/grpc.health.v1.Health/List",
+                "/grpc.health.v1.Health/Watch",
+            ],
+            methods.Where(static method => method.HttpPaths.Count == 0).Select(static method => method.Path));
     }
 
     [Theory]

@@ -26,9 +26,9 @@ internal sealed class JsonGateway(FrozenDictionary<string, GrpcMethod> routes, I
 
     private readonly ILogger _log = log.ForContext<JsonGateway>();
 
-    /// <summary>Serves the methods at etcd's paths.</summary>
+    /// <summary>Serves the methods at their <see cref="GrpcMethod.HttpPaths"/>.</summary>
     public JsonGateway(IEnumerable<GrpcMethod> methods, ILogger log)
-        : this(GatewayRoutes.For(methods), log)
+        : this(RoutesOf(methods), log)
     {
     }
 
@@ -40,6 +40,11 @@ internal sealed class JsonGateway(FrozenDictionary<string, GrpcMethod> routes, I
     /// period of a shutdown.
     /// </summary>
     public TimeSpan WebSocketCloseTimeout { get; init; } = TimeSpan.FromSeconds(2);
+
+    /// <summary>Maps each HTTP path to its method.</summary>
+    public static FrozenDictionary<string, GrpcMethod> RoutesOf(IEnumerable<GrpcMethod> methods) => methods
+        .SelectMany(static method => method.HttpPaths, static (method, path) => (path, method))
+        .ToDictionary().ToFrozenDictionary();
 
     /// <summary>Handles a request under <c>/v3/</c>. Returns false for other paths.</summary>
     public async ValueTask<bool> TryHandleAsync(HttpContext context)

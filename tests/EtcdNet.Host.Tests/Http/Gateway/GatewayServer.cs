@@ -27,9 +27,9 @@ internal sealed class GatewayServer : IAsyncDisposable
                 {
                     await respond(call);
                     return null;
-                }),
+                }).At("/v3/kv/range"),
             GrpcMethod.Duplex<WatchRequest, WatchResponse>(
-                "/etcdserverpb.Watch/Watch", WatchRequest.Parser, (_, call) => respond(call)),
+                "/etcdserverpb.Watch/Watch", WatchRequest.Parser, (_, call) => respond(call)).At("/v3/watch"),
         ];
         var gateway = new JsonGateway(methods, log) { WebSocketCloseTimeout = closeTimeout };
         (string certificateFile, string keyFile) = _authority.Issue("server");

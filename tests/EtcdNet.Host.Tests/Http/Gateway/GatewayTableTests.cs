@@ -8,13 +8,13 @@ namespace EtcdNet.Host.Tests.Http.Gateway;
 public sealed class GatewayTableTests
 {
     [Fact]
-    public void A_method_is_found_by_all_its_paths_and_one_without_a_path_is_an_error()
+    public void A_method_is_found_by_all_its_paths_and_a_shared_path_is_an_error()
     {
-        GrpcMethod revoke = Method("/etcdserverpb.Lease/LeaseRevoke");
-        var routes = GatewayRoutes.For([revoke, Method("/grpc.health.v1.Health/Check"), Method("/etcdserverpb.KV/RangeStream")]);
+        GrpcMethod revoke = Method("/etcdserverpb.Lease/LeaseRevoke").At("/v3/lease/revoke", "/v3/kv/lease/revoke");
+        var routes = JsonGateway.RoutesOf([revoke, Method("/grpc.health.v1.Health/Check")]);
         Assert.Equal(["/v3/kv/lease/revoke", "/v3/lease/revoke"], routes.Keys.Order(StringComparer.Ordinal));
         Assert.All(routes.Values, method => Assert.Same(revoke, method));
-        Assert.Throws<ArgumentException>(() => GatewayRoutes.For([Method("/etcdserverpb.KV/Unheard")]));
+        Assert.Throws<ArgumentException>(() => JsonGateway.RoutesOf([revoke, Method("/a.B/C").At("/v3/lease/revoke")]));
     }
 
     [Fact]
@@ -28,7 +28,9 @@ public sealed class GatewayTableTests
             ["token"] = "not by this name",
         };
         HeaderDictionary metadata = GatewayMetadata.Of(headers);
-        Assert.Equal(["authorization", "hasleader"], metadata.Keys.Select(key => key.ToLowerInvariant()).Order(StringComparer.Ordinal));
+        Assert.Equal(
+            ["authorization", "hasleader"],
+            metadata.Keys.Select(key => key.ToLowerInvariant()).Order(StringComparer.Ordinal));
         Assert.Equal("token.7", metadata["authorization"].ToString());
         Assert.Equal("true", metadata["hasleader"].ToString());
     }
@@ -37,7 +39,8 @@ public sealed class GatewayTableTests
     [InlineData("3S", 3)]
     [InlineData("2M", 120)]
     public void A_deadline_is_read(string text, int seconds) =>
-        Assert.Equal(TimeSpan.FromSeconds(seconds), GatewayMetadata.Timeout(new HeaderDictionary { ["Grpc-Timeout"] = text }));
+        Assert.Equal(
+            TimeSpan.FromSeconds(seconds), GatewayMetadata.Timeout(new HeaderDictionary { ["Grpc-Timeout"] = text }));
 
     [Theory]
     [InlineData(GrpcStatusCode.OK, 200)]
@@ -60,5 +63,6 @@ public sealed class GatewayTableTests
     public void Codes_are_statuses(GrpcStatusCode code, int status) => Assert.Equal(status, GatewayStatus.Of(code));
 
     private static GrpcMethod Method(string path) =>
-        GrpcMethod.Unary<RangeRequest, RangeResponse>(path, RangeRequest.Parser, (_, _) => new ValueTask<RangeResponse>(new RangeResponse()));
+        GrpcMethod.Unary<RangeRequest, RangeResponse>(
+            path, RangeRequest.Parser, (_, _) => new ValueTask<RangeResponse>(new RangeResponse()));
 }
