@@ -153,7 +153,7 @@ public sealed partial class GrpcCall : IServiceProvidersFeature, IServiceProvide
     /// Fails the call of a <see cref="GrpcMethod.LargeUnary"/> method without the cost of an exception. The handler
     /// must then return null.
     /// </summary>
-    public void Reject(GrpcStatusCode code, string message) => _rejection = new Status((StatusCode)code, message);
+    public void Reject(StatusCode code, string message) => _rejection = new Status(code, message);
 
     /// <summary>Reports messages of the request stream to the observer.</summary>
     internal void MessagesRead(int count) => _host.Observer?.StreamMessagesRead(this, count);
@@ -231,7 +231,7 @@ public sealed partial class GrpcCall : IServiceProvidersFeature, IServiceProvide
     internal void End()
     {
         Status status = _rejection ?? _context?.Status ?? StatusOfRejectedRequest();
-        _host.Observer?.CallHandled(this, (GrpcStatusCode)status.StatusCode, status.Detail ?? "", Stopwatch.GetElapsedTime(_startedAt));
+        _host.Observer?.CallHandled(this, status.StatusCode, status.Detail ?? "", Stopwatch.GetElapsedTime(_startedAt));
         _ended?.Dispose();
         _http = null;
         // Kestrel's pooled streams keep the call reachable after its messages have left the memory budget.

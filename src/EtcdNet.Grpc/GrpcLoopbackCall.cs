@@ -47,7 +47,7 @@ public sealed class GrpcLoopbackCall : IAsyncDisposable
     }
 
     /// <summary>The status; completes when the call has ended. Never faults.</summary>
-    public Task<(GrpcStatusCode Code, string Message)> End { get; }
+    public Task<(StatusCode Code, string Message)> End { get; }
 
     /// <summary>Sends a message. Returns false if the call has ended.</summary>
     public async ValueTask<bool> SendAsync(IMessage request)
@@ -128,7 +128,7 @@ public sealed class GrpcLoopbackCall : IAsyncDisposable
 
     private void Write(IMessage request) => MessagePrefix.WriteWith(_requests.Writer, request);
 
-    private async Task<(GrpcStatusCode Code, string Message)> RunAsync(
+    private async Task<(StatusCode Code, string Message)> RunAsync(
         Calls calls, HttpContext http, ConnectionState? connection)
     {
         await calls.RunAsync(http, http.Features.GetRequiredFeature<IHttpRequestFeature>(), connection)

@@ -1,3 +1,5 @@
+using Grpc.Core;
+
 namespace EtcdNet.Grpc;
 
 /// <summary>
@@ -44,10 +46,11 @@ public interface IGrpcObserver
     /// <param name="code">The final status, also when the client was gone and never saw it.</param>
     /// <param name="message">Text of the status; empty for OK.</param>
     /// <param name="elapsed">Time since the call began.</param>
-    void CallHandled(GrpcCall call, GrpcStatusCode code, string message, TimeSpan elapsed) => CallHandled(call.Method, code, elapsed);
+    void CallHandled(GrpcCall call, StatusCode code, string message, TimeSpan elapsed) =>
+        CallHandled(call.Method, code, elapsed);
 
     /// <summary>Reports the end of a call to an observer that needs only the method.</summary>
-    void CallHandled(GrpcMethod method, GrpcStatusCode code, TimeSpan elapsed)
+    void CallHandled(GrpcMethod method, StatusCode code, TimeSpan elapsed)
     {
     }
 

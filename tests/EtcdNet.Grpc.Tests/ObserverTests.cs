@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using EtcdNet.Protocol.Etcdserverpb;
 using Google.Protobuf;
+using Grpc.Core;
 
 namespace EtcdNet.Grpc.Tests;
 
@@ -16,7 +17,7 @@ public sealed class ObserverTests
 
         public void MessageSent(GrpcMethod method, int bytes) => Lines.Enqueue($"sent {bytes}");
 
-        public void CallHandled(GrpcMethod method, GrpcStatusCode code, TimeSpan elapsed)
+        public void CallHandled(GrpcMethod method, StatusCode code, TimeSpan elapsed)
         {
             Assert.True(elapsed >= TimeSpan.Zero);
             Lines.Enqueue($"handled {code}");
@@ -38,7 +39,7 @@ public sealed class ObserverTests
         await using var host = await EchoHost.StartAsync(new GrpcServerOptions { Observer = new FailingObserver() });
         using var client = new GrpcClient(host.Url);
         GrpcResult<RangeResponse> result = await client.UnaryAsync(EchoHost.Range, Key("a"), RangeResponse.Parser);
-        Assert.Equal((int)GrpcStatusCode.Unknown, result.Code);
+        Assert.Equal((int)StatusCode.Unknown, result.Code);
     }
 
     [Fact]
@@ -72,6 +73,6 @@ public sealed class ObserverTests
         Assert.NotNull(await stream.ReadAsync(WatchResponse.Parser));
         stream.Cancel();
         await Eventually.TrueAsync(() => recorder.Lines.Count >= 4, "the end of the call");
-        Assert.Equal(["started etcdserverpb.Watch Watch DuplexStreaming", "received 4", "sent 4", "handled Canceled"], recorder.Lines);
+        Assert.Equal(["started etcdserverpb.Watch Watch DuplexStreaming", "received 4", "sent 4", "handled Cancelled"], recorder.Lines);
     }
 }

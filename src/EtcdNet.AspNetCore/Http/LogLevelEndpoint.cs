@@ -4,7 +4,6 @@ using EtcdNet.AspNetCore.Http.Gateway;
 using EtcdNet.AspNetCore.Logging;
 using EtcdNet.Core.Auth;
 using EtcdNet.Core.Calls;
-using EtcdNet.Grpc;
 using EtcdNet.StateMachine.Errors;
 using Microsoft.AspNetCore.Http;
 using Serilog;
@@ -68,7 +67,7 @@ internal sealed class LogLevelEndpoint(LoggingLevelSwitch level, IAdminAuthorize
         }
         catch (EtcdException refused)
         {
-            return (GatewayStatus.Of((GrpcStatusCode)refused.Code), refused.Message);
+            return (GatewayStatus.Of(refused.Code), refused.Message);
         }
         return (isOpen || !access.IsAuthEnabled) && context.Request.Headers.Origin.Count > 0
             ? (StatusCodes.Status403Forbidden, "Web pages cannot change the log level without authentication")

@@ -2,6 +2,7 @@ using System.Diagnostics;
 using System.Globalization;
 using EtcdNet.AspNetCore.Configuration;
 using EtcdNet.Grpc;
+using EtcdNet.Protocol;
 
 namespace EtcdNet.AspNetCore.Observability;
 
@@ -59,7 +60,7 @@ internal sealed class CallTracing : IDisposable
     }
 
     /// <summary>Ends the call's span, if it has one.</summary>
-    public static void End(GrpcCall call, GrpcStatusCode code, string message)
+    public static void End(GrpcCall call, GrpcStatus code, string message)
     {
         if (call.ObserverState is not Activity activity)
             return;
@@ -84,6 +85,6 @@ internal sealed class CallTracing : IDisposable
     }
 
     /// <summary>Whether a status is a server error under OpenTelemetry's conventions for gRPC.</summary>
-    private static bool IsFailure(GrpcStatusCode code) => code is GrpcStatusCode.Unknown or GrpcStatusCode.DeadlineExceeded
-        or GrpcStatusCode.Unimplemented or GrpcStatusCode.Internal or GrpcStatusCode.Unavailable or GrpcStatusCode.DataLoss;
+    private static bool IsFailure(GrpcStatus code) => code is GrpcStatus.Unknown or GrpcStatus.DeadlineExceeded
+        or GrpcStatus.Unimplemented or GrpcStatus.Internal or GrpcStatus.Unavailable or GrpcStatus.DataLoss;
 }

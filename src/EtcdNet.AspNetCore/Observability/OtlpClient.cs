@@ -5,8 +5,8 @@ using System.Net;
 using System.Net.Http.Headers;
 using System.Net.Sockets;
 using EtcdNet.AspNetCore.Logging;
-using EtcdNet.Grpc;
 using EtcdNet.Peer.Transport;
+using EtcdNet.Protocol;
 using EtcdNet.Protocol.Otlp;
 using Google.Protobuf;
 using Serilog;
@@ -113,9 +113,9 @@ internal sealed class OtlpClient(string address, ILogger log) : IDisposable
         string? text = Field(response, "grpc-status");
         if (!int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out int code))
             return (OtlpOutcome.TryAgain, "the collector responded without a status");
-        if (code != (int)GrpcStatusCode.OK)
-            return (IsRetryable((GrpcStatusCode)code) ? OtlpOutcome.TryAgain : OtlpOutcome.Refused,
-                $"the collector responded {(GrpcStatusCode)code}: {Field(response, "grpc-message")}");
+        if (code != (int)GrpcStatus.OK)
+            return (IsRetryable((GrpcStatus)code) ? OtlpOutcome.TryAgain : OtlpOutcome.Refused,
+                $"the collector responded {(GrpcStatus)code}: {Field(response, "grpc-message")}");
         PartialSuccess? partial = body.Length > PrefixBytes ? Parse(body)?.PartialSuccess : null;
         return partial is { Rejected: > 0 }
             ? (OtlpOutcome.Refused, $"the collector rejected {partial.Rejected} records: {partial.ErrorMessage}")
@@ -123,8 +123,8 @@ internal sealed class OtlpClient(string address, ILogger log) : IDisposable
     }
 
     /// <summary>Whether the OTLP specification lists the status as retryable.</summary>
-    private static bool IsRetryable(GrpcStatusCode code) => code is GrpcStatusCode.Canceled or GrpcStatusCode.DeadlineExceeded
-        or GrpcStatusCode.Aborted or GrpcStatusCode.OutOfRange or GrpcStatusCode.Unavailable or GrpcStatusCode.DataLoss;
+    private static bool IsRetryable(GrpcStatus code) => code is GrpcStatus.Canceled or GrpcStatus.DeadlineExceeded
+        or GrpcStatus.Aborted or GrpcStatus.OutOfRange or GrpcStatus.Unavailable or GrpcStatus.DataLoss;
 
     private static ExportServiceResponse? Parse(byte[] body)
     {

@@ -30,11 +30,12 @@ internal sealed class CallObserver : IGrpcObserver
         _tracing = tracing;
         _limits = limits;
         _log = log.ForContext<CallObserver>();
-        var labels = methods.ToDictionary(method => method, method => new GrpcMethodLabels(method.Service, method.Name, TypeOf(method.Kind)));
+        var labels = methods.ToDictionary(
+            method => method, method => new GrpcMethodLabels(method.Service, method.Name, TypeOf(method.Kind)));
         // The series of the Inspection methods appear when they are first called.
         var preset = methods.Where(static method => method.Service != RpcTable.InspectionServiceName);
         var series = new GrpcServerMetrics(registry.Factory(), preset.Select(method => labels[method]), extensive);
-        Dictionary<string, Action<GrpcStatusCode, TimeSpan>> special = Special(metrics);
+        Dictionary<string, Action<GrpcStatus, TimeSpan>> special = Special(metrics);
         foreach (GrpcMethod method in methods)
         {
             method.Tag = new MethodSeries(
@@ -48,16 +49,19 @@ internal sealed class CallObserver : IGrpcObserver
     /// Returns the recorders of etcd's RPC-specific metrics. Unlike etcd's, the range duration includes the wait for
     /// the quorum.
     /// </summary>
-    private static Dictionary<string, Action<GrpcStatusCode, TimeSpan>> Special(ServerMetrics metrics)
+    private static Dictionary<string, Action<GrpcStatus, TimeSpan>> Special(ServerMetrics metrics)
     {
-        Histogram.Child succeeded = metrics.Consensus.RangeDuration.WithLabels("true"), failed = metrics.Consensus.RangeDuration.WithLabels("false");
+        Histogram.Child succeeded = metrics.Consensus.RangeDuration.WithLabels("true");
+        Histogram.Child failed = metrics.Consensus.RangeDuration.WithLabels("false");
         return new(StringComparer.Ordinal)
         {
-            ["/etcdserverpb.KV/Range"] = (code, elapsed) => (code == GrpcStatusCode.OK ? succeeded : failed).Observe(elapsed),
+            ["/etcdserverpb.KV/Range"] = (code, elapsed) =>
+                (code == GrpcStatus.OK ? succeeded : failed).Observe(elapsed),
             ["/etcdserverpb.Maintenance/Hash"] = (_, elapsed) => metrics.Mvcc.HashDuration.Observe(elapsed),
             ["/etcdserverpb.Maintenance/HashKV"] = (_, elapsed) => metrics.Mvcc.HashRevDuration.Observe(elapsed),
-            ["/etcdserverpb.Cluster/MemberPromote"] = (code, _) =>
-                (code == GrpcStatusCode.OK ? (ICounter)metrics.Consensus.LearnerPromotions : metrics.Consensus.LearnerPromotionFailures.WithLabels(code.ToString())).Inc(),
+            ["/etcdserverpb.Cluster/MemberPromote"] = (code, _) => (code == GrpcStatus.OK
+                ? (ICounter)metrics.Consensus.LearnerPromotions
+                : metrics.Consensus.LearnerPromotionFailures.WithLabels(code.ToString())).Inc(),
         };
     }
 
@@ -84,12 +88,14 @@ internal sealed class CallObserver : IGrpcObserver
         _metrics.Health.SentBytes.Inc(bytes);
     }
 
-    public void CallHandled(GrpcCall call, GrpcStatusCode code, string message, TimeSpan elapsed)
+    public void CallHandled(GrpcCall call, StatusCode status, string message, TimeSpan elapsed)
     {
+        // Metrics and logs use Go's names for the codes.
+        var code = (GrpcStatus)status;
         var series = (MethodSeries)call.Method.Tag!;
-        series.Common.Handled((GrpcStatus)code, elapsed);
+        series.Common.Handled(code, elapsed);
         series.Special?.Invoke(code, elapsed);
-        series.Durations?.Observe(call, code == GrpcStatusCode.OK, elapsed);
+        series.Durations?.Observe(call, code == GrpcStatus.OK, elapsed);
         if (_tracing is not null && call.ObserverState is Activity span)
         {
             if (call.State is GrpcCallContext context)
@@ -97,7 +103,7 @@ internal sealed class CallObserver : IGrpcObserver
             CallTracing.End(call, code, message);
         }
         // The transport rejects an oversized message before any service sees it.
-        if (code == GrpcStatusCode.ResourceExhausted && message.StartsWith("grpc: received", StringComparison.Ordinal))
+        if (code == GrpcStatus.ResourceExhausted && message.StartsWith("grpc: received", StringComparison.Ordinal))
             _limits.Report(Limit.RequestSize, message);
         // Calls that a limit delays on purpose must not flood the log as slow requests.
         if (call.IsRejected || call.IsOverBudget || call.State is GrpcCallContext { IsDelayed: true })
@@ -133,7 +139,7 @@ internal sealed class CallObserver : IGrpcObserver
     };
 
     private sealed record MethodSeries(
-        GrpcServerMetrics All, GrpcMethodLabels Labels, Action<GrpcStatusCode, TimeSpan>? Special,
+        GrpcServerMetrics All, GrpcMethodLabels Labels, Action<GrpcStatus, TimeSpan>? Special,
         RequestDurations? Durations, bool IsInspection)
     {
         public GrpcMethodMetrics Common => field ??= All[Labels];

@@ -1,5 +1,6 @@
 using EtcdNet.Core.Calls;
 using EtcdNet.Grpc;
+using EtcdNet.Protocol;
 using EtcdNet.Protocol.Etcdnetpb;
 using Google.Protobuf;
 using Grpc.Core;
@@ -103,7 +104,7 @@ internal sealed class ClientRegistry(bool certificatesAreUsers, TimeProvider tim
     }
 
     /// <summary>Records a slow call that has just ended. Only the text that the log would show is kept.</summary>
-    public void AddSlow(string method, string address, IMessage? request, GrpcStatusCode code, TimeSpan elapsed)
+    public void AddSlow(string method, string address, IMessage? request, GrpcStatus code, TimeSpan elapsed)
     {
         var slow = new SlowRequest
         {

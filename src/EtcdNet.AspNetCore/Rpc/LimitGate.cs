@@ -7,6 +7,7 @@ using EtcdNet.Protocol.V3electionpb;
 using EtcdNet.Protocol.V3lockpb;
 using EtcdNet.StateMachine.Errors;
 using Google.Protobuf;
+using Grpc.Core;
 
 namespace EtcdNet.AspNetCore.Rpc;
 
@@ -65,7 +66,7 @@ internal sealed class LimitGate(ClientLimiter limiter, bool verifiesCertificates
             budget.Leave();
         }
         await budget.PaceRejectionAsync(size, context.TimeLeft).ConfigureAwait(false);
-        call.Reject((GrpcStatusCode)error!.Code, error.Message);
+        call.Reject((StatusCode)error!.Code, error.Message);
         return null;
     }
 

@@ -1,6 +1,7 @@
 using EtcdNet.AspNetCore.Logging;
 using EtcdNet.Core.Calls;
 using EtcdNet.Grpc;
+using EtcdNet.Protocol;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.StateMachine.Txn;
 using Google.Protobuf;
@@ -30,7 +31,7 @@ internal sealed class SlowCalls(TimeSpan read, TimeSpan unary, Counter slowReads
 
     /// <summary>Logs a completed call if it was slow. A fast call costs only a few comparisons.</summary>
     /// <returns>Whether the call was slow and sampled. At debug level, every slow call is sampled.</returns>
-    public bool Note(GrpcCall call, GrpcStatusCode code, string message, TimeSpan took)
+    public bool Note(GrpcCall call, GrpcStatus code, string message, TimeSpan took)
     {
         bool every = _log.IsEnabled(LogEventLevel.Debug);
         if ((took < read && took < unary && !every) || call.Method.Kind != MethodType.Unary)
@@ -80,11 +81,11 @@ internal sealed class SlowCalls(TimeSpan read, TimeSpan unary, Counter slowReads
     };
 
     private void NoteRead(
-        GrpcCall call, GrpcStatusCode code, string message, TimeSpan took, GrpcCallContext context, string kind)
+        GrpcCall call, GrpcStatus code, string message, TimeSpan took, GrpcCallContext context, string kind)
     {
         ILogger line = _log.With(
             ("took", took), ("expected-duration", read), ("prefix", kind), ("request", ContentOf(context.Request)), ("response", ResponseOf(call)));
-        if (code != GrpcStatusCode.OK)
+        if (code != GrpcStatus.OK)
             line = line.ForContext("error", message);
         line.Warning("apply request took too long");
     }

@@ -3,6 +3,7 @@ using System.Net.Security;
 using EtcdNet.AspNetCore.Client;
 using EtcdNet.AspNetCore.Configuration.Options;
 using EtcdNet.AspNetCore.Logging;
+using EtcdNet.Core.Calls;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Storage.Bolt;
 using EtcdNet.Storage.Disk;
@@ -134,6 +135,8 @@ internal sealed class SnapshotDownload(EtcdUrl endpoint, ClientOptions options, 
         {
             throw new IOException(ClientFailure.Describe(error, endpoint, options), error);
         }
-        log.With(("endpoint", endpoint.Text), ("size", ByteSizeFormatter.Of(bytes)), ("took", Stopwatch.GetElapsedTime(started)), ("etcd-version", version)).Information("fetched snapshot");
+        log.With(
+            ("endpoint", endpoint.Text), ("size", ByteSize.Text(bytes)), ("took", Stopwatch.GetElapsedTime(started)),
+            ("etcd-version", version)).Information("fetched snapshot");
     }
 }

@@ -1,7 +1,7 @@
 using System.Globalization;
 using EtcdNet.AspNetCore.Configuration.Flags;
-using EtcdNet.Cli.Client;
 using EtcdNet.Cli.Terminal;
+using EtcdNet.Core.Calls;
 using EtcdNet.Storage.Bolt;
 using EtcdNet.Storage.Snapshots;
 
@@ -31,7 +31,7 @@ internal static class SnapshotStatusCommand
 
     private static string Format(SnapshotStatus status, CommandCall call)
     {
-        string[] values = [status.Hash.ToString("x", CultureInfo.InvariantCulture), $"{status.Revision}", $"{status.TotalKeys}", ByteSizeFormatter.Of(status.TotalSize)];
+        string[] values = [status.Hash.ToString("x", CultureInfo.InvariantCulture), $"{status.Revision}", $"{status.TotalKeys}", ByteSize.Text(status.TotalSize)];
         return call.Flags.Text("write-out") switch
         {
             "json" => $$"""{"hash":{{status.Hash}},"revision":{{status.Revision}},"totalKey":{{status.TotalKeys}},"totalSize":{{status.TotalSize}}}""" + "\n",

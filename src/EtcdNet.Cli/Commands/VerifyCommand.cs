@@ -1,6 +1,6 @@
 using EtcdNet.AspNetCore.Configuration.Flags;
-using EtcdNet.Cli.Client;
 using EtcdNet.Cli.Terminal;
+using EtcdNet.Core.Calls;
 using EtcdNet.Storage.Bolt;
 using EtcdNet.Storage.Progress;
 using EtcdNet.Storage.Snapshots;
@@ -37,7 +37,7 @@ internal static class VerifyCommand
         SnapshotStatus status = SnapshotStatus.Of(file.BeginPass("finding the revision"));
         progress.End();
         call.Terminal.OutputStream.WriteDataLine(
-            $"{path} is valid: revision {status.Revision}, {ByteSizeFormatter.Of(status.TotalSize)}");
+            $"{path} is valid: revision {status.Revision}, {ByteSize.Text(status.TotalSize)}");
         string arguments = NextStep.Quote(path) + (file.HasChecksum ? "" : " --skip-hash-check");
         NextStep.Write(call.Terminal.ErrorStream, $"to restore it, run: etcdnet snapshot restore {arguments} "
             + "--data-dir DIR (or --config-file FILE, if the member has one)");

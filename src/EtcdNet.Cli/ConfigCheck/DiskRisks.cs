@@ -1,7 +1,7 @@
 using EtcdNet.AspNetCore.Configuration;
 using EtcdNet.AspNetCore.Configuration.Options;
 using EtcdNet.AspNetCore.Platform;
-using EtcdNet.Cli.Client;
+using EtcdNet.Core.Calls;
 using EtcdNet.Storage.Disk;
 using Serilog;
 
@@ -43,8 +43,8 @@ internal static class DiskRisks
         if (options.EffectiveQuotaBytes is not { } quota)
             return [Finding.Warning("--quota-backend-bytes is negative, which means no limit; a client can fill the disk")];
         return quota <= room ? [] : [Finding.Warning(
-            $"--quota-backend-bytes is {ByteSizeFormatter.Of(quota)}, but {Path.GetFullPath(options.DataDir)} has space for "
-            + $"{ByteSizeFormatter.Of(room)}; writes fail when the disk is full")];
+            $"--quota-backend-bytes is {ByteSize.Text(quota)}, but {Path.GetFullPath(options.DataDir)} has space for "
+            + $"{ByteSize.Text(room)}; writes fail when the disk is full")];
     }
 
     private static IEnumerable<Finding> Writable(string file) =>

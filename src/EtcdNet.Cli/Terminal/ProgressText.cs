@@ -1,4 +1,4 @@
-using EtcdNet.Cli.Client;
+using EtcdNet.Core.Calls;
 using EtcdNet.Storage.Progress;
 
 namespace EtcdNet.Cli.Terminal;
@@ -17,11 +17,11 @@ internal static class ProgressText
         long done = phase.Done;
         if (done == 0 && phase.Total == 0)
             return Duration(elapsed.TotalSeconds);
-        string bytes = ByteSizeFormatter.Of(done) + (phase.Total > 0 ? $" of {ByteSizeFormatter.Of(phase.Total)}" : "");
+        string bytes = ByteSize.Text(done) + (phase.Total > 0 ? $" of {ByteSize.Text(phase.Total)}" : "");
         if (done == 0 || elapsed <= TimeSpan.Zero)
             return bytes;
         double rate = done / elapsed.TotalSeconds;
-        string text = $"{bytes}, {ByteSizeFormatter.Of((long)rate)}/s";
+        string text = $"{bytes}, {ByteSize.Text((long)rate)}/s";
         double remaining = (phase.Total - done) / rate;
         return remaining is > 0 and < RemainingSecondsMax ? $"{text}, {Duration(Math.Ceiling(remaining))} left" : text;
     }
@@ -33,7 +33,7 @@ internal static class ProgressText
         if (phase.Done == 0 || elapsed <= TimeSpan.Zero)
             return $"done in {took}";
         long rate = (long)(phase.Done / elapsed.TotalSeconds);
-        return $"{ByteSizeFormatter.Of(phase.Done)} in {took}, {ByteSizeFormatter.Of(rate)}/s";
+        return $"{ByteSize.Text(phase.Done)} in {took}, {ByteSize.Text(rate)}/s";
     }
 
     private static string Duration(double seconds) => (long)seconds switch

@@ -57,7 +57,7 @@ internal sealed class SnapshotStreamer : IDisposable
     public async Task RunAsync(CancellationToken cancellation)
     {
         await RunOnDedicatedThreadAsync(() => Measure(cancellation), cancellation).ConfigureAwait(false);
-        string size = ByteSize.Text(_file.Size);
+        string size = ByteSize.Text(_file.Size, MidpointRounding.AwayFromZero);
         ILogger log = _log.ForContext("total-bytes", _file.Size);
         log.ForContext("size", size).ForContext("storage-version", _storageVersion)
             .Information("sending database snapshot to client");
@@ -132,7 +132,8 @@ internal sealed class SnapshotStreamer : IDisposable
     private void Warn()
     {
         TimeSpan taking = _time.GetElapsedTime(_started);
-        _log.ForContext("taking", taking).ForContext("bytes", _file.Size).ForContext("size", ByteSize.Text(_file.Size))
+        _log.ForContext("taking", taking).ForContext("bytes", _file.Size)
+            .ForContext("size", ByteSize.Text(_file.Size, MidpointRounding.AwayFromZero))
             .Warning("snapshotting taking too long to transfer");
         if (Interlocked.Read(ref _sent) < taking.TotalSeconds * BytesPerSecondMin)
             _state.History.Unpin();

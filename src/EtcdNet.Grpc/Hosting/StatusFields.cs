@@ -28,10 +28,10 @@ internal static class StatusFields
     }
 
     /// <summary>Reads the status that <see cref="WriteHeaders"/> or Grpc.AspNetCore wrote.</summary>
-    public static (GrpcStatusCode Code, string Message) Read(IHeaderDictionary headers) =>
+    public static (StatusCode Code, string Message) Read(IHeaderDictionary headers) =>
         int.TryParse(headers.GrpcStatus.ToString(), NumberStyles.None, CultureInfo.InvariantCulture, out int code)
-            ? ((GrpcStatusCode)code, Uri.UnescapeDataString(headers.GrpcMessage.ToString()))
-            : (GrpcStatusCode.Internal, "the call ended without a status");
+            ? ((StatusCode)code, Uri.UnescapeDataString(headers.GrpcMessage.ToString()))
+            : (StatusCode.Internal, "the call ended without a status");
 
     private static void Write(IHeaderDictionary fields, Status status)
     {

@@ -1,11 +1,14 @@
 using System.Buffers;
+using EtcdNet.Protocol.Wire;
 
 namespace EtcdNet.Peer.Wire;
 
-/// <summary>Writes protobuf fields and big-endian numbers into a buffer writer, without a copy in between. Call <see cref="Commit"/> at the end.</summary>
+/// <summary>
+/// Writes protobuf fields and big-endian numbers into a buffer writer, without a copy in between. Unlike
+/// <see cref="FieldWriter"/>, it writes zeros and needs no contiguous buffer. Call <see cref="Commit"/> at the end.
+/// </summary>
 internal ref struct WireWriter(IBufferWriter<byte> output)
 {
-    private const int MaxVarint = 10;
     private const int Chunk = 512;
 
     private Span<byte> _free;
@@ -46,11 +49,9 @@ internal ref struct WireWriter(IBufferWriter<byte> output)
 
     public void Varint(ulong value)
     {
-        Reserve(MaxVarint);
+        Reserve(FieldReader.VarintBytesMax);
         var start = _used;
-        for (; value >= 0x80; value >>= 7)
-            _free[_used++] = (byte)(value | 0x80);
-        _free[_used++] = (byte)value;
+        _used = FieldWriter.WriteVarint(_free, start, value);
         Written += _used - start;
     }
 

@@ -36,13 +36,16 @@ public ref struct FieldWriter(Span<byte> buffer)
         Position += value.Length;
     }
 
+    /// <summary>Writes a varint at a position of any buffer, and returns the position after it.</summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    private void WriteVarint(ulong value)
+    public static int WriteVarint(Span<byte> destination, int position, ulong value)
     {
-        int position = Position;
         for (; value >= 0x80; value >>= 7)
-            _buffer[position++] = (byte)(value | 0x80);
-        _buffer[position] = (byte)value;
-        Position = position + 1;
+            destination[position++] = (byte)(value | 0x80);
+        destination[position] = (byte)value;
+        return position + 1;
     }
+
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    private void WriteVarint(ulong value) => Position = WriteVarint(_buffer, Position, value);
 }

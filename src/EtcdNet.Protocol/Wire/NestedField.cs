@@ -21,11 +21,6 @@ public static class NestedField
     public static int WritePrefix(Span<byte> destination, int field, int size)
     {
         destination[0] = (byte)WireFormat.MakeTag(field, WireFormat.WireType.LengthDelimited);
-        int at = 1;
-        uint left = (uint)size;
-        for (; left >= 0x80; left >>= 7)
-            destination[at++] = (byte)(left | 0x80);
-        destination[at++] = (byte)left;
-        return at;
+        return FieldWriter.WriteVarint(destination, 1, (uint)size);
     }
 }

@@ -61,7 +61,8 @@ internal static class Utf8Sanitizer
         return size;
     }
 
-    private static void Write(ReadOnlySpan<byte> message, MessageSchema shape, List<int> sizes, ref int next, ArrayBufferWriter<byte> to)
+    private static void Write(
+        ReadOnlySpan<byte> message, MessageSchema shape, List<int> sizes, ref int next, ArrayBufferWriter<byte> to)
     {
         var reader = new FieldReader(message);
         while (!reader.AtEnd)
@@ -92,7 +93,8 @@ internal static class Utf8Sanitizer
     private static MessageSchema.Field? ReadTag(ref FieldReader reader, MessageSchema shape, out uint tag) =>
         reader.TryReadTag(out tag) ? shape.Find(tag) : throw Malformed();
 
-    private static ReadOnlySpan<byte> ReadBytes(ref FieldReader reader) => reader.TryReadBytes(out ReadOnlySpan<byte> value) ? value : throw Malformed();
+    private static ReadOnlySpan<byte> ReadBytes(ref FieldReader reader) =>
+        reader.TryReadBytes(out ReadOnlySpan<byte> value) ? value : throw Malformed();
 
     /// <summary>
     /// Skips a value that needs no repair and returns the position after it. For a string field, the caller has already
@@ -106,12 +108,7 @@ internal static class Utf8Sanitizer
     private static void WriteLength(int length, ArrayBufferWriter<byte> to)
     {
         Span<byte> place = to.GetSpan(CodedOutputStream.ComputeLengthSize(length));
-        int written = 0;
-        uint rest = (uint)length;
-        for (; rest > 0x7f; rest >>= 7)
-            place[written++] = (byte)(rest | 0x80);
-        place[written++] = (byte)rest;
-        to.Advance(written);
+        to.Advance(FieldWriter.WriteVarint(place, 0, (uint)length));
     }
 
     private static InvalidOperationException Malformed() => new("the message is malformed");

@@ -2,6 +2,7 @@ using System.Collections.Concurrent;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.Mvccpb;
 using Google.Protobuf;
+using Grpc.Core;
 
 namespace EtcdNet.Epoll.Tests.Protocol;
 
@@ -41,7 +42,7 @@ public sealed class SpareStreamTests
             }
         }
 
-        public void CallHandled(GrpcCall call, GrpcStatusCode code, string message, TimeSpan elapsed)
+        public void CallHandled(GrpcCall call, StatusCode code, string message, TimeSpan elapsed)
         {
             if (call.Answer is KeyValue answer)
                 Seen.Enqueue(new WeakReference(answer));

@@ -5,6 +5,7 @@ using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.Mvccpb;
 using EtcdNet.Testing;
 using Google.Protobuf;
+using Grpc.Core;
 
 namespace EtcdNet.Grpc.Tests.Budget;
 
@@ -52,7 +53,7 @@ public sealed class BudgetedHostTests
         Assert.NotNull((await client.UnaryAsync(EchoHost.Put, new PutRequest(), PutResponse.Parser)).Message);
         _time.Advance(MemoryBudget.WaitLimit);
         Assert.Equal(
-            ((int)GrpcStatusCode.Unavailable, MemoryBudgetException.Text),
+            ((int)StatusCode.Unavailable, MemoryBudgetException.Text),
             ((await waiting).Code, (await waiting).Text));
     }
 

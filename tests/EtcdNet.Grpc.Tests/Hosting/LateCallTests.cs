@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using System.Diagnostics;
 using System.Text;
+using Grpc.Core;
 
 namespace EtcdNet.Grpc.Tests.Hosting;
 
@@ -17,7 +18,7 @@ public sealed class LateCallTests
         await Eventually.TrueAsync(() => observer.IsHoldingUp, "the call that begins late");
         await client.SendAsync(new Frame(Frame.Reset, 0, 1, [0, 0, 0, 8]));
         await Eventually.TrueAsync(() => !observer.Ends.IsEmpty, "the end of the call");
-        Assert.Equal([$"{EchoHost.Range} Canceled"], observer.Ends);
+        Assert.Equal([$"{EchoHost.Range} Cancelled"], observer.Ends);
     }
 
     [Fact]
@@ -52,7 +53,7 @@ public sealed class LateCallTests
         await client.SendAsync(
             [.. Enumerable.Range(0, Calls).Select(static i => new Frame(Frame.Reset, 0, 1 + (2 * i), [0, 0, 0, 8]))]);
         await Eventually.TrueAsync(() => observer.Ends.Count == Calls, "all calls end");
-        Assert.All(observer.Ends, static end => Assert.Matches(" (Canceled|DeadlineExceeded)$", end));
+        Assert.All(observer.Ends, static end => Assert.Matches(" (Cancelled|DeadlineExceeded)$", end));
     }
 
     /// <summary>Builds the HEADERS frame of a request, without its message.</summary>
@@ -80,6 +81,6 @@ public sealed class LateCallTests
             Assert.True(SpinWait.SpinUntil(() => isOver(call), TimeSpan.FromSeconds(30)));
         }
 
-        public void CallHandled(GrpcMethod method, GrpcStatusCode code, TimeSpan elapsed) => Ends.Enqueue($"{method.Path} {code}");
+        public void CallHandled(GrpcMethod method, StatusCode code, TimeSpan elapsed) => Ends.Enqueue($"{method.Path} {code}");
     }
 }

@@ -54,7 +54,7 @@ public sealed class StreamEndTests
         await Eventually.TrueAsync(() => !ends.Lines.IsEmpty, "the end of the call");
         await client.SendAsync(Begin(EchoHost.Range, 3), new Frame(Frame.Data, Frame.EndStream, 3, RawHttp2.RangeBody("a")));
         Assert.Equal(1, (await client.ReadRangeAsync(3)).Header.Revision);
-        Assert.Equal([$"{EchoHost.Watch} Canceled", $"{EchoHost.Range} OK"], ends.Lines);
+        Assert.Equal([$"{EchoHost.Watch} Cancelled", $"{EchoHost.Range} OK"], ends.Lines);
     }
 
     /// <summary>The requests arrive together with the headers, so the handler never waits.</summary>
@@ -240,14 +240,14 @@ public sealed class StreamEndTests
     }
 
     [Theory]
-    [InlineData("deadline", GrpcStatusCode.DeadlineExceeded, "context deadline exceeded")]
-    [InlineData("abort", GrpcStatusCode.Canceled, "context canceled")]
-    [InlineData("stop", GrpcStatusCode.Unavailable, "server stopped")]
-    [InlineData("end", GrpcStatusCode.OK, "")]
-    public async Task A_call_from_inside_ends_as_others_do(string how, GrpcStatusCode code, string text)
+    [InlineData("deadline", StatusCode.DeadlineExceeded, "context deadline exceeded")]
+    [InlineData("abort", StatusCode.Cancelled, "context canceled")]
+    [InlineData("stop", StatusCode.Unavailable, "server stopped")]
+    [InlineData("end", StatusCode.OK, "")]
+    public async Task A_call_from_inside_ends_as_others_do(string how, StatusCode code, string text)
     {
         var ends = new Ends();
-        var status = new TaskCompletionSource<(GrpcStatusCode, string)>();
+        var status = new TaskCompletionSource<(StatusCode, string)>();
         using var aborted = new CancellationTokenSource();
         GrpcMethod method = GrpcMethod.Duplex<WatchRequest, WatchResponse>(Path, WatchRequest.Parser, EchoAsync);
         GrpcHost? host = null;
@@ -313,6 +313,6 @@ public sealed class StreamEndTests
 
         public void CallStarted(GrpcCall call) => Started(call);
 
-        public void CallHandled(GrpcMethod method, GrpcStatusCode code, TimeSpan elapsed) => Lines.Enqueue($"{method.Path} {code}");
+        public void CallHandled(GrpcMethod method, StatusCode code, TimeSpan elapsed) => Lines.Enqueue($"{method.Path} {code}");
     }
 }

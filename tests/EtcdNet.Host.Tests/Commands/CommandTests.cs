@@ -5,8 +5,8 @@ using EtcdNet.AspNetCore;
 using EtcdNet.AspNetCore.Client;
 using EtcdNet.AspNetCore.Configuration;
 using EtcdNet.AspNetCore.Configuration.Flags;
-using EtcdNet.Cli.Client;
 using EtcdNet.Cli.Commands;
+using EtcdNet.Core.Calls;
 
 namespace EtcdNet.Host.Tests.Commands;
 
@@ -200,7 +200,7 @@ public sealed class CommandTests
     [InlineData(82_854_982, "83 MB")]
     [InlineData(5_368_709_120, "5.4 GB")]
     public void Sizes_are_written_as_by_etcds_tools(long bytes, string text) =>
-        Assert.Equal(text, ByteSizeFormatter.Of(bytes));
+        Assert.Equal(text, ByteSize.Text(bytes));
 
     private static async Task<(int Code, string Output, string Error)> RunAsync(Dictionary<string, string> environment, params string[] arguments)
     {

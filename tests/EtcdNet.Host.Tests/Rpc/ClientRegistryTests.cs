@@ -2,6 +2,7 @@ using System.Net;
 using EtcdNet.AspNetCore.Rpc;
 using EtcdNet.Core.Calls;
 using EtcdNet.Grpc;
+using EtcdNet.Protocol;
 using EtcdNet.Protocol.Etcdnetpb;
 using EtcdNet.Protocol.Etcdserverpb;
 using Google.Protobuf;
@@ -86,12 +87,12 @@ public sealed class ClientRegistryTests
             {
                 Key = ByteString.CopyFromUtf8($"k{i}"), Value = ByteString.CopyFromUtf8("secret"),
             };
-            _registry.AddSlow("/Put", "a:1", put, GrpcStatusCode.OK, s_second);
+            _registry.AddSlow("/Put", "a:1", put, GrpcStatus.OK, s_second);
         }
         var login = new AuthenticateRequest { Name = "root", Password = "secret" };
-        _registry.AddSlow("/Authenticate", "a:1", login, GrpcStatusCode.InvalidArgument, s_second);
+        _registry.AddSlow("/Authenticate", "a:1", login, GrpcStatus.InvalidArgument, s_second);
         var range = new RangeRequest { Key = ByteString.CopyFrom(new byte[5000]) };
-        _registry.AddSlow("/Range", "a:1", range, GrpcStatusCode.OK, s_second);
+        _registry.AddSlow("/Range", "a:1", range, GrpcStatus.OK, s_second);
 
         SlowRequest[] slow = [.. _registry.Describe().SlowRequests];
         Assert.Equal(100, slow.Length);

@@ -1,5 +1,5 @@
 using System.IO.Pipelines;
-using EtcdNet.Grpc;
+using EtcdNet.Protocol;
 
 namespace EtcdNet.AspNetCore.Http.Gateway;
 
@@ -22,7 +22,7 @@ internal abstract class GatewayExchange
     /// <param name="code">The status of the call so far.</param>
     /// <param name="message">The status message.</param>
     /// <param name="length">The response size in bytes, or null for a stream.</param>
-    public abstract void Begin(GrpcStatusCode code, string message, long? length);
+    public abstract void Begin(GrpcStatus code, string message, long? length);
 
     /// <summary>Sends a message or a part of one immediately. Returns false if the client has disconnected.</summary>
     public abstract ValueTask<bool> SendAsync(ReadOnlyMemory<byte> json, bool endsMessage);

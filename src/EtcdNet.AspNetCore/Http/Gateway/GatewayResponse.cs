@@ -4,6 +4,7 @@ using System.Text;
 using EtcdNet.AspNetCore.Logging;
 using EtcdNet.Grpc;
 using EtcdNet.Memory;
+using EtcdNet.Protocol;
 using Serilog;
 
 namespace EtcdNet.AspNetCore.Http.Gateway;
@@ -74,7 +75,7 @@ internal sealed class GatewayResponse(GatewayExchange exchange, MemoryReservatio
     }
 
     /// <summary>Ends the response with an error.</summary>
-    public async ValueTask FailAsync(GrpcStatusCode code, string message)
+    public async ValueTask FailAsync(GrpcStatus code, string message)
     {
         if (_isInsideMessage)
         {
@@ -94,14 +95,14 @@ internal sealed class GatewayResponse(GatewayExchange exchange, MemoryReservatio
     /// <summary>Waits for the status of the call, and reports it if it is a failure.</summary>
     private async ValueTask<bool> SucceedsAsync(GrpcLoopbackCall call, bool isMessageComplete)
     {
-        (GrpcStatusCode code, string message) = await call.End.ConfigureAwait(false);
+        (GrpcStatus code, string message) = ((GrpcStatus, string))await call.End.ConfigureAwait(false);
         if (IsRejected)
-            (code, message) = (GrpcStatusCode.Unavailable, MemoryBudgetException.Text);
-        if (code != GrpcStatusCode.OK)
+            (code, message) = (GrpcStatus.Unavailable, MemoryBudgetException.Text);
+        if (code != GrpcStatus.OK)
             await FailAsync(code, message).ConfigureAwait(false);
         else if (!isMessageComplete)
-            await FailAsync(GrpcStatusCode.Internal, "the response is incomplete").ConfigureAwait(false);
-        return code == GrpcStatusCode.OK && isMessageComplete;
+            await FailAsync(GrpcStatus.Internal, "the response is incomplete").ConfigureAwait(false);
+        return code == GrpcStatus.OK && isMessageComplete;
     }
 
     /// <summary>
@@ -168,7 +169,7 @@ internal sealed class GatewayResponse(GatewayExchange exchange, MemoryReservatio
 
     /// <exception cref="IOException">The client has disconnected.</exception>
     private async ValueTask SendAsync(
-        PooledBuffer json, bool endsMessage, GrpcStatusCode code = GrpcStatusCode.OK, string message = "")
+        PooledBuffer json, bool endsMessage, GrpcStatus code = GrpcStatus.OK, string message = "")
     {
         _isInsideMessage = true;
         if (!_hasBegun)
@@ -183,7 +184,7 @@ internal sealed class GatewayResponse(GatewayExchange exchange, MemoryReservatio
     }
 
     /// <summary>Writes <c>{"code":5,"message":"…"}</c>.</summary>
-    private void WriteError(PooledBuffer output, GrpcStatusCode code, string message)
+    private void WriteError(PooledBuffer output, GrpcStatus code, string message)
     {
         var writer = new JsonMessageWriter(output, escapeHtml: _isStream);
         writer.Raw("{\"code\":"u8);

@@ -1,4 +1,4 @@
-using EtcdNet.Grpc;
+using EtcdNet.Protocol;
 using Microsoft.AspNetCore.Http;
 
 namespace EtcdNet.AspNetCore.Http.Gateway;
@@ -8,19 +8,20 @@ internal static class GatewayStatus
 {
     private const int ClientClosedRequest = 499;
 
-    public static int Of(GrpcStatusCode code) => code switch
+    public static int Of(GrpcStatus code) => code switch
     {
-        GrpcStatusCode.OK => StatusCodes.Status200OK,
-        GrpcStatusCode.Canceled => ClientClosedRequest,
-        GrpcStatusCode.InvalidArgument or GrpcStatusCode.FailedPrecondition or GrpcStatusCode.OutOfRange => StatusCodes.Status400BadRequest,
-        GrpcStatusCode.DeadlineExceeded => StatusCodes.Status504GatewayTimeout,
-        GrpcStatusCode.NotFound => StatusCodes.Status404NotFound,
-        GrpcStatusCode.AlreadyExists or GrpcStatusCode.Aborted => StatusCodes.Status409Conflict,
-        GrpcStatusCode.PermissionDenied => StatusCodes.Status403Forbidden,
-        GrpcStatusCode.Unauthenticated => StatusCodes.Status401Unauthorized,
-        GrpcStatusCode.ResourceExhausted => StatusCodes.Status429TooManyRequests,
-        GrpcStatusCode.Unimplemented => StatusCodes.Status501NotImplemented,
-        GrpcStatusCode.Unavailable => StatusCodes.Status503ServiceUnavailable,
+        GrpcStatus.OK => StatusCodes.Status200OK,
+        GrpcStatus.Canceled => ClientClosedRequest,
+        GrpcStatus.InvalidArgument or GrpcStatus.FailedPrecondition or GrpcStatus.OutOfRange =>
+            StatusCodes.Status400BadRequest,
+        GrpcStatus.DeadlineExceeded => StatusCodes.Status504GatewayTimeout,
+        GrpcStatus.NotFound => StatusCodes.Status404NotFound,
+        GrpcStatus.AlreadyExists or GrpcStatus.Aborted => StatusCodes.Status409Conflict,
+        GrpcStatus.PermissionDenied => StatusCodes.Status403Forbidden,
+        GrpcStatus.Unauthenticated => StatusCodes.Status401Unauthorized,
+        GrpcStatus.ResourceExhausted => StatusCodes.Status429TooManyRequests,
+        GrpcStatus.Unimplemented => StatusCodes.Status501NotImplemented,
+        GrpcStatus.Unavailable => StatusCodes.Status503ServiceUnavailable,
         _ => StatusCodes.Status500InternalServerError,
     };
 }

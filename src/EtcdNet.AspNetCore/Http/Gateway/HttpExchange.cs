@@ -1,8 +1,8 @@
 using System.Buffers;
 using System.IO.Pipelines;
 using System.Text;
-using EtcdNet.Grpc;
 using EtcdNet.Memory;
+using EtcdNet.Protocol;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Net.Http.Headers;
 
@@ -26,7 +26,7 @@ internal sealed class HttpExchange(HttpContext context) : GatewayExchange
 
     public override CancellationToken Aborted => context.RequestAborted;
 
-    public override void Begin(GrpcStatusCode code, string message, long? length)
+    public override void Begin(GrpcStatus code, string message, long? length)
     {
         HttpResponse response = context.Response;
         response.StatusCode = GatewayStatus.Of(code);
@@ -37,10 +37,10 @@ internal sealed class HttpExchange(HttpContext context) : GatewayExchange
             response.Headers.TransferEncoding = "chunked";
         if (message == MemoryBudgetException.Text)
             response.Headers.RetryAfter = HttpMemory.RetryAfter;
-        if (code == GrpcStatusCode.OK)
+        if (code == GrpcStatus.OK)
             response.Headers["Grpc-Metadata-Content-Type"] = "application/grpc";
         // The message may contain client input, so allow only printable ASCII to prevent header injection.
-        if (code == GrpcStatusCode.Unauthenticated && !message.AsSpan().ContainsAnyExceptInRange(' ', '~'))
+        if (code == GrpcStatus.Unauthenticated && !message.AsSpan().ContainsAnyExceptInRange(' ', '~'))
             response.Headers[HeaderNames.WWWAuthenticate] = message;
     }
 

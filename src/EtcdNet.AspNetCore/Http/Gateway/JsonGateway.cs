@@ -3,6 +3,7 @@ using EtcdNet.AspNetCore.Logging;
 using EtcdNet.Core.Metrics;
 using EtcdNet.Grpc;
 using EtcdNet.Memory;
+using EtcdNet.Protocol;
 using EtcdNet.StateMachine.Errors;
 using Google.Protobuf;
 using Grpc.Core;
@@ -90,14 +91,14 @@ internal sealed class JsonGateway(FrozenDictionary<string, GrpcMethod> routes, I
     /// Runs the gRPC method for the path. Returns an error that the caller must send to the client, or null if there is
     /// nothing more to send.
     /// </summary>
-    private async ValueTask<(GrpcStatusCode Code, string Message)?> TryCallAsync(
+    private async ValueTask<(GrpcStatus Code, string Message)?> TryCallAsync(
         HttpContext context, GatewayExchange exchange, GatewayResponse response, string path, string verb)
     {
         if (!routes.TryGetValue(path, out GrpcMethod? method))
-            return (GrpcStatusCode.NotFound, "Not Found");
+            return (GrpcStatus.NotFound, "Not Found");
         // etcd accepts only POST. PUT is accepted too, because users often try it to write a key.
         if (!HttpMethods.IsPost(verb) && !HttpMethods.IsPut(verb))
-            return (GrpcStatusCode.Unimplemented, "Method Not Allowed");
+            return (GrpcStatus.Unimplemented, "Method Not Allowed");
         try
         {
             await CallAsync(context, exchange, response, method).ConfigureAwait(false);
@@ -105,23 +106,23 @@ internal sealed class JsonGateway(FrozenDictionary<string, GrpcMethod> routes, I
         }
         catch (MemoryBudgetException error)
         {
-            return (GrpcStatusCode.Unavailable, error.Message);
+            return (GrpcStatus.Unavailable, error.Message);
         }
         catch (GatewayRequestException error)
         {
-            return (GrpcStatusCode.InvalidArgument, error.Message);
+            return (GrpcStatus.InvalidArgument, error.Message);
         }
         catch (Exception error) when (error is GatewayBodyTooLargeException or GatewayResponseTooLargeException)
         {
             Limits?.Report(error is GatewayBodyTooLargeException ? Limit.RequestSize : Limit.ResponseSize);
-            return (GrpcStatusCode.ResourceExhausted, error.Message);
+            return (GrpcStatus.ResourceExhausted, error.Message);
         }
         catch (Exception error) when (!IsClientGone(error))
         {
             _log.With(("path", path)).Error(error, "failed to serve a gateway request");
             return error is OutOfMemoryException
-                ? (GrpcStatusCode.ResourceExhausted, "the server does not have enough memory for this request")
-                : (GrpcStatusCode.Internal, error.Message);
+                ? (GrpcStatus.ResourceExhausted, "the server does not have enough memory for this request")
+                : (GrpcStatus.Internal, error.Message);
         }
     }
 

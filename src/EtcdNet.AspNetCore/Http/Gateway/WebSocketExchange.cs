@@ -4,7 +4,7 @@ using System.Net.WebSockets;
 using System.Security.Cryptography;
 using System.Text;
 using System.Text.Unicode;
-using EtcdNet.Grpc;
+using EtcdNet.Protocol;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 
@@ -86,7 +86,7 @@ internal sealed class WebSocketExchange : GatewayExchange
         }
     }
 
-    public override void Begin(GrpcStatusCode code, string message, long? length)
+    public override void Begin(GrpcStatus code, string message, long? length)
     {
         // The HTTP status and headers were sent with the upgrade. Errors are reported in a WebSocket message.
     }

@@ -1,6 +1,7 @@
 using System.Net;
 using EtcdNet.AspNetCore.Http.Gateway;
 using EtcdNet.Grpc;
+using EtcdNet.Protocol;
 using Microsoft.AspNetCore.Http;
 using Serilog;
 
@@ -114,5 +115,5 @@ internal sealed class ConsoleEndpoint(IReadOnlyList<GrpcMethod> methods, IEnumer
     // Writes the error in the gateway's format.
     private static void Forbid(HttpContext context, string message) => HttpResponseWriter.Write(
         context, StatusCodes.Status403Forbidden, "application/json",
-        $"{{\"code\":{(int)GrpcStatusCode.PermissionDenied},\"message\":\"{message}\"}}");
+        $"{{\"code\":{(int)GrpcStatus.PermissionDenied},\"message\":\"{message}\"}}");
 }

@@ -4,6 +4,7 @@ using EtcdNet.AspNetCore.Common;
 using EtcdNet.AspNetCore.Configuration.Flags;
 using EtcdNet.Cli.Client;
 using EtcdNet.Cli.Commands.Etcdctl;
+using EtcdNet.Core.Calls;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.StateMachine.Errors;
 using Google.Protobuf;
@@ -106,7 +107,7 @@ internal sealed class EndpointCommands(AdminCall call)
             _objects.Add([("Endpoint", name), ("Status", status)]);
             _rows.Add(
             [
-                name, $"{status.Header.MemberId:x}", status.Version, ByteSizeFormatter.Of(status.DbSize),
+                name, $"{status.Header.MemberId:x}", status.Version, ByteSize.Text(status.DbSize),
                 Text(status.Leader == status.Header.MemberId), Text(status.IsLearner), $"{status.RaftTerm}",
                 $"{status.RaftIndex}", $"{status.RaftAppliedIndex}", string.Join(", ", status.Errors),
             ]);

@@ -1,5 +1,6 @@
 using EtcdNet.AspNetCore.Http.Gateway;
 using EtcdNet.Grpc;
+using EtcdNet.Protocol;
 using EtcdNet.Protocol.Etcdserverpb;
 using Microsoft.AspNetCore.Http;
 
@@ -43,24 +44,24 @@ public sealed class GatewayTableTests
             TimeSpan.FromSeconds(seconds), GatewayMetadata.Timeout(new HeaderDictionary { ["Grpc-Timeout"] = text }));
 
     [Theory]
-    [InlineData(GrpcStatusCode.OK, 200)]
-    [InlineData(GrpcStatusCode.Canceled, 499)]
-    [InlineData(GrpcStatusCode.Unknown, 500)]
-    [InlineData(GrpcStatusCode.InvalidArgument, 400)]
-    [InlineData(GrpcStatusCode.DeadlineExceeded, 504)]
-    [InlineData(GrpcStatusCode.NotFound, 404)]
-    [InlineData(GrpcStatusCode.AlreadyExists, 409)]
-    [InlineData(GrpcStatusCode.PermissionDenied, 403)]
-    [InlineData(GrpcStatusCode.ResourceExhausted, 429)]
-    [InlineData(GrpcStatusCode.FailedPrecondition, 400)]
-    [InlineData(GrpcStatusCode.Aborted, 409)]
-    [InlineData(GrpcStatusCode.OutOfRange, 400)]
-    [InlineData(GrpcStatusCode.Unimplemented, 501)]
-    [InlineData(GrpcStatusCode.Internal, 500)]
-    [InlineData(GrpcStatusCode.Unavailable, 503)]
-    [InlineData(GrpcStatusCode.DataLoss, 500)]
-    [InlineData(GrpcStatusCode.Unauthenticated, 401)]
-    public void Codes_are_statuses(GrpcStatusCode code, int status) => Assert.Equal(status, GatewayStatus.Of(code));
+    [InlineData(GrpcStatus.OK, 200)]
+    [InlineData(GrpcStatus.Canceled, 499)]
+    [InlineData(GrpcStatus.Unknown, 500)]
+    [InlineData(GrpcStatus.InvalidArgument, 400)]
+    [InlineData(GrpcStatus.DeadlineExceeded, 504)]
+    [InlineData(GrpcStatus.NotFound, 404)]
+    [InlineData(GrpcStatus.AlreadyExists, 409)]
+    [InlineData(GrpcStatus.PermissionDenied, 403)]
+    [InlineData(GrpcStatus.ResourceExhausted, 429)]
+    [InlineData(GrpcStatus.FailedPrecondition, 400)]
+    [InlineData(GrpcStatus.Aborted, 409)]
+    [InlineData(GrpcStatus.OutOfRange, 400)]
+    [InlineData(GrpcStatus.Unimplemented, 501)]
+    [InlineData(GrpcStatus.Internal, 500)]
+    [InlineData(GrpcStatus.Unavailable, 503)]
+    [InlineData(GrpcStatus.DataLoss, 500)]
+    [InlineData(GrpcStatus.Unauthenticated, 401)]
+    public void Codes_are_statuses(GrpcStatus code, int status) => Assert.Equal(status, GatewayStatus.Of(code));
 
     private static GrpcMethod Method(string path) =>
         GrpcMethod.Unary<RangeRequest, RangeResponse>(
