@@ -80,45 +80,46 @@ internal sealed class HttpProbe
         const string Prefix = "[-]join failed: ";
         if (failure is null || !ClientFailure.MayBeWaiting(failure))
             return null;
-        using HttpClient http = NewClient(endpoint, tls, Timeout.InfiniteTimeSpan);
-        try
-        {
-            using HttpResponseMessage response =
-                await http.GetAsync(new Uri("/readyz", UriKind.Relative), cancellation).ConfigureAwait(false);
-            byte[] body = await response.Content.ReadAsByteArrayAsync(cancellation).ConfigureAwait(false);
-            string line = Encoding.UTF8.GetString(body).Split('\n', 2)[0];
-            return line.StartsWith(Prefix, StringComparison.Ordinal)
-                ? $"waiting to join a cluster: {line[Prefix.Length..]}"
-                : null;
-        }
-        catch (Exception error)
-            when (error is HttpRequestException or IOException or SocketException or OperationCanceledException)
-        {
-            return null;
-        }
+        string? line = await AskAsync(
+            endpoint, tls, "/readyz", static (_, body) => body.Split('\n', 2)[0], cancellation).ConfigureAwait(false);
+        return line is not null && line.StartsWith(Prefix, StringComparison.Ordinal)
+            ? $"waiting to join a cluster: {line[Prefix.Length..]}"
+            : null;
     }
 
     /// <summary>Returns whether a v2 key can be read with the given TLS settings; null if that is unknown.</summary>
-    public static async Task<bool?> CanReadV2Async(
-        EtcdUrl endpoint, SslClientAuthenticationOptions tls, CancellationToken cancellation)
+    public static Task<bool?> CanReadV2Async(
+        EtcdUrl endpoint, SslClientAuthenticationOptions tls, CancellationToken cancellation) =>
+        AskAsync<bool?>(endpoint, tls, "/v2/keys/health", static (response, _) => response.StatusCode switch
+        {
+            // Without the v2 API, the status is the same as for a missing key, but the header is absent.
+            HttpStatusCode.OK or HttpStatusCode.NotFound => response.Headers.Contains("X-Etcd-Index"),
+            HttpStatusCode.Unauthorized => false,
+            _ => null,
+        }, cancellation);
+
+    /// <summary>
+    /// Gets one path and interprets the response. Returns <paramref name="ifTooLarge"/> if the response exceeds the
+    /// size limit, and the default value after any other failure or a cancellation.
+    /// </summary>
+    public static async Task<T?> AskAsync<T>(
+        EtcdUrl endpoint, SslClientAuthenticationOptions tls, string path, Func<HttpResponseMessage, string, T> read,
+        CancellationToken cancellation, T? ifTooLarge = default)
     {
         using HttpClient http = NewClient(endpoint, tls, Timeout.InfiniteTimeSpan);
         try
         {
             using HttpResponseMessage response =
-                await http.GetAsync(new Uri("/v2/keys/health", UriKind.Relative), cancellation).ConfigureAwait(false);
-            // Without the v2 API, the status is the same as for a missing key, but the header is absent.
-            return response.StatusCode switch
-            {
-                HttpStatusCode.OK or HttpStatusCode.NotFound => response.Headers.Contains("X-Etcd-Index"),
-                HttpStatusCode.Unauthorized => false,
-                _ => null,
-            };
+                await http.GetAsync(new Uri(path, UriKind.Relative), cancellation).ConfigureAwait(false);
+            byte[] body = await response.Content.ReadAsByteArrayAsync(cancellation).ConfigureAwait(false);
+            return read(response, Encoding.UTF8.GetString(body));
         }
         catch (Exception error)
             when (error is HttpRequestException or IOException or SocketException or OperationCanceledException)
         {
-            return null;
+            return error is HttpRequestException { HttpRequestError: HttpRequestError.ConfigurationLimitExceeded }
+                ? ifTooLarge
+                : default;
         }
     }
 

@@ -9,7 +9,8 @@ namespace EtcdNet.Peer.Bootstrap;
 /// <param name="Members">The members.</param>
 /// <param name="ServerVersion">The version of the responding member, or null if unknown.</param>
 /// <param name="ClusterVersion">The agreed cluster version, or null if there is none yet.</param>
-public sealed record RunningCluster(ulong ClusterId, IReadOnlyList<Member> Members, string? ServerVersion, string? ClusterVersion)
+public sealed record RunningCluster(
+    ulong ClusterId, IReadOnlyList<Member> Members, string? ServerVersion, string? ClusterVersion)
 {
     /// <summary>The peer URL that responded.</summary>
     public string Url { get; init; } = "";
@@ -17,7 +18,8 @@ public sealed record RunningCluster(ulong ClusterId, IReadOnlyList<Member> Membe
     /// <summary>
     /// The member that responded, or a placeholder with only that URL if no listed member has <c>Url</c>.
     /// </summary>
-    public Member Answering => Members.FirstOrDefault(member => member.PeerUrls.Contains(Url)) ?? new Member { PeerUrls = [Url] };
+    public Member Answering =>
+        Members.FirstOrDefault(member => member.PeerUrls.Contains(Url)) ?? new Member { PeerUrls = [Url] };
 }
 
 /// <summary>Fetches the member list and versions from a cluster before this member joins it.</summary>
@@ -37,32 +39,39 @@ public sealed class ClusterInfoClient : IDisposable
     /// <param name="urls">The peer URLs.</param>
     /// <param name="refused">Receives the URL and the reason of each failure.</param>
     /// <param name="cancellation">Cancels the requests.</param>
-    public async Task<IReadOnlyList<RunningCluster>> AskAsync(IEnumerable<string> urls, Action<string, string> refused, CancellationToken cancellation)
+    public async Task<IReadOnlyList<RunningCluster>> AskAsync(
+        IEnumerable<string> urls, Action<string, string> refused, CancellationToken cancellation)
     {
-        var answers = await Task.WhenAll(urls.Select(url => AskOneAsync(url, refused, cancellation))).ConfigureAwait(false);
+        var answers = await Task.WhenAll(urls.Select(url => AskOneAsync(url, refused, cancellation)))
+            .ConfigureAwait(false);
         return [.. answers.OfType<RunningCluster>().Where(static cluster => cluster.Members.Count > 0)];
     }
 
     /// <inheritdoc/>
     public void Dispose() => _http.Dispose();
 
-    private async Task<RunningCluster?> AskOneAsync(string url, Action<string, string> refused, CancellationToken cancellation)
+    private async Task<RunningCluster?> AskOneAsync(
+        string url, Action<string, string> refused, CancellationToken cancellation)
     {
-        RunningCluster? members = await AskPartAsync(AskMembersAsync).ConfigureAwait(false);
+        RunningCluster? members = await GetAsync("/members", (response, body) =>
+            new(response.RequiredClusterId(), PeerResponses.ReadMembers(body), null, null) { Url = url })
+            .ConfigureAwait(false);
+        if (members is null)
+            return null;
         // Keep the member list even if the version request fails. The list may show that this member has run before, in
         // which case starting with an empty log could make it vote twice in a term.
-        return members is not null && await AskPartAsync(AskVersionAsync).ConfigureAwait(false) is { } versions
-            ? members with { ServerVersion = versions.Server, ClusterVersion = versions.Cluster }
-            : members;
+        return await GetAsync("/version", (_, body) => WithVersions(members, body)).ConfigureAwait(false) ?? members;
 
-        async Task<T?> AskPartAsync<T>(Func<string, CancellationToken, Task<T>> ask)
-            where T : class
+        async Task<RunningCluster?> GetAsync(string path, Func<HttpResponseMessage, byte[], RunningCluster> read)
         {
             try
             {
-                return await ask(url, cancellation).ConfigureAwait(false);
+                var target = new Uri(PeerUri.ParseUsable(url), path);
+                using HttpResponseMessage response = await _http.GetAsync(target, cancellation).ConfigureAwait(false);
+                response.EnsureSuccessStatusCode();
+                return read(response, await response.Content.ReadAsByteArrayAsync(cancellation).ConfigureAwait(false));
             }
-            catch (Exception e) when (e is HttpRequestException or JsonException or InvalidOperationException or FormatException)
+            catch (Exception e) when (e is HttpRequestException || PeerResponses.IsMalformed(e))
             {
                 refused(url, PeerLink.Root(e));
                 return null;
@@ -75,26 +84,11 @@ public sealed class ClusterInfoClient : IDisposable
         }
     }
 
-    private async Task<RunningCluster> AskMembersAsync(string url, CancellationToken cancellation)
+    private static RunningCluster WithVersions(RunningCluster cluster, byte[] body)
     {
-        using var answer = await _http.GetAsync(new Uri(PeerUri.ParseUsable(url), "/members"), cancellation).ConfigureAwait(false);
-        answer.EnsureSuccessStatusCode();
-        var id = answer.Headers.TryGetValues(PeerHeaders.ClusterId, out var values) ? values.FirstOrDefault() : null;
-        if (!PeerHeaders.TryParseId(id, out var clusterId))
-            throw new JsonException($"the response has no {PeerHeaders.ClusterId}");
-        using var json = JsonDocument.Parse(await answer.Content.ReadAsByteArrayAsync(cancellation).ConfigureAwait(false));
-        return new RunningCluster(clusterId, [.. json.RootElement.EnumerateArray().Select(MemberJson.Read)], null, null) { Url = url };
-    }
-
-    private async Task<Versions> AskVersionAsync(string url, CancellationToken cancellation)
-    {
-        using var answer = await _http.GetAsync(new Uri(PeerUri.ParseUsable(url), "/version"), cancellation).ConfigureAwait(false);
-        answer.EnsureSuccessStatusCode();
-        using var json = JsonDocument.Parse(await answer.Content.ReadAsByteArrayAsync(cancellation).ConfigureAwait(false));
-        return new Versions(Text("etcdserver"), Text("etcdcluster"));
+        using var json = JsonDocument.Parse(body);
+        return cluster with { ServerVersion = Text("etcdserver"), ClusterVersion = Text("etcdcluster") };
 
         string? Text(string name) => json.RootElement.TryGetProperty(name, out var value) ? value.GetString() : null;
     }
-
-    private sealed record Versions(string? Server, string? Cluster);
 }

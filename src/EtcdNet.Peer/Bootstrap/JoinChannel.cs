@@ -117,8 +117,7 @@ public sealed class JoinChannel : IDisposable
         if (response.StatusCode is not (HttpStatusCode.OK or HttpStatusCode.Forbidden))
             throw new IOException($"HTTP status {(int)response.StatusCode}");
         body = await response.Content.ReadAsByteArrayAsync(cancellation).ConfigureAwait(false);
-        return response.Headers.TryGetValues(ProofHeader, out IEnumerable<string>? given)
-            && AreEqual(Prove(token, "response " + proof, body), given.First())
+        return AreEqual(Prove(token, "response " + proof, body), response.Header(ProofHeader))
             ? Parse(body)
             : throw new IOException(Unproven);
     }

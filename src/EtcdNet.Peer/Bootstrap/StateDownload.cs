@@ -68,7 +68,8 @@ public sealed class StateDownload(
 
     private BlockingReadStream Open(PeerTransportOptions options, ulong peer, string url, ulong history)
     {
-        using var request = new HttpRequestMessage(HttpMethod.Get, new Uri(PeerUri.ParseUsable(url), StateEndpoint.Path));
+        using var request = new HttpRequestMessage(
+            HttpMethod.Get, new Uri(PeerUri.ParseUsable(url), StateEndpoint.Path));
         request.Headers.Add(PeerHeaders.ClusterId, PeerHeaders.Hex(options.ClusterId));
         request.Headers.Add(PeerHeaders.From, PeerHeaders.Hex(options.MemberId));
         request.Headers.Add(PeerHeaders.History, PeerHeaders.Hex(history));
@@ -93,7 +94,8 @@ public sealed class StateDownload(
             return;
         using var reader = new StreamReader(new BlockingReadStream(answer.Content.ReadAsStream(stop), options, stop));
         char[] text = new char[ReasonBytesMax];
-        string reason = $"the peer responded with {(int)answer.StatusCode} {answer.ReasonPhrase}: {new string(text, 0, reader.ReadBlock(text)).Trim()}";
+        string reason = $"the peer responded with {(int)answer.StatusCode} {answer.ReasonPhrase}: "
+            + new string(text, 0, reader.ReadBlock(text)).Trim();
         // A 4xx error is permanent: a retry would fail in the same way.
         throw (int)answer.StatusCode is >= 400 and < 500 ? new StateRefusedException(reason) : new IOException(reason);
     }
@@ -104,10 +106,12 @@ public sealed class StateDownload(
     /// </summary>
     private static void RefuseOtherRelease(PeerTransportOptions own, HttpResponseMessage answer)
     {
-        if (Header(PeerHeaders.ServerVersion) is { } release
-            && PeerHeaders.WhyRefused(own, release, Header(PeerHeaders.MinClusterVersion), PeerHeaders.Hex(own.ClusterId)) is not null)
-            throw new StateRefusedException($"the peer runs release {release}, whose state can be read by {Header(PeerHeaders.MinClusterVersion)} and later; this is {own.ServerVersion}");
-
-        string? Header(string name) => answer.Headers.TryGetValues(name, out IEnumerable<string>? values) ? values.First() : null;
+        string? oldest = answer.Header(PeerHeaders.MinClusterVersion);
+        if (answer.Header(PeerHeaders.ServerVersion) is { } release
+            && PeerHeaders.WhyRefused(own, release, oldest, PeerHeaders.Hex(own.ClusterId)) is not null)
+        {
+            throw new StateRefusedException($"the peer runs release {release}, whose state can be read by {oldest} "
+                + $"and later; this is {own.ServerVersion}");
+        }
     }
 }

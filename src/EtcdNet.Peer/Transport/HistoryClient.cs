@@ -1,8 +1,6 @@
 using System.Net;
-using System.Text.Json;
 using EtcdNet.Core.History;
 using EtcdNet.Protocol.Etcdnetpb;
-using EtcdNet.StateMachine.Cluster;
 using Google.Protobuf;
 
 namespace EtcdNet.Peer.Transport;
@@ -47,7 +45,7 @@ public sealed class HistoryClient(PeerTransport transport) : IHistoryChannel
                 return await ExchangeAsync(link, url, own, watch.Token).ConfigureAwait(false);
             }
             catch (Exception error) when (error is HttpRequestException or IOException or OperationCanceledException
-                or PeerRefusedException or JsonException or InvalidOperationException or FormatException)
+                or PeerRefusedException || PeerResponses.IsMalformed(error))
             {
                 cancellation.ThrowIfCancellationRequested();
                 Report(link, url, began, own, error);
@@ -68,7 +66,7 @@ public sealed class HistoryClient(PeerTransport transport) : IHistoryChannel
         if (response.StatusCode == HttpStatusCode.ServiceUnavailable
             && (await response.Content.ReadAsStringAsync(cancellation).ConfigureAwait(false)).TrimEnd() == NotReady)
             throw new PeerNotReadyException();
-        bool isOtherCluster = ClusterOf(response) is { } cluster && cluster != own.Record.ClusterId;
+        bool isOtherCluster = response.ClusterId() is { } cluster && cluster != own.Record.ClusterId;
         if (!isOtherCluster && response.StatusCode != HttpStatusCode.NotFound)
         {
             await PeerLink.CheckAsync(response, HttpStatusCode.OK, cancellation).ConfigureAwait(false);
@@ -86,23 +84,19 @@ public sealed class HistoryClient(PeerTransport transport) : IHistoryChannel
         using HttpRequestMessage request = link.Request(HttpMethod.Get, url, "/members");
         using HttpResponseMessage response = await link.Http.SendAsync(request, cancellation).ConfigureAwait(false);
         await PeerLink.CheckAsync(response, HttpStatusCode.OK, cancellation).ConfigureAwait(false);
-        ulong cluster = ClusterOf(response) ?? throw new JsonException($"the response has no {PeerHeaders.ClusterId}");
+        ulong cluster = response.RequiredClusterId();
         if (cluster != own.Record.ClusterId)
         {
             string advice = PeerRefusedException.Advice(PeerHeaders.ClusterMismatch)!;
             Report(link, url, began, own, new PeerRefusedException($"{PeerHeaders.ClusterMismatch}: {advice}"));
         }
-        using var json = JsonDocument.Parse(
+        var members = PeerResponses.ReadMembers(
             await response.Content.ReadAsByteArrayAsync(cancellation).ConfigureAwait(false));
         // EtcdNet 0.1.0 responds before it has applied its log.
-        if (cluster == own.Record.ClusterId && json.RootElement.GetArrayLength() == 0)
+        if (cluster == own.Record.ClusterId && members.Length == 0)
             throw new PeerNotReadyException();
-        return HistoryCards.FromMemberList(cluster, link.Id, json.RootElement.EnumerateArray().Select(MemberJson.Read));
+        return HistoryCards.FromMemberList(cluster, link.Id, members);
     }
-
-    private static ulong? ClusterOf(HttpResponseMessage response) =>
-        response.Headers.TryGetValues(PeerHeaders.ClusterId, out IEnumerable<string>? values)
-        && PeerHeaders.TryParseId(values.FirstOrDefault(), out ulong id) ? id : null;
 
     // An admitted member also dials Raft streams, which report the same failures.
     private static void Report(PeerLink link, Uri url, long began, HistoryCard own, Exception error)

@@ -121,7 +121,7 @@ internal sealed class IncomingStream(PeerLink link, StreamKind kind, OutgoingStr
         try
         {
             await PeerLink.CheckAsync(answer, HttpStatusCode.OK, watch.Token).ConfigureAwait(false);
-            link.Version = answer.Headers.TryGetValues(PeerHeaders.ServerVersion, out var values) ? values.FirstOrDefault() : null;
+            link.Version = answer.Header(PeerHeaders.ServerVersion);
             return answer;
         }
         catch

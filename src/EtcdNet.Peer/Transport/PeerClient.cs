@@ -3,7 +3,6 @@ using System.Globalization;
 using System.Net;
 using System.Net.Http.Headers;
 using System.Text;
-using System.Text.Json;
 using EtcdNet.Core.Consensus.Entries;
 using EtcdNet.Core.Consensus.Peers;
 using EtcdNet.Core.Leases;
@@ -12,7 +11,6 @@ using EtcdNet.Peer.Wire;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.Leasepb;
 using EtcdNet.StateMachine;
-using EtcdNet.StateMachine.Cluster;
 using EtcdNet.StateMachine.Errors;
 using Google.Protobuf;
 using Member = EtcdNet.StateMachine.Cluster.Member;
@@ -46,32 +44,29 @@ public sealed class PeerClient(PeerTransport transport, long? heapLimit = null) 
     public DateTimeOffset? ActiveSince(ulong member) => transport.ActiveSince(member);
 
     /// <inheritdoc/>
-    public long AppendActivity(ulong member) => transport.FindMember(member)?.Link.AppendActivity ?? 0;
+    public long AppendActivity(ulong member) => LinkTo(member)?.AppendActivity ?? 0;
 
     /// <inheritdoc/>
-    public ValueTask<string?> AskServerVersionAsync(ulong member, CancellationToken cancellation) => transport.FindMember(member) is { } peer
-        ? PeerJsonRequest.AskVersionAsync(peer.Link,
-            static json => json.TryGetProperty("etcdserver", out var version) ? version.GetString() : null, cancellation)
-        : new((string?)null);
+    public ValueTask<string?> AskServerVersionAsync(ulong member, CancellationToken cancellation) =>
+        PeerJsonRequest.AskAsync(
+            LinkTo(member), "/version",
+            static json => json.TryGetProperty("etcdserver", out var version) ? version.GetString() : null,
+            cancellation);
 
     /// <inheritdoc/>
     public ValueTask<V2Support> AskV2SupportAsync(ulong member, CancellationToken cancellation) =>
-        transport.FindMember(member) is { } peer
-            ? PeerJsonRequest.AskVersionAsync(peer.Link, V2SupportJson.Read, cancellation)
-            : new(V2Support.Unreachable);
+        PeerJsonRequest.AskAsync(LinkTo(member), "/version", V2SupportJson.Read, cancellation);
 
     /// <inheritdoc/>
-    public ValueTask<MemberHash?> AskHashAsync(ulong member, long revision, CancellationToken cancellation) => transport.FindMember(member) is { } peer
-        ? PeerJsonRequest.AskAsync(peer.Link, "/members/hashkv", HashKvJson.Question(revision), peer.Link.Options.HashTimeout, json => HashKvJson.ReadAnswer(json, revision), cancellation)
-        : new((MemberHash?)null);
+    public ValueTask<MemberHash?> AskHashAsync(ulong member, long revision, CancellationToken cancellation) =>
+        PeerJsonRequest.AskAsync(
+            LinkTo(member), "/members/hashkv", json => HashKvJson.ReadAnswer(json, revision), cancellation,
+            transport.Options.HashTimeout, HashKvJson.Question(revision));
 
     /// <inheritdoc/>
     public ValueTask<StateSummary[]?> AskSummariesAsync(ulong member, CancellationToken cancellation) =>
-        transport.FindMember(member) is { Link: var link }
-            ? PeerJsonRequest.AskAsync(
-                link, SummariesJson.Path, null, link.Options.ResponseTimeout(link.Urls.Current),
-                json => SummariesJson.Read(json, member), cancellation)
-            : new((StateSummary[]?)null);
+        PeerJsonRequest.AskAsync(
+            LinkTo(member), SummariesJson.Path, json => SummariesJson.Read(json, member), cancellation);
 
     /// <inheritdoc/>
     public async Task<MemberCondition> AskConditionAsync(ulong member, CancellationToken cancellation)
@@ -104,7 +99,8 @@ public sealed class PeerClient(PeerTransport transport, long? heapLimit = null) 
     }
 
     /// <inheritdoc/>
-    public async ValueTask<LeaseTimeToLiveResponse?> LeaseTimeToLiveAsync(ulong leader, LeaseTimeToLiveRequest request, CancellationToken cancellation)
+    public async ValueTask<LeaseTimeToLiveResponse?> LeaseTimeToLiveAsync(
+        ulong leader, LeaseTimeToLiveRequest request, CancellationToken cancellation)
     {
         var question = new LeaseInternalRequest { LeaseTimeToLiveRequest = request };
         var (status, body) = await PostAsync(leader, "/leases/internal", question, cancellation).ConfigureAwait(false);
@@ -138,6 +134,8 @@ public sealed class PeerClient(PeerTransport transport, long? heapLimit = null) 
         }
     }
 
+    private PeerLink? LinkTo(ulong member) => transport.FindMember(member)?.Link;
+
     private async Task<long> RenewLeaseAsync(ulong leader, long id, CancellationToken cancellation)
     {
         var (status, body) = await PostAsync(leader, "/leases", new LeaseKeepAliveRequest { ID = id }, cancellation)
@@ -152,14 +150,13 @@ public sealed class PeerClient(PeerTransport transport, long? heapLimit = null) 
     private static SemaphoreSlim Slots(long? heapLimit, int heapBytesEach) =>
         new((int)Math.Clamp((heapLimit ?? BoundedArrayPool.HeapLimit) / heapBytesEach, 4, int.MaxValue));
 
-    private static IReadOnlyList<Member> ReadMembers(byte[] body)
+    private static Member[] ReadMembers(byte[] body)
     {
         try
         {
-            using var json = JsonDocument.Parse(body);
-            return [.. json.RootElement.EnumerateArray().Select(MemberJson.Read)];
+            return PeerResponses.ReadMembers(body);
         }
-        catch (Exception e) when (e is JsonException or InvalidOperationException or FormatException)
+        catch (Exception e) when (PeerResponses.IsMalformed(e))
         {
             throw EtcdError.Timeout.ToException();
         }
@@ -189,9 +186,7 @@ public sealed class PeerClient(PeerTransport transport, long? heapLimit = null) 
     private async Task<(HttpStatusCode Status, byte[] Body)> PostAsync(
         ulong leader, string path, IMessage? question, CancellationToken cancellation, ForwardedUser user = default)
     {
-        if (transport.FindMember(leader) is not { } peer)
-            throw EtcdError.NotLeader.ToException();
-        var link = peer.Link;
+        PeerLink link = LinkTo(leader) ?? throw EtcdError.NotLeader.ToException();
         using var watch = new IdleWatchdog(link.Options, cancellation);
         watch.Expect(link.Options.ForwardTimeout);
         using var request = link.Request(HttpMethod.Post, link.Urls.Current, path);

@@ -9,20 +9,17 @@ internal static class PeerJsonRequest
     private static readonly MediaTypeHeaderValue Json = new("application/json");
 
     /// <summary>
-    /// Requests and parses the member's <c>/version</c>. Returns <c>default</c> if there is no valid response.
-    /// </summary>
-    public static ValueTask<T?> AskVersionAsync<T>(
-        PeerLink link, Func<JsonElement, T?> read, CancellationToken cancellation) =>
-        AskAsync(link, "/version", null, link.Options.ResponseTimeout(link.Urls.Current), read, cancellation);
-
-    /// <summary>
-    /// Returns the parsed response, or the default value if the request fails, times out or gets an invalid response.
+    /// Returns the parsed response, or the default value if there is no link, or if the request fails, times out or
+    /// gets an invalid response. The default timeout is the one for a response from the peer's current URL.
     /// </summary>
     public static async ValueTask<T?> AskAsync<T>(
-        PeerLink link, string path, byte[]? question, TimeSpan limit, Func<JsonElement, T?> read, CancellationToken cancellation)
+        PeerLink? link, string path, Func<JsonElement, T?> read, CancellationToken cancellation,
+        TimeSpan? timeout = null, byte[]? question = null)
     {
+        if (link is null)
+            return default;
         using var watch = new IdleWatchdog(link.Options, cancellation);
-        watch.Expect(limit);
+        watch.Expect(timeout ?? link.Options.ResponseTimeout(link.Urls.Current));
         try
         {
             using var request = link.Request(HttpMethod.Get, link.Urls.Current, path);
@@ -31,14 +28,12 @@ internal static class PeerJsonRequest
             using var answer = await link.Http.SendAsync(request, watch.Token).ConfigureAwait(false);
             if (!answer.IsSuccessStatusCode)
                 return default;
-            using var json = JsonDocument.Parse(await answer.Content.ReadAsByteArrayAsync(watch.Token).ConfigureAwait(false));
+            byte[] body = await answer.Content.ReadAsByteArrayAsync(watch.Token).ConfigureAwait(false);
+            using var json = JsonDocument.Parse(body);
             return read(json.RootElement);
         }
-        catch (Exception e) when (e is HttpRequestException or IOException or JsonException or InvalidOperationException or FormatException)
-        {
-            return default;
-        }
-        catch (OperationCanceledException) when (!cancellation.IsCancellationRequested)
+        catch (Exception e) when (e is HttpRequestException or IOException || PeerResponses.IsMalformed(e)
+            || (e is OperationCanceledException && !cancellation.IsCancellationRequested))
         {
             return default;
         }

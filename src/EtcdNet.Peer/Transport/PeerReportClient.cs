@@ -30,8 +30,8 @@ public sealed class PeerReportClient(PeerTransport transport)
             result = reported ?? WithoutReport("it");
             if (reported is null)
             {
-                result = await PeerJsonRequest.AskVersionAsync(link, ReadVersion, watch.Token).ConfigureAwait(false)
-                    ?? result;
+                result = await PeerJsonRequest.AskAsync(link, "/version", ReadVersion, watch.Token)
+                    .ConfigureAwait(false) ?? result;
             }
             return await AddClockAsync(link, result, timeout, watch.Token).ConfigureAwait(false);
         }
@@ -95,9 +95,9 @@ public sealed class PeerReportClient(PeerTransport transport)
         DateTimeOffset sent = time.GetUtcNow();
         long started = time.GetTimestamp();
         string? text = await PeerJsonRequest.AskAsync(
-            link, "/raft/probing", null, timeout,
+            link, "/raft/probing",
             static json => json.TryGetProperty("Now", out JsonElement now) ? now.GetString() : null,
-            cancellation).ConfigureAwait(false);
+            cancellation, timeout).ConfigureAwait(false);
         TimeSpan half = time.GetElapsedTime(started) / 2;
         return DateTimeOffset.TryParse(text, CultureInfo.InvariantCulture, DateTimeStyles.None, out var remote)
             ? result with { ClockOffset = remote - sent - half, ClockUncertainty = half }

@@ -87,8 +87,8 @@ internal sealed class SnapshotSender(PeerLink link, PeerMetrics metrics)
     /// </summary>
     private async Task SendInItsFormAsync(Message message, IOutgoingSnapshot state, CancellationToken cancellation)
     {
-        var isEtcdNet = await PeerJsonRequest.AskVersionAsync<bool?>(
-            link, static json => json.TryGetProperty("etcdnet", out _), cancellation).ConfigureAwait(false)
+        var isEtcdNet = await PeerJsonRequest.AskAsync<bool?>(
+            link, "/version", static json => json.TryGetProperty("etcdnet", out _), cancellation).ConfigureAwait(false)
             ?? throw new IOException("cannot determine whether the peer runs etcd or EtcdNet");
         if (isEtcdNet)
         {

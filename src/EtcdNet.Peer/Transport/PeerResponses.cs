@@ -1,0 +1,31 @@
+using System.Text.Json;
+using EtcdNet.StateMachine.Cluster;
+
+namespace EtcdNet.Peer.Transport;
+
+/// <summary>Reads the parts that several responses of peers have in common.</summary>
+internal static class PeerResponses
+{
+    /// <summary>Returns the first value of a header, or null.</summary>
+    public static string? Header(this HttpResponseMessage response, string name) =>
+        response.Headers.TryGetValues(name, out IEnumerable<string>? values) ? values.FirstOrDefault() : null;
+
+    /// <summary>Returns the cluster that the response names, or null.</summary>
+    public static ulong? ClusterId(this HttpResponseMessage response) =>
+        PeerHeaders.TryParseId(response.Header(PeerHeaders.ClusterId), out ulong id) ? id : null;
+
+    /// <summary>Returns the cluster that a member list belongs to.</summary>
+    public static ulong RequiredClusterId(this HttpResponseMessage response) =>
+        response.ClusterId() ?? throw new JsonException($"the response has no {PeerHeaders.ClusterId}");
+
+    /// <summary>Parses a JSON member list.</summary>
+    public static Member[] ReadMembers(byte[] body)
+    {
+        using var json = JsonDocument.Parse(body);
+        return [.. json.RootElement.EnumerateArray().Select(MemberJson.Read)];
+    }
+
+    /// <summary>Whether an exception means that a JSON body is invalid or has an unexpected shape.</summary>
+    public static bool IsMalformed(Exception error) =>
+        error is JsonException or InvalidOperationException or FormatException;
+}
