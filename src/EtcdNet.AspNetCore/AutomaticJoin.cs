@@ -60,8 +60,7 @@ internal sealed class AutomaticJoin(EtcdOptions options, MemberTls tls, TimeProv
                 + "backups, that old file would be restored again after a loss of all volumes");
         }
         JoinStep? step = isEmpty ? await FindClusterAsync(owner, progress, staysOut).ConfigureAwait(false) : null;
-        MemberOptions settings = MemberOptionsFactory.From(
-            options, options.InitialCluster, (step as JoinStep.Join)?.Identity, _session.Log);
+        MemberOptions settings = options.MemberOf(options.InitialCluster, (step as JoinStep.Join)?.Identity);
         if (step is JoinStep.Bootstrap(var cluster, var members))
         {
             _session.Log.With(("cluster-id", $"{cluster:x}")).Information("bootstrapping a new cluster");
@@ -75,7 +74,7 @@ internal sealed class AutomaticJoin(EtcdOptions options, MemberTls tls, TimeProv
         _settings = settings with
         {
             IsFirstStart = step is not null,
-            ForceNewCluster = options.ForceNewCluster && !isEmpty,
+            ForceNewCluster = options.Member.ForceNewCluster && !isEmpty,
             BootstrapNeedsAllMembers = true,
         };
     }

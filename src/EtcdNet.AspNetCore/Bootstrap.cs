@@ -30,7 +30,7 @@ internal sealed class Bootstrap(
     EtcdOptions options, ILogger log, Func<SslClientAuthenticationOptions>? tls = null,
     PeerUrlComparison? comparison = null) : IStartupMode
 {
-    private readonly ConnectTimeouts _connect = new(options.ElectionTimeout, TimeProvider.System);
+    private readonly ConnectTimeouts _connect = new(options.Member.ElectionTimeout, TimeProvider.System);
     private readonly ILogger _log = log.ForContext<Bootstrap>();
     private readonly PeerUrlComparison _comparison = comparison ?? new(log);
     private InitialCluster _cluster = options.InitialCluster;
@@ -69,7 +69,7 @@ internal sealed class Bootstrap(
         {
             _log.ForContext("data-dir", options.DataDir).Warning("discovery token is ignored since cluster already initialized; valid logs are found");
         }
-        MemberOptions settings = MemberOptionsFactory.From(options, _cluster, joins, _log);
+        MemberOptions settings = options.MemberOf(_cluster, joins);
         // An initial member's ID is derived from its URLs in the initial cluster, which may use host names where the
         // advertised URLs use addresses.
         return isFirstStart ? settings with { IsFirstStart = true, PeerUrls = [.. OwnUrls.Select(static url => url.Text)] } : settings;
@@ -105,7 +105,8 @@ internal sealed class Bootstrap(
         await ThrowIfBootstrappedAsync(cancellation).ConfigureAwait(false);
     }
 
-    private ulong IdOf(IReadOnlyList<EtcdUrl> urls) => MemberIds.OfMember(urls.Select(static url => url.Text), options.InitialClusterToken);
+    private ulong IdOf(IReadOnlyList<EtcdUrl> urls) =>
+        MemberIds.OfMember(urls.Select(static url => url.Text), options.Member.ClusterToken);
 
     /// <summary>
     /// Fails if the peers report that this member has run before. A member that lost its data must not return under its
@@ -129,7 +130,7 @@ internal sealed class Bootstrap(
     /// an upper-case scheme.
     /// </summary>
     private IEnumerable<ulong> FormerIds(IEnumerable<RunningCluster> clusters) => clusters.SelectMany(static cluster => cluster.Members)
-        .Where(member => member.Id == MemberIds.OfMember(member.PeerUrls, options.InitialClusterToken)
+        .Where(member => member.Id == MemberIds.OfMember(member.PeerUrls, options.Member.ClusterToken)
             && EtcdUrl.TryParseList(member.PeerUrls, out IReadOnlyList<EtcdUrl> urls) is null && urls.SequenceEqual(OwnUrls))
         .Select(static member => member.Id);
 

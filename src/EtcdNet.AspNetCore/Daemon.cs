@@ -146,8 +146,8 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
         // Run all checks before a new member writes any data, so that a failed startup leaves no files.
         MemberTls tls = MemberTls.Load(options, TimeProvider.System, serverLog.Logger);
         MemberPolicy.Validate(options);
-        EtcdOptions withKeys =
-            options with { AuthToken = TokenKeys.Watch(options.AuthToken, TimeProvider.System, serverLog.Logger) };
+        var token = TokenKeys.Watch(options.Member.AuthToken, TimeProvider.System, serverLog.Logger);
+        EtcdOptions withKeys = options with { Member = options.Member with { AuthToken = token } };
         using AutomaticJoin? join = options.Join is null ? null : new(withKeys, tls, Time, serverLog);
         IStartupMode mode = join is not null ? join : new Bootstrap(withKeys, serverLog.Logger, tls.ForPeer)
         {
@@ -178,7 +178,7 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
         await using PeerListener peers = Listeners.ForPeers(options, addresses, connections, serverLog);
         using var states = new StateDownload(
             options.PeerLocalAddress, tls.ForPeer, peers.ServeAsync,
-            new(options.ElectionTimeout, TimeProvider.System), owner.Token);
+            new(options.Member.ElectionTimeout, TimeProvider.System), owner.Token);
         MemberOptions settings = WithHooks(await mode.PrepareAsync(owner.Token).ConfigureAwait(false), states, owner);
         var features = new MemberFeatures(options, serverLog.Logger);
         (CollectorRegistry registry, ServerMetrics metrics) = NewMetrics();
@@ -194,7 +194,8 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
             return;
         using IdleHeapTrimmer? trimmer = owner.OutlivesMember
             ? null
-            : new(new RuntimeHeap(), () => member.Machine.Store.HeapBytes, options.ElectionTimeout, FailureScope.Clock);
+            : new(new RuntimeHeap(), () => member.Machine.Store.HeapBytes, options.Member.ElectionTimeout,
+                FailureScope.Clock);
         MemberMetrics.Bind(registry, metrics, member);
         options.FeatureGates.PublishTo(metrics.Consensus.FeatureEnabled);
 

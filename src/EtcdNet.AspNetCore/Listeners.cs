@@ -73,7 +73,7 @@ internal sealed class Listeners : IAsyncDisposable
         var gate = new CallGate(metrics, member, TimeProvider.System)
         {
             RequestTimeout = member.RequestTimeout,
-            RedirectsEarly = options.RedirectsEarly,
+            Options = options.Member.Consensus,
             CertificatesAreUsers = options.ClientTls.ClientCertAuth,
             Limits = _policy is null ? null : new LimitGate(_policy.Clients, options.ClientTls.ClientCertAuth),
         };
@@ -96,14 +96,15 @@ internal sealed class Listeners : IAsyncDisposable
             methods = [.. methods, .. ReflectionMethods.Of(gate, methods)];
         http.Add(new DebugVars(() => member.Status.Current));
         http.Add(new LogLevelEndpoint(serverLog.Level, member.Administration, log));
-        if (options.EnableV2)
+        if (options.Member.EnableV2)
             http.Add(_v2 = new V2Endpoints(
                 options, member, _policy?.Clients, new V2HttpMetrics(registry.Factory()), TimeProvider.System, limits,
                 log, _stopping.Token)
             { DrainIfRedirecting = gate.DrainIfRedirecting });
         _peers = new PeerNetwork(
             options, peerTls, member, http.PeerVersionJson, registry, _v2?.PeerObserver, reporter.ReportAsync, log);
-        var slow = new SlowCalls(options.WarningApplyDuration, options.WarningUnaryRequestDuration, metrics.Consensus.SlowReads, log);
+        var slow = new SlowCalls(
+            options.Member.SlowApply, options.WarningUnaryRequestDuration, metrics.Consensus.SlowReads, log);
         var observer = new CallObserver(
             methods, registry, metrics, options.ExtensiveMetrics, slow, clients, tracing, limits, log);
         GrpcServerOptions client = ClientOptions(options, connections - (connections / 4), observer, serverLog);
@@ -197,7 +198,7 @@ internal sealed class Listeners : IAsyncDisposable
         {
             Transport = options.Transport,
             TimeProvider = FailureScope.Clock,
-            MaxReceiveMessageSize = checked((int)options.MaxRequestBytes) + ReceiveOverheadBytes,
+            MaxReceiveMessageSize = options.Member.Proposals.RequestBytesMax + ReceiveOverheadBytes,
             MaxConnections = maxConnections,
             ConnectionLimitReached = detail => log.Limits.Report(Limit.ClientConnections, detail),
             Http2LimitReached = detail => log.Limits.Report(Limit.Http2, detail),

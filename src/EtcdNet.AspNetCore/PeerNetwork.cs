@@ -37,7 +37,7 @@ internal sealed class PeerNetwork : IAsyncDisposable
             FormerMembers =
                 options.Join is not null && member.StoredMembers is { Members: [_] } alone ? alone.Removed : [],
             History = member.History,
-            ElectionTimeout = options.ElectionTimeout,
+            ElectionTimeout = options.Member.ElectionTimeout,
             ReadTimeout = options.RaftReadTimeout,
             WriteTimeout = options.RaftWriteTimeout,
             LocalAddress = options.PeerLocalAddress,

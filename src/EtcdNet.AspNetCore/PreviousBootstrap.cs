@@ -25,7 +25,8 @@ internal sealed class PreviousBootstrap(EtcdOptions options, ILogger log)
     public async Task<bool> CanReplaceAsync(Func<Task<IReadOnlyList<RunningCluster>>> ask)
     {
         // A restart does not need --initial-cluster, so omitting it is not a reason to discard the bootstrap.
-        if (!options.NamesInitialCluster || options.ForceNewCluster || !options.InitialCluster.Members.TryGetValue(options.Name, out IReadOnlyList<EtcdUrl>? own))
+        if (!options.NamesInitialCluster || options.Member.ForceNewCluster
+            || !options.InitialCluster.Members.TryGetValue(options.Name, out IReadOnlyList<EtcdUrl>? own))
             return false;
         if (IncompleteBootstrap.Find(FileDisk.Create(), options.DataDir, options.WalDir) is not { } founded
             || founded == new WalMetadata(IdOf(own), ClusterOfFlags))
@@ -85,7 +86,8 @@ internal sealed class PreviousBootstrap(EtcdOptions options, ILogger log)
 
     private ulong ClusterOfFlags => MemberIds.OfCluster(MembersOfFlags);
 
-    private ulong IdOf(IReadOnlyList<EtcdUrl> urls) => MemberIds.OfMember(urls.Select(static url => url.Text), options.InitialClusterToken);
+    private ulong IdOf(IReadOnlyList<EtcdUrl> urls) =>
+        MemberIds.OfMember(urls.Select(static url => url.Text), options.Member.ClusterToken);
 
     /// <summary>
     /// Whether <c>--initial-cluster</c> lists exactly these members. It compares peer URLs instead of IDs, because
@@ -105,7 +107,9 @@ internal sealed class PreviousBootstrap(EtcdOptions options, ILogger log)
         ulong[] named = [.. MembersOfFlags];
         int unknown = options.InitialCluster.Members.Values.Count(urls =>
             !removed.Contains(IdOf(urls)) && !members.Any(member => member.Id == IdOf(urls) || member.PeerUrls.ToHashSet().SetEquals(urls.Select(static url => url.Text))));
-        bool omitsFounder = members.Any(member => member.Id == MemberIds.OfMember(member.PeerUrls, options.InitialClusterToken) && !named.Contains(member.Id));
+        bool omitsFounder = members.Any(member =>
+            member.Id == MemberIds.OfMember(member.PeerUrls, options.Member.ClusterToken)
+            && !named.Contains(member.Id));
         return unknown <= removed.Count(id => !named.Contains(id)) && !omitsFounder;
     }
 }

@@ -33,7 +33,7 @@ internal static class ProcessTransport
         }
         // Kestrel shares the thread pool with handlers that block on disk reads.
         if (transport == GrpcTransport.Kestrel)
-            ThreadPoolWatchdog.Start(options.HeartbeatInterval);
+            ThreadPoolWatchdog.Start(options.Member.HeartbeatInterval);
         return options with { Transport = transport };
     }
 }

@@ -115,7 +115,7 @@ internal sealed class ServePhase(
     private async Task WaitRemovedAsync(Task removed)
     {
         await removed.ConfigureAwait(false);
-        await Task.Delay(2 * options.ElectionTimeout).ConfigureAwait(false);
+        await Task.Delay(2 * options.Member.ElectionTimeout).ConfigureAwait(false);
     }
 
     private static async Task WaitAsync(CancellationToken token)

@@ -204,7 +204,7 @@ internal sealed class SimMember : ICoreOwner
         {
             TickInterval = TimeSpan.FromMicroseconds(SimSettings.TickTime),
             ElectionTicks = settings.ElectionTicks,
-            PreVote = settings.PreVote,
+            Options = new() { PreVote = settings.PreVote },
             CheckQuorum = settings.CheckQuorum,
             Random = new Random(_world.Random.Next()),
             FirstRequestId = (ulong)_world.Random.NextInt64(),

@@ -3,6 +3,7 @@ using EtcdNet.AspNetCore.Configuration.Files;
 using EtcdNet.AspNetCore.Configuration.Flags;
 using EtcdNet.AspNetCore.Configuration.Options;
 using EtcdNet.AspNetCore.Logging;
+using EtcdNet.Core.Auth;
 using Serilog;
 
 namespace EtcdNet.AspNetCore.Configuration;
@@ -14,12 +15,15 @@ namespace EtcdNet.AspNetCore.Configuration;
 /// <param name="commandLine">The flags from the command line.</param>
 /// <param name="environment">The environment variables.</param>
 /// <param name="log">Receives warnings about unknown, ignored and risky settings.</param>
-internal sealed class ConfigurationLoader(FlagValues commandLine, IReadOnlyDictionary<string, string> environment, ILogger log)
+internal sealed class ConfigurationLoader(
+    FlagValues commandLine, IReadOnlyDictionary<string, string> environment, ILogger log)
 {
     /// <summary>
     /// The configuration file, which replaces flags and environment variables; empty if there is none.
     /// </summary>
-    public string Path { get; } = commandLine.Text("config-file") is { Length: > 0 } path ? path : environment.GetValueOrDefault("ETCD_CONFIG_FILE", "");
+    public string Path { get; } = commandLine.Text("config-file") is { Length: > 0 } path
+        ? path
+        : environment.GetValueOrDefault("ETCD_CONFIG_FILE", "");
 
     /// <summary>The values that <see cref="Load"/> has read, even if it failed partway.</summary>
     public FlagValues Values { get => field ?? commandLine; private set; }
@@ -50,12 +54,16 @@ internal sealed class ConfigurationLoader(FlagValues commandLine, IReadOnlyDicti
         foreach (var flag in Values.WithoutEffect())
             log.With(("flag-name", flag.Name), ("reason", flag.Help)).Warning("flag is no longer supported - ignoring");
         if (Values.NotBuilt() is [var notBuilt, ..])
-            throw new ConfigurationException($"--{notBuilt.Name}={Values.Text(notBuilt.Name)} is not supported; {notBuilt.Instead}");
+        {
+            throw new ConfigurationException(
+                $"--{notBuilt.Name}={Values.Text(notBuilt.Name)} is not supported; {notBuilt.Instead}");
+        }
         EtcdOptions options = JoinReader.Apply(OptionsReader.Read(Values), Values, log);
         Image?.Validate(options.DataDir, hasConfigurationFile: Path.Length > 0, log);
         bool mayBeUpgrade = Image is not { IsDropIn: true } && DataDirectoryProbe.IsIn(options.DataDir);
-        options = options with { Root = RootReader.Read(environment, mayBeUpgrade, log) };
-        options = OptionsAdjuster.Adjust(options, log);
+        RootAccount? root = RootReader.Read(environment, mayBeUpgrade, log);
+        options = options with { Member = options.Member with { Root = root } };
+        options = OptionsAdjuster.Adjust(options, Values, log);
         OptionsValidator.Validate(options, log);
         DataDirectoryProbe.ThrowIfDataMoved(Values, options);
         WarnAboutValues(options);
@@ -70,7 +78,8 @@ internal sealed class ConfigurationLoader(FlagValues commandLine, IReadOnlyDicti
         {
             Values = new FlagValues();
             ConfigurationFile.Read(Path, Values, log);
-            log.With(("path", Path)).Information("loaded server configuration, other configuration command line flags and environment variables will be ignored if provided");
+            log.With(("path", Path)).Information("loaded server configuration, other configuration command line "
+                + "flags and environment variables will be ignored if provided");
         }
         else
         {
@@ -84,7 +93,8 @@ internal sealed class ConfigurationLoader(FlagValues commandLine, IReadOnlyDicti
     private void WarnAboutValues(EtcdOptions options)
     {
         DiscoveryReader.WarnAboutUnused(Values, options.Discovery, log);
-        if (Values.Text("data-dir").Length == 0) log.With(("data-dir", options.DataDir)).Warning("'data-dir' was empty; using default");
+        if (Values.Text("data-dir").Length == 0)
+            log.With(("data-dir", options.DataDir)).Warning("'data-dir' was empty; using default");
         if (Values.Text("data-dir").Length == 0)
             DefaultDataDirectory.Warn(options.Name, log);
         else
@@ -92,6 +102,10 @@ internal sealed class ConfigurationLoader(FlagValues commandLine, IReadOnlyDicti
         if (Values.Text("metrics") is not ("basic" or "extensive") and var metrics)
             log.With(("metrics", metrics)).Warning("unknown value of --metrics; using 'basic'");
         if (Values.Text("auto-compaction-mode").Length == 0 && Values.Text("auto-compaction-retention") != "0")
-            log.With(("auto-compaction-retention", Values.Text("auto-compaction-retention"))).Warning("automatic compaction is off because --auto-compaction-mode is empty; set it to 'periodic' or 'revision'");
+        {
+            log.With(("auto-compaction-retention", Values.Text("auto-compaction-retention"))).Warning(
+                "automatic compaction is off because --auto-compaction-mode is empty; "
+                + "set it to 'periodic' or 'revision'");
+        }
     }
 }

@@ -1,3 +1,4 @@
+using EtcdNet.AspNetCore.Configuration.Flags;
 using EtcdNet.AspNetCore.Configuration.Options;
 using EtcdNet.AspNetCore.Logging;
 using Serilog;
@@ -15,19 +16,24 @@ internal static class OptionsAdjuster
     private static readonly TimeSpan s_progressNotifyDefault = TimeSpan.FromMinutes(10);
 
     /// <summary>Returns the adjusted options, and logs the same warnings as etcd.</summary>
-    public static EtcdOptions Adjust(EtcdOptions options, ILogger log) => options with
+    public static EtcdOptions Adjust(EtcdOptions options, FlagValues values, ILogger log) => options with
     {
-        BcryptCost = BcryptCost(options.BcryptCost, log),
-        WatchProgressNotifyInterval = ProgressNotify(options.WatchProgressNotifyInterval, log),
-        SnapshotCount = options.SnapshotCount == 0 ? SnapshotCountDefault : options.SnapshotCount,
+        Member = options.Member with
+        {
+            // Read here, because the warning names the given cost, which may not fit in the property.
+            BcryptCost = BcryptCost(values.Integer("bcrypt-cost"), log),
+            WatchProgressInterval = ProgressNotify(options.Member.WatchProgressInterval, log),
+            SnapshotCount = options.Member.SnapshotCount == 0 ? SnapshotCountDefault : options.Member.SnapshotCount,
+        },
         MaxConcurrentStreams = options.MaxConcurrentStreams == 0 ? uint.MaxValue : options.MaxConcurrentStreams,
     };
 
-    private static long BcryptCost(long cost, ILogger log)
+    private static int BcryptCost(long cost, ILogger log)
     {
         if (cost is >= BcryptCostMin and <= BcryptCostMax)
-            return cost;
-        log.With(("min-cost", BcryptCostMin), ("max-cost", BcryptCostMax), ("default-cost", BcryptCostDefault), ("given-cost", cost))
+            return (int)cost;
+        log.With(("min-cost", BcryptCostMin), ("max-cost", BcryptCostMax), ("default-cost", BcryptCostDefault),
+                ("given-cost", cost))
             .Warning("use default bcrypt cost instead of the invalid given cost");
         return BcryptCostDefault;
     }
@@ -38,7 +44,8 @@ internal static class OptionsAdjuster
             return s_progressNotifyDefault;
         if (interval >= s_progressNotifyMin)
             return interval;
-        log.With(("min-watch-progress-notify-interval", s_progressNotifyMin)).Warning("adjusting watch progress notify interval to minimum period");
+        log.With(("min-watch-progress-notify-interval", s_progressNotifyMin))
+            .Warning("adjusting watch progress notify interval to minimum period");
         return s_progressNotifyMin;
     }
 }

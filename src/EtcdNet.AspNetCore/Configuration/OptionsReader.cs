@@ -2,18 +2,17 @@ using EtcdNet.AspNetCore.Common;
 using EtcdNet.AspNetCore.Configuration.Flags;
 using EtcdNet.AspNetCore.Configuration.Options;
 using EtcdNet.AspNetCore.Logging;
-using EtcdNet.Core.Auth;
 using EtcdNet.Grpc;
 using Serilog.Events;
 
 namespace EtcdNet.AspNetCore.Configuration;
 
-/// <summary>Converts flag values to <see cref="EtcdOptions"/>.</summary>
+/// <summary>
+/// Converts flag values to <see cref="EtcdOptions"/>. <see cref="MemberOptionsReader"/> reads the core's flags.
+/// </summary>
 public static class OptionsReader
 {
     private const string DefaultName = "default";
-    private const long CompactionBatchDefault = 1000;
-    private const long CatchUpEntriesDefault = 5000;
     private static readonly TimeSpan RaftTimeoutMin = TimeSpan.FromSeconds(5);
 
     /// <summary>
@@ -36,13 +35,10 @@ public static class OptionsReader
             TlsVersions = TlsReader.Versions(values),
             CipherSuites = values.List("cipher-suites"),
             SelfSignedCertValidity = values.Integer("self-signed-cert-validity"),
-            MemoryBudgetBytes = values.Integer("etcdnet-memory-budget-bytes"),
             Transport = Transport(values.Text("etcdnet-transport")),
             HasExplicitTransport = values.HasText("etcdnet-transport"),
             EnableGrpcGateway = values.Bool("enable-grpc-gateway"),
             AutoRecovery = AutoRecoveryReader.Read(values),
-            EnableV2 = values.Bool("enable-v2"),
-            RedirectsEarly = values.Bool("etcdnet-early-redirect"),
             EnableConsole = IsConsoleEnabled(values),
             EnableGrpcReflection = values.Bool("etcdnet-grpc-reflection"),
             PolicyFile = values.Text("etcdnet-policy-file"),
@@ -71,11 +67,7 @@ public static class OptionsReader
         var discovery = DiscoveryReader.Read(values);
         return new EtcdOptions
         {
-            Name = name,
-            DataDir = DataDirectory(values),
-            WalDir = values.Text("wal-dir") is { Length: > 0 } walDir ? walDir : null,
             MemoryMlock = values.Bool("memory-mlock"),
-            BootstrapDefragThresholdMegabytes = values.Integer("bootstrap-defrag-threshold-megabytes"),
             ListenClientUrls = values.Urls("listen-client-urls"),
             ListenClientHttpUrls = values.Urls("listen-client-http-urls"),
             AdvertiseClientUrls = values.Urls("advertise-client-urls"),
@@ -86,52 +78,31 @@ public static class OptionsReader
             OldDiscoveryUrl = values.Text("discovery"),
             DiscoverySrv = values.Text("discovery-srv"),
             DiscoverySrvName = values.Text("discovery-srv-name"),
-            InitialCluster = InitialCluster.Parse(discovery is null ? InitialClusterText(values, name, advertisePeer) : OnlyMember(name, advertisePeer)),
+            InitialCluster = InitialCluster.Parse(
+                discovery is null ? InitialClusterText(values, name, advertisePeer) : OnlyMember(name, advertisePeer)),
             NamesInitialCluster = values.IsGiven("initial-cluster") && values.Text("initial-cluster").Length > 0,
             IsNewCluster = values.Text("initial-cluster-state") == "new",
-            ForceNewCluster = values.Bool("force-new-cluster"),
-            StrictReconfigCheck = values.Bool("strict-reconfig-check"),
-            InitialClusterToken = discovery?.Token ?? values.Text("initial-cluster-token"),
-            HeartbeatInterval = Milliseconds(values, "heartbeat-interval"),
-            ElectionTimeout = Milliseconds(values, "election-timeout"),
-            InitialElectionTickAdvance = values.Bool("initial-election-tick-advance"),
-            MaxLearners = values.Integer("max-learners"),
-            SnapshotCount = (ulong)values.Integer("snapshot-count"),
-            SnapshotCatchUpEntries = (ulong)(values.Integer("snapshot-catchup-entries") is var kept && kept == 0 ? CatchUpEntriesDefault : kept),
-            DowngradeCheckTime = values.Duration("downgrade-check-time"),
-            CompactionBatchLimit = values.Integer("compaction-batch-limit") is var batch && batch == 0 ? CompactionBatchDefault : batch,
             RaftReadTimeout = RaftTimeout(values.Duration("raft-read-timeout")),
             RaftWriteTimeout = RaftTimeout(values.Duration("raft-write-timeout")),
             SocketReusePort = values.Bool("socket-reuse-port"),
             Telemetry = Telemetry(values),
-            LogRotation = values.Bool("enable-log-rotation") ? LogRotation.Parse(values.Text("log-rotation-config-json")) : null,
-            MaxTxnOps = values.Integer("max-txn-ops"),
-            MaxRequestBytes = values.Integer("max-request-bytes"),
+            LogRotation = values.Bool("enable-log-rotation")
+                ? LogRotation.Parse(values.Text("log-rotation-config-json"))
+                : null,
+            Member = MemberOptionsReader.Read(values, advertisePeer, discovery, out FeatureGates gates),
             MaxConcurrentStreams = (uint)values.Integer("max-concurrent-streams"),
             GrpcKeepaliveMinTime = values.Duration("grpc-keepalive-min-time"),
             GrpcKeepaliveInterval = values.Duration("grpc-keepalive-interval"),
             GrpcKeepaliveTimeout = values.Duration("grpc-keepalive-timeout"),
-            QuotaBackendBytes = values.Integer("quota-backend-bytes"),
-            MemoryQuotaBytes = values.Integer("etcdnet-memory-quota-bytes"),
-            AutoCompaction = CompactionRetention.Parse(values.Text("auto-compaction-mode"), values.Text("auto-compaction-retention")),
-            CorruptCheckTime = values.Duration("corrupt-check-time"),
-            LeaderPriority = (sbyte)values.Integer("etcdnet-leader-priority"),
-            StateCheckInterval = values.Duration("etcdnet-state-check-interval"),
             CompactHashCheckTime = values.Duration("compact-hash-check-time"),
-            WatchProgressNotifyInterval = values.Duration("watch-progress-notify-interval"),
-            WarningApplyDuration = values.Duration("warning-apply-duration"),
             WarningUnaryRequestDuration = values.Duration("warning-unary-request-duration"),
-            AuthToken = AuthToken(values),
-            BcryptCost = values.Integer("bcrypt-cost"),
-            UnsafeNoFsync = values.Bool("unsafe-no-fsync"),
-            PreVote = values.Bool("pre-vote"),
             ExtensiveMetrics = values.Text("metrics") == "extensive",
             Cors = AllWhenEmpty(values.List("cors")),
             HostWhitelist = AllWhenEmpty(values.List("host-whitelist")),
             LogLevel = Level(values),
             LogFormat = values.Text("log-format") == "console" ? LogFormat.Console : LogFormat.Json,
             LogOutputs = values.List("log-outputs"),
-            FeatureGates = Gates(values),
+            FeatureGates = gates,
             Backups = BackupReader.Read(values),
         };
     }
@@ -146,24 +117,9 @@ public static class OptionsReader
     }
 
     private static LogEventLevel Level(FlagValues values) =>
-        ZapLevel.TryParse(values.Text("log-level").ToLowerInvariant(), out var level) ? level : throw new FormatException("log-level");
-
-    private static FeatureGates Gates(FlagValues values) => FeatureGates.Parse(
-        values.Text("feature-gates"),
-        FeatureGates.OldFlags.Where(old => values.IsGiven(old.Flag)).ToDictionary(old => old.Flag, old => values.Bool(old.Flag)));
-
-    private static TokenOptions AuthToken(FlagValues values)
-    {
-        try
-        {
-            return TokenOptions.Parse(
-                values.Text("auth-token"), values.Integer("auth-token-ttl"), static text => GoValue.TryParseDuration(text, out TimeSpan duration) ? duration : null);
-        }
-        catch (FormatException error)
-        {
-            throw new ConfigurationException($"--auth-token: {error.Message}");
-        }
-    }
+        ZapLevel.TryParse(values.Text("log-level").ToLowerInvariant(), out var level)
+            ? level
+            : throw new FormatException("log-level");
 
     /// <summary>
     /// As in etcd, a custom name with the default initial cluster means a single-member cluster at the advertised URLs.
@@ -176,7 +132,8 @@ public static class OptionsReader
         return name.Length == 0 ? "" : OnlyMember(name, advertised);
     }
 
-    private static string OnlyMember(string name, IReadOnlyList<EtcdUrl> advertised) => string.Join(',', advertised.Select(url => $"{name}={url}"));
+    private static string OnlyMember(string name, IReadOnlyList<EtcdUrl> advertised) =>
+        string.Join(',', advertised.Select(url => $"{name}={url}"));
 
     private static TelemetryOptions Telemetry(FlagValues values) => new()
     {
@@ -184,7 +141,8 @@ public static class OptionsReader
         Address = values.Text("distributed-tracing-address"),
         ServiceName = values.Text("distributed-tracing-service-name"),
         InstanceId = values.Text("distributed-tracing-instance-id"),
-        SamplesPerMillion = (int)Math.Clamp(values.Integer("distributed-tracing-sampling-rate"), int.MinValue, int.MaxValue),
+        SamplesPerMillion =
+            (int)Math.Clamp(values.Integer("distributed-tracing-sampling-rate"), int.MinValue, int.MaxValue),
         Metrics = values.Bool("etcdnet-otlp-metrics"),
         MetricsInterval = values.Duration("etcdnet-otlp-metrics-interval"),
         Logs = values.Bool("etcdnet-otlp-logs"),
@@ -193,9 +151,6 @@ public static class OptionsReader
     /// <summary>Clamps the timeout silently, as etcd does.</summary>
     private static TimeSpan RaftTimeout(TimeSpan value) =>
         TimeSpan.FromTicks(Math.Clamp(value.Ticks, RaftTimeoutMin.Ticks, RaftTimeoutMax.Ticks));
-
-    private static TimeSpan Milliseconds(FlagValues values, string name) =>
-        TimeSpan.FromMilliseconds(Math.Min(values.Integer(name), int.MaxValue));
 
     private static HashSet<string> AllWhenEmpty(IReadOnlyList<string> list) =>
         list.Count == 0 ? ["*"] : list.ToHashSet(StringComparer.Ordinal);

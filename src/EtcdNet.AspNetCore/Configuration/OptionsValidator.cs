@@ -41,7 +41,8 @@ public static class OptionsValidator
             log.With(("name", options.Name)).Warning("it isn't recommended to use default name, please set a value for --name. Note that etcd might run into issue when multiple members have the same default name");
         if (options.LogRotation is { WasClamped: true })
             log.Warning("a number in --log-rotation-config-json is out of range; using the nearest valid one");
-        if (options.UnsafeNoFsync) log.Warning("--unsafe-no-fsync is set: acknowledged writes may be lost when the machine fails");
+        if (options.Member.UnsafeNoSync)
+            log.Warning("--unsafe-no-fsync is set: acknowledged writes may be lost when the machine fails");
     }
 
     private static void CheckBind(IReadOnlyList<EtcdUrl> urls)
@@ -64,8 +65,8 @@ public static class OptionsValidator
 
     private static void CheckTimes(EtcdOptions options)
     {
-        var heartbeat = (long)options.HeartbeatInterval.TotalMilliseconds;
-        var election = (long)options.ElectionTimeout.TotalMilliseconds;
+        var heartbeat = (long)options.Member.HeartbeatInterval.TotalMilliseconds;
+        var election = (long)options.Member.ElectionTimeout.TotalMilliseconds;
         if (heartbeat == 0) throw new ConfigurationException($"--heartbeat-interval must be >0 (set to {heartbeat}ms)");
         if (election == 0) throw new ConfigurationException($"--election-timeout must be >0 (set to {election}ms)");
         if (5 * heartbeat > election)
@@ -78,14 +79,16 @@ public static class OptionsValidator
     {
         if (options.CompactHashCheckTime <= TimeSpan.Zero)
             throw new ConfigurationException($"--compact-hash-check-time must be >0 (set to {GoValue.FormatDuration(options.CompactHashCheckTime)})");
-        if (options.MaxRequestBytes > MaxRequestBytesRecommended)
+        if (options.Member.Proposals.RequestBytesMax > MaxRequestBytesRecommended)
         {
-            log.With(("max-request-bytes", options.MaxRequestBytes), ("recommended-request-bytes", MaxRequestBytesRecommended))
+            log.With(("max-request-bytes", options.Member.Proposals.RequestBytesMax),
+                    ("recommended-request-bytes", MaxRequestBytesRecommended))
                 .Warning("exceeded recommended request limit");
         }
-        if (options.QuotaBackendBytes > QuotaBytesRecommended)
+        if (options.Member.QuotaBytes > QuotaBytesRecommended)
         {
-            log.With(("quota-size-bytes", options.QuotaBackendBytes), ("quota-maximum-size-bytes", QuotaBytesRecommended))
+            log.With(("quota-size-bytes", options.Member.QuotaBytes),
+                    ("quota-maximum-size-bytes", QuotaBytesRecommended))
                 .Warning("quota exceeds the maximum value");
         }
     }

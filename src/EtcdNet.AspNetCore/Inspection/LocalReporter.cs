@@ -38,7 +38,7 @@ internal sealed class LocalReporter(
         {
             SpaceShortage = member.View.DescribeSpaceShortage(),
             Settings = files,
-            ServesV2 = options.EnableV2,
+            ServesV2 = options.Member.EnableV2,
             IsAuthEnabled = member.Administration.IsAuthEnabled,
         };
     }

@@ -50,7 +50,7 @@ internal sealed class NextStart(EtcdOptions running, ConfigurationSource? source
                 bool isUsed = next is { Join: null, Discovery: null, DiscoverySrv: "", OldDiscoveryUrl: "" };
                 report.InitialCluster = isUsed ? Redactor.Of(next.InitialCluster.ToString()) : "";
                 if (isUsed)
-                    report.Shared.Add(SharedSettings.Of("initial-cluster-token", "set", [next.InitialClusterToken]));
+                    report.Shared.Add(SharedSettings.Of("initial-cluster-token", "set", [next.Member.ClusterToken]));
             }
         }
         catch (ConfigurationException error)
@@ -125,7 +125,7 @@ internal sealed class NextStart(EtcdOptions running, ConfigurationSource? source
                 + $"connect to {string.Join(',', self.PeerUrls)}";
         }
         // Only a file shows that the setting is still there. Operators remove a flag without another restart.
-        if (next.ForceNewCluster && members.Count > 1 && source is { File.Length: > 0 })
+        if (next.Member.ForceNewCluster && members.Count > 1 && source is { File.Length: > 0 })
             yield return "force-new-cluster would remove all other members";
         foreach (EtcdUrl url in StartupChecks.ListenUrls(next).Where(static url => url.Address is { } a && !IsLocal(a)))
             yield return $"this host does not have the address of {url}";

@@ -23,10 +23,10 @@ internal sealed class SharedSettings(EtcdOptions options, MemberTls tls, TrustRe
     public IEnumerable<SharedSetting> Describe() =>
     [
         .. DescribeTrust(),
-        options.AuthToken.Jwt is { } jwt && jwt.Keys().Fingerprints is var keys
+        options.Member.AuthToken.Jwt is { } jwt && jwt.Keys().Fingerprints is var keys
             ? Of("auth-token", $"{jwt.Method} with {Wording.Count(keys.Count, "key")}", [jwt.Method, .. keys])
             : Of("auth-token", "simple", []),
-        Of("max-learners", $"{options.MaxLearners}", [$"{options.MaxLearners}"]),
+        Of("max-learners", $"{options.Member.MaxLearners}", [$"{options.Member.MaxLearners}"]),
         .. DescribePolicy(),
     ];
 

@@ -27,7 +27,7 @@ internal static class StartupChecks
         [
             .. Try(() => CheckJournal(options)),
             .. Try(() => MemberTls.Load(withoutAuto, TimeProvider.System, log)),
-            .. Try(() => TokenKeys.Watch(options.AuthToken, TimeProvider.System, log)),
+            .. Try(() => TokenKeys.Watch(options.Member.AuthToken, TimeProvider.System, log)),
             .. Try(() => MemberPolicy.Validate(options)),
             .. Try(() => StorageCheck.Run(options.DataDir, options.WalDir, log)),
             .. Try(() => CheckAddresses(options)),

@@ -124,7 +124,7 @@ internal sealed class EmptyMember(JoinSession session, WaitReporter reporter, Pr
             Name = session.Options.Name,
             Cluster = bootstrap.Members.ToDictionary(
                 static card => card.Name, static IReadOnlyList<string> (card) => [.. card.PeerUrls]),
-            ClusterToken = session.Options.InitialClusterToken,
+            ClusterToken = session.Options.Member.ClusterToken,
             Progress = progress,
         };
         try

@@ -93,7 +93,7 @@ internal sealed class IdentityCheck(JoinSession session)
         JoinCard own, IdentityRules rules, CancellationToken cancellation)
     {
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-        limit.CancelAfter(2 * new ConnectTimeouts(session.Options.ElectionTimeout, session.Time).Dial);
+        limit.CancelAfter(2 * new ConnectTimeouts(session.Options.Member.ElectionTimeout, session.Time).Dial);
         List<JoinResponse> responses = [];
         await foreach (Task<JoinResponse[]> asked in Task.WhenEach(ListedPeers(own)
             .Select(url => AskUntilReachedAsync(url, own, limit.Token))).ConfigureAwait(false))

@@ -23,7 +23,7 @@ internal sealed class JoinSession : IDisposable
     {
         (Options, _tls, Time, Log) = (options, tls, time, log.ForContext<JoinSession>());
         _token = JoinReader.ReadToken(Settings);
-        var timeouts = new ConnectTimeouts(options.ElectionTimeout, TimeProvider.System);
+        var timeouts = new ConnectTimeouts(options.Member.ElectionTimeout, TimeProvider.System);
         // The leader connects back to the candidate before it responds.
         TimeSpan timeout = (2 * timeouts.Total(Settings.Urls.Any(static url => url.IsTls))) + options.RaftReadTimeout;
         Channel = new JoinChannel(
@@ -51,7 +51,7 @@ internal sealed class JoinSession : IDisposable
         Name = Options.Name,
         PeerUrls = { Options.InitialAdvertisePeerUrls.Select(static url => url.Text) },
         ListedUrls = { Settings.Urls.Select(static url => url.Text) },
-        ClusterToken = Options.InitialClusterToken,
+        ClusterToken = Options.Member.ClusterToken,
     };
 
     public void Dispose() => Channel.Dispose();

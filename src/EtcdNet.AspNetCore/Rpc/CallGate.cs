@@ -1,6 +1,7 @@
 using System.Text;
 using EtcdNet.Core;
 using EtcdNet.Core.Calls;
+using EtcdNet.Core.Consensus;
 using EtcdNet.Core.Consensus.Stalls;
 using EtcdNet.Core.Metrics;
 using EtcdNet.Core.Serving;
@@ -22,7 +23,8 @@ internal sealed class CallGate(ServerMetrics metrics, RunningMember member, Time
 {
     private const string UnknownVersion = "unknown";
     private static readonly TimeSpan s_reopenDelay = TimeSpan.FromMilliseconds(100);
-    private static readonly UTF8Encoding s_utf8 = new(encoderShouldEmitUTF8Identifier: false, throwOnInvalidBytes: true);
+    private static readonly UTF8Encoding s_utf8 =
+        new(encoderShouldEmitUTF8Identifier: false, throwOnInvalidBytes: true);
     private static readonly EtcdError s_overBudget = new(GrpcStatus.Unavailable, MemoryBudgetException.Text);
 
     // The Go client repeats a write on its next endpoint only after an error with exactly this message.
@@ -34,14 +36,16 @@ internal sealed class CallGate(ServerMetrics metrics, RunningMember member, Time
     /// <summary>How long a call waits for a joining member, and the age at which a connection can drain.</summary>
     public required TimeSpan RequestTimeout { get; init; }
 
-    /// <summary>Whether all Go clients know several endpoints (<c>--etcdnet-early-redirect</c>).</summary>
-    public bool RedirectsEarly { get; init; }
+    /// <summary>Decides how early clients are redirected.</summary>
+    public required ConsensusOptions Options { get; init; }
 
     /// <summary>Whether client certificates are verified and identify users (<c>--client-cert-auth</c>).</summary>
     public bool CertificatesAreUsers { get; init; }
 
     /// <summary>Enforces the client limits; null without a policy file.</summary>
     public required LimitGate? Limits { get; init; }
+
+    private bool RedirectsEarly => Options.RedirectsEarly;
 
     private ServingState State => member.Serving.State;
 

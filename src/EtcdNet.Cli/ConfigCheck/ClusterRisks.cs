@@ -9,7 +9,7 @@ internal static class ClusterRisks
 
     public static IEnumerable<Finding> Find(EtcdOptions options)
     {
-        if (options.ForceNewCluster)
+        if (options.Member.ForceNewCluster)
             yield return Finding.Warning("--force-new-cluster removes all other members at every start; use it once to recover a cluster, then take it out of the configuration");
         if (options.ElectionTicks < RecommendedTicks)
             yield return Finding.Warning($"--election-timeout is only {options.ElectionTicks} times --heartbeat-interval; below {RecommendedTicks} times, short delays cause elections");

@@ -77,7 +77,7 @@ internal sealed record ConfigurationReport(string File, IReadOnlyList<Setting> S
             };
             yield return new Setting(flag.Name, Redactor.Of(flag, text), values.Origin(flag.Name));
         }
-        if (options?.Root is { } root)
+        if (options?.Member.Root is { } root)
             yield return new Setting("first user", $"{root.Name}:{Redactor.Hidden}", new ValueOrigin(ValueSource.Variable, root.Source));
     }
 

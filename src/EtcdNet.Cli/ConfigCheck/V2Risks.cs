@@ -12,7 +12,8 @@ internal static class V2Risks
         // signs that it is or should be: a root account, client certificates or a non-local listener.
         bool isRemote = options.ListenClientUrls.Concat(options.ListenClientHttpUrls).Any(static url =>
             !url.IsUnix && url.Host != "localhost" && !(url.Address is { } address && IPAddress.IsLoopback(address)));
-        if (options.EnableV2 && (options.Root is not null || options.ClientTls.ClientCertAuth || isRemote))
+        if (options.Member.EnableV2
+            && (options.Member.Root is not null || options.ClientTls.ClientCertAuth || isRemote))
         {
             yield return Finding.Warning("--enable-v2 serves an API that v3 authentication does not protect: any "
                 + "client can list the members, and can read and write v2 keys unless v2 authentication is enabled and "

@@ -36,7 +36,7 @@ internal static class StartupFence
             return true;
         bool hasRightData = HoldsMigratedMember(own, expected)
             || (inherited is null && HoldsPeer(own, call!.ClusterId, call.MemberId));
-        if (hasRightData && !options.ForceNewCluster)
+        if (hasRightData && !options.Member.ForceNewCluster)
             return true;
         string reason = hasRightData ? "it has --force-new-cluster" : $"its data directory is {own.Root}";
         string advice = inherited is null ? "" : $". If that migration was abandoned, unset {DataVariable}";

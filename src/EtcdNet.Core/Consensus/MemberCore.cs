@@ -65,7 +65,9 @@ internal sealed class MemberCore : IDisposable
         };
         // Like request IDs, the numbers of ReadIndex rounds start at a random value, so that responses meant for a
         // previous process or another member are not mistaken for ours.
-        Reads = new ReadIndexGate(BitOperations.RotateLeft(settings.FirstRequestId, 32), State, Loop.ReadIndex, settings.Proposals.RequestTimeout, time);
+        Reads = new ReadIndexGate(
+            BitOperations.RotateLeft(settings.FirstRequestId, 32), State, Loop.ReadIndex,
+            settings.Proposals.RequestTimeout, time);
         Writer = new WalWriter(parts.Wal, parts.Entries, Loop.Incoming, router);
         ulong committed = parts.Entries.InitialState().HardState.Commit;
         Applier = new Applier(machine, State, Pending, Loop, router, committed, time, log)
@@ -86,7 +88,7 @@ internal sealed class MemberCore : IDisposable
         };
         Progress = new MemberProgress(State, settings.ProgressUnit, time, log);
         Monitor = new ProgressMonitor(State, settings, Progress, time);
-        Handover = new LeaderHandover(Monitor, State, settings.LeaderPriority, router.Send, log);
+        Handover = new LeaderHandover(Monitor, State, settings.Options.LeaderPriority, router.Send, log);
         parts.Entries.SetSnapshotSource(Outgoing.Offer);
     }
 
@@ -173,7 +175,9 @@ internal sealed class MemberCore : IDisposable
         Outgoing.Tick();
         long now = _time.GetTimestamp();
         _expired += Pending.Expire(now, TimeoutError);
-        Pending.ForgetLost(now, (long)(_requestTimeout.TotalSeconds * _time.TimestampFrequency), Loop.Node.LastIndex, State.AppliedIndex);
+        Pending.ForgetLost(
+            now, (long)(_requestTimeout.TotalSeconds * _time.TimestampFrequency), Loop.Node.LastIndex,
+            State.AppliedIndex);
         Reads.Tick();
         CatchUps.Tick(Loop.Node);
         Monitor.Tick(new ProgressSample(
@@ -270,13 +274,7 @@ internal sealed record CoreSettings
     public TimeSpan ProgressUnit =>
         ElectionTicks * TickInterval is var election && election > ProgressUnitMin ? election : ProgressUnitMin;
 
-    /// <summary>A leader hands over to a healthy member with a higher priority.</summary>
-    public sbyte LeaderPriority { get; init; }
-
-    /// <summary>Whether an impaired member redirects its clients at once, not only after the request timeout.</summary>
-    public bool RedirectsEarly { get; init; }
-
-    public bool PreVote { get; init; } = true;
+    public ConsensusOptions Options { get; init; } = new();
 
     public bool CheckQuorum { get; init; } = true;
 
@@ -327,7 +325,7 @@ internal sealed record CoreSettings
         AsyncStorageWrites = true,
         AcknowledgesCommits = false,
         CheckQuorum = CheckQuorum,
-        PreVote = PreVote,
+        PreVote = Options.PreVote,
         MaxSizePerMessage = MessageBytesMax,
         MaxInflightMessages = InflightMessagesMax,
         MaxUncommittedEntriesSize = Math.Min(UncommittedBytesMax, (ulong)Entries.Bytes),

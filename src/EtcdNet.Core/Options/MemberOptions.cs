@@ -93,14 +93,6 @@ public sealed record MemberOptions
     public TimeSpan StateCheckInterval { get; init; } = TimeSpan.FromSeconds(5);
 
     /// <summary>
-    /// A leader hands over to a healthy member with a higher value (<c>--etcdnet-leader-priority</c>).
-    /// </summary>
-    public sbyte LeaderPriority { get; init; }
-
-    /// <summary>Whether an impaired member redirects its clients at once (<c>--etcdnet-early-redirect</c>).</summary>
-    public bool RedirectsEarly { get; init; }
-
-    /// <summary>
     /// How often the leader checks whether a downgrade is complete (<c>--downgrade-check-time</c>). With zero, a
     /// downgrade never completes automatically.
     /// </summary>
@@ -112,7 +104,9 @@ public sealed record MemberOptions
     /// <summary>Length of a Raft tick (<c>--heartbeat-interval</c>).</summary>
     public TimeSpan HeartbeatInterval { get; init; } = TimeSpan.FromMilliseconds(100);
 
-    /// <summary>Silence after which a follower campaigns (<c>--election-timeout</c>); at least five heartbeats.</summary>
+    /// <summary>
+    /// Silence after which a follower campaigns (<c>--election-timeout</c>); at least five heartbeats.
+    /// </summary>
     public TimeSpan ElectionTimeout { get; init; } = TimeSpan.FromMilliseconds(1000);
 
     /// <summary>
@@ -125,8 +119,8 @@ public sealed record MemberOptions
     /// </summary>
     public bool ElectionTickAdvance { get; init; } = true;
 
-    /// <summary>Whether to use Raft's pre-vote phase (<c>--pre-vote</c>).</summary>
-    public bool PreVote { get; init; } = true;
+    /// <summary>The settings that the consensus components receive unchanged.</summary>
+    public ConsensusOptions Consensus { get; init; } = new();
 
     /// <summary>
     /// The dead space in megabytes at which the store is defragmented at startup; 0 disables this
@@ -215,9 +209,14 @@ public sealed record MemberOptions
     /// previous values, or a range sorted by value. The default is 1/8 of the available memory, so that several fit at
     /// once, but at least 32 MiB (about twenty of the largest values) and at most 1 GiB.
     /// </summary>
-    public long ResponseBytesMax { get; init; } = Math.Clamp(
-        MemoryShares.Heap.Response.Of(GC.GetGCMemoryInfo().TotalAvailableMemoryBytes),
-        32L << 20, MvccStore.DefaultResponseBytesMax);
+    public long ResponseBytesMax
+    {
+        // The default is computed on use, because the process sets its heap limit after it has read the flags.
+        get => field != 0 ? field : Math.Clamp(
+            MemoryShares.Heap.Response.Of(GC.GetGCMemoryInfo().TotalAvailableMemoryBytes),
+            32L << 20, MvccStore.DefaultResponseBytesMax);
+        init;
+    }
 
     /// <summary>
     /// The auth token settings (<c>--auth-token</c>, <c>--auth-token-ttl</c>). Must be the same on every member.
@@ -302,10 +301,8 @@ public sealed record MemberOptions
     {
         TickInterval = HeartbeatInterval,
         ElectionTicks = ElectionTicks,
-        PreVote = PreVote,
+        Options = Consensus,
         ProgressUnitMin = TimeSpan.FromSeconds(1),
-        LeaderPriority = LeaderPriority,
-        RedirectsEarly = RedirectsEarly,
         // The first request ID must differ between members and restarts. A Guid serves as the random source: all but
         // six bits of a new Guid come from the system's random generator, which does not need OpenSSL.
         FirstRequestId = BitConverter.ToUInt64(Guid.NewGuid().ToByteArray(), sizeof(ulong)) >> 1,

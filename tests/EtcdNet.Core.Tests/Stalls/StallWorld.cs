@@ -122,7 +122,8 @@ internal sealed class StallWorld
             var settings = new CoreSettings
             {
                 FirstRequestId = 1, TickInterval = TimeSpan.FromMilliseconds(100), ElectionTicks = 10,
-                Random = new Random(world.Random.Next()), CatchUpStallLimit = TimeSpan.Zero, LeaderPriority = priority,
+                Random = new Random(world.Random.Next()), CatchUpStallLimit = TimeSpan.Zero,
+                Options = new() { LeaderPriority = priority },
             };
             State = new ConsensusState(id, 7);
             State.PublishConfiguration(configuration);

@@ -38,7 +38,7 @@ public sealed class BroughtFileTests
 
     [Fact]
     public void A_number_may_be_printed_as_a_float() =>
-        Assert.Equal(4_294_967_296, Start("number-as-float.yml").Options.QuotaBackendBytes);
+        Assert.Equal(4_294_967_296, Start("number-as-float.yml").Options.Member.QuotaBytes);
 
     [Fact]
     public void A_tab_is_refused_where_it_stands() =>

@@ -16,16 +16,16 @@ public sealed class CommandLineTests
         Assert.Equal("http://localhost:2380", Assert.Single(options.ListenPeerUrls).Text);
         Assert.Equal("default=http://localhost:2380", options.InitialCluster.ToString());
         Assert.Empty(options.ListenMetricsUrls);
-        Assert.Equal(10_000UL, options.SnapshotCount);
-        Assert.Equal(128, options.MaxTxnOps);
-        Assert.Equal(1_572_864, options.MaxRequestBytes);
+        Assert.Equal(10_000UL, options.Member.SnapshotCount);
+        Assert.Equal(128, options.Member.TxnOpsMax);
+        Assert.Equal(1_572_864, options.Member.Proposals.RequestBytesMax);
         Assert.Equal(uint.MaxValue, options.MaxConcurrentStreams);
         Assert.Equal(10, options.ElectionTicks);
         Assert.Equal(2L << 30, options.EffectiveQuotaBytes);
         Assert.Equal(TimeSpan.FromHours(2), options.GrpcKeepaliveInterval);
-        Assert.Equal(TimeSpan.FromMilliseconds(100), options.WarningApplyDuration);
-        Assert.True(options.PreVote);
-        Assert.False(options.UnsafeNoFsync || options.ExtensiveMetrics);
+        Assert.Equal(TimeSpan.FromMilliseconds(100), options.Member.SlowApply);
+        Assert.True(options.Member.Consensus.PreVote);
+        Assert.False(options.Member.UnsafeNoSync || options.ExtensiveMetrics);
         Assert.True(options.FeatureGates.Enabled["TxnModeWriteWithSharedBuffer"]);
     }
 
@@ -50,7 +50,7 @@ public sealed class CommandLineTests
     [InlineData("--pre-vote=T", true)]
     public void Booleans_take_a_value_only_after_an_equals_sign(string argument, bool expected)
     {
-        Assert.Equal(expected, Starter.Run(argument).Options.PreVote);
+        Assert.Equal(expected, Starter.Run(argument).Options.Member.Consensus.PreVote);
     }
 
     [Theory]
@@ -164,11 +164,11 @@ public sealed class CommandLineTests
         var options = Starter.Run("--snapshot-catchup-entries=7", "--downgrade-check-time=0s", "--socket-reuse-port", "--socket-reuse-address",
             "--compaction-batch-limit=0", "--raft-read-timeout=1s", "--raft-write-timeout=7s", "--experimental-stop-grpc-service-on-defrag",
             "--feature-gates=PriorityRequest=true", "--experimental-txn-mode-write-with-shared-buffer=false").Options;
-        Assert.Equal(7UL, options.SnapshotCatchUpEntries);
-        Assert.Equal(5000UL, Starter.Run("--snapshot-catchup-entries=0").Options.SnapshotCatchUpEntries);
-        Assert.Equal(TimeSpan.Zero, options.DowngradeCheckTime);
+        Assert.Equal(7UL, options.Member.CatchUpEntries);
+        Assert.Equal(5000UL, Starter.Run("--snapshot-catchup-entries=0").Options.Member.CatchUpEntries);
+        Assert.Equal(TimeSpan.Zero, options.Member.DowngradeCheckInterval);
         Assert.True(options.SocketReusePort);
-        Assert.Equal(1000, options.CompactionBatchLimit);
+        Assert.Equal(1000, options.Member.CompactionBatch);
         Assert.Equal((TimeSpan.FromSeconds(5), TimeSpan.FromSeconds(7)), (options.RaftReadTimeout, options.RaftWriteTimeout));
         Assert.True(options.FeatureGates.Enabled["StopGRPCServiceOnDefrag"]);
         Assert.True(options.FeatureGates.Enabled["PriorityRequest"]);
@@ -266,11 +266,11 @@ public sealed class CommandLineTests
     public void Old_names_work_with_a_warning_and_the_new_name_wins()
     {
         var old = Starter.Run("--experimental-watch-progress-notify-interval=3s");
-        Assert.Equal(TimeSpan.FromSeconds(3), old.Options.WatchProgressNotifyInterval);
+        Assert.Equal(TimeSpan.FromSeconds(3), old.Options.Member.WatchProgressInterval);
         Assert.Contains("\"use-instead\":\"watch-progress-notify-interval\"", old.Error, StringComparison.Ordinal);
 
         var both = Starter.Run("--experimental-watch-progress-notify-interval=3s", "--watch-progress-notify-interval=4s");
-        Assert.Equal(TimeSpan.FromSeconds(4), both.Options.WatchProgressNotifyInterval);
+        Assert.Equal(TimeSpan.FromSeconds(4), both.Options.Member.WatchProgressInterval);
     }
 
     [Fact]
@@ -297,8 +297,9 @@ public sealed class CommandLineTests
     [InlineData(0, 2000, "--auto-compaction-retention", "2us", "--auto-compaction-mode", "revision")]
     public void Retention_is_time_or_revisions(int seconds, long revisions, params string[] args)
     {
-        CompactionRetention retention = Starter.Run(args).Options.AutoCompaction;
-        Assert.Equal((TimeSpan.FromSeconds(seconds), revisions), (retention.Period, retention.Revisions));
+        var member = Starter.Run(args).Options.Member;
+        Assert.Equal(
+            (TimeSpan.FromSeconds(seconds), revisions), (member.AutoCompactionPeriod, member.AutoCompactionRevisions));
     }
 
     [Fact]

@@ -74,14 +74,14 @@ public sealed class ConfigurationFileTests
         Assert.Equal(TimeSpan.FromSeconds(7), options.GrpcKeepaliveMinTime);
         Assert.Equal(TimeSpan.FromHours(1), options.GrpcKeepaliveInterval);
         Assert.Equal(["stdout", "stderr"], options.LogOutputs);
-        Assert.False(options.PreVote);
+        Assert.False(options.Member.Consensus.PreVote);
         Assert.Equal("default", options.Name);
     }
 
     [Fact]
     public void Json_is_a_configuration_file_too()
     {
-        Assert.Equal(9, Starter.RunFile("""{"name": "j", "max-txn-ops": 9}""").Options.MaxTxnOps);
+        Assert.Equal(9, Starter.RunFile("""{"name": "j", "max-txn-ops": 9}""").Options.Member.TxnOpsMax);
     }
 
     [Theory]
@@ -100,8 +100,8 @@ public sealed class ConfigurationFileTests
     [Fact]
     public void The_v2_API_is_off_unless_enabled()
     {
-        Assert.False(Starter.RunFile("name: x\n").Options.EnableV2);
-        Assert.True(Starter.RunFile("enable-v2: true\n").Options.EnableV2);
+        Assert.False(Starter.RunFile("name: x\n").Options.Member.EnableV2);
+        Assert.True(Starter.RunFile("enable-v2: true\n").Options.Member.EnableV2);
     }
 
     [Fact]

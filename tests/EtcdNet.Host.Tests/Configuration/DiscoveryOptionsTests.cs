@@ -42,7 +42,7 @@ public sealed class DiscoveryOptionsTests
         {
             DiscoveryOptions options = start.Options.Discovery!;
             Assert.Equal(["https://a:1", "https://b:2"], options.Endpoints.Select(static endpoint => endpoint.Text));
-            Assert.Equal(("tok", "tok"), (options.Token, start.Options.InitialClusterToken));
+            Assert.Equal(("tok", "tok"), (options.Token, start.Options.Member.ClusterToken));
             Assert.Equal((3, 4, 20, 7), (options.DialTimeout.TotalSeconds, options.RequestTimeout.TotalSeconds, options.KeepAliveTime.TotalSeconds, options.KeepAliveTimeout.TotalSeconds));
             Assert.Equal((true, "c.pem", "k.pem", "ca.pem"), (options.SkipVerify, options.CertFile, options.KeyFile, options.TrustedCaFile));
             Assert.Equal(("root", "pass:word"), (options.User, options.Password));

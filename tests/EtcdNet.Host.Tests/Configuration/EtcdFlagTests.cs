@@ -88,7 +88,8 @@ public sealed partial class EtcdFlagTests
         Assert.Equal(plain.AdvertiseClientUrls, given.AdvertiseClientUrls);
         Assert.Equal(plain.InitialCluster.ToString(), given.InitialCluster.ToString());
         Assert.Equal(
-            (plain.ExtensiveMetrics, plain.LogLevel, plain.AutoCompaction, plain.AuthToken), (given.ExtensiveMetrics, given.LogLevel, given.AutoCompaction, given.AuthToken));
+            (plain.ExtensiveMetrics, plain.LogLevel, RetentionOf(plain), plain.Member.AuthToken),
+            (given.ExtensiveMetrics, given.LogLevel, RetentionOf(given), given.Member.AuthToken));
         Assert.Contains("--advertise-client-urls is required", Starter.Run("--listen-client-urls=").Error, StringComparison.Ordinal);
     }
 
@@ -112,7 +113,7 @@ public sealed partial class EtcdFlagTests
     public void Without_a_mode_nothing_is_compacted_and_a_number_is_warned_of(string retention)
     {
         Starter run = Starter.Run("--auto-compaction-mode=", $"--auto-compaction-retention={retention}");
-        Assert.Equal(default, run.Options.AutoCompaction);
+        Assert.Equal(default, RetentionOf(run.Options));
         Assert.Equal(retention.Length > 0, run.Error.Contains("automatic compaction is off because --auto-compaction-mode is empty", StringComparison.Ordinal));
         Assert.Contains("--auto-compaction-mode is empty", Starter.Run("--auto-compaction-mode=", "--auto-compaction-retention=1h").Error, StringComparison.Ordinal);
     }
@@ -199,10 +200,11 @@ public sealed partial class EtcdFlagTests
     [Theory]
     [InlineData(3, 10, "\"msg\":\"use default bcrypt cost instead of the invalid given cost\",\"min-cost\":4,\"max-cost\":31,\"default-cost\":10,\"given-cost\":3")]
     [InlineData(32, 10, "use default bcrypt cost instead of the invalid given cost")]
+    [InlineData(4_294_967_300, 10, "\"given-cost\":4294967300")]
     [InlineData(4, 4, null)]
     [InlineData(31, 31, null)]
-    public void A_bcrypt_cost_that_cannot_be_used_is_the_default(int given, long used, string? warning) =>
-        AssertAdjusted($"--bcrypt-cost={given}", static options => options.BcryptCost, used, warning);
+    public void A_bcrypt_cost_that_cannot_be_used_is_the_default(long given, int used, string? warning) =>
+        AssertAdjusted($"--bcrypt-cost={given}", static options => options.Member.BcryptCost, used, warning);
 
     [Theory]
     [InlineData("5ms", 100, "\"msg\":\"adjusting watch progress notify interval to minimum period\",\"min-watch-progress-notify-interval\":\"100ms\"")]
@@ -210,12 +212,13 @@ public sealed partial class EtcdFlagTests
     [InlineData("0", 600_000, null)]
     [InlineData("-1s", 600_000, null)]
     public void A_time_between_progress_notifications_that_is_too_short_is_the_shortest(string given, long milliseconds, string? warning) =>
-        AssertAdjusted($"--watch-progress-notify-interval={given}", static options => (long)options.WatchProgressNotifyInterval.TotalMilliseconds, milliseconds, warning);
+        AssertAdjusted($"--watch-progress-notify-interval={given}",
+            static options => (long)options.Member.WatchProgressInterval.TotalMilliseconds, milliseconds, warning);
 
     [Fact]
     public void Numbers_of_0_that_mean_a_default_to_etcd_do_so_here()
     {
-        AssertAdjusted("--snapshot-count=0", static options => options.SnapshotCount, 10_000UL, null);
+        AssertAdjusted("--snapshot-count=0", static options => options.Member.SnapshotCount, 10_000UL, null);
         AssertAdjusted("--max-concurrent-streams=0", static options => options.MaxConcurrentStreams, uint.MaxValue, null);
     }
 
@@ -229,6 +232,9 @@ public sealed partial class EtcdFlagTests
         Assert.Equal([directory.At("x.log")], Starter.Run("--log-outputs", directory.At("x.log")).Options.LogOutputs);
         Assert.Empty(Directory.GetFileSystemEntries(directory.Path));
     }
+
+    private static CompactionRetention RetentionOf(EtcdOptions options) =>
+        new(options.Member.AutoCompactionPeriod, options.Member.AutoCompactionRevisions);
 
     private static void AssertAdjusted<T>(string argument, Func<EtcdOptions, T> value, T expected, string? warning)
     {

@@ -37,7 +37,7 @@ public sealed class RenamedFlagTests
         ];
         Assert.All(runs, static run =>
         {
-            Assert.Equal(TimeSpan.FromHours(2), run.Options.CorruptCheckTime);
+            Assert.Equal(TimeSpan.FromHours(2), run.Options.Member.CorruptCheckInterval);
             Assert.Contains(Warning, run.Error, StringComparison.Ordinal);
             Assert.Contains("\"used\":\"corrupt-check-time=2h", run.Error, StringComparison.Ordinal);
             Assert.Contains("\"ignored\":\"experimental-corrupt-check-time=1h", run.Error, StringComparison.Ordinal);

@@ -22,7 +22,7 @@ public sealed class RootReaderTests : IDisposable
             {
                 File.WriteAllText(file, Password + ending, encoding);
                 Starter run = Run(new() { ["ETCD_ROOT_PASSWORD_FILE"] = file, ["ETCD_ROOT_PASSWORD"] = "other" });
-                Assert.Equal(Password, run.Options.Root?.Password);
+                Assert.Equal(Password, run.Options.Member.Root?.Password);
                 Assert.DoesNotMatch("cret|unrecognized", run.Error);
             }
         }
@@ -55,9 +55,9 @@ public sealed class RootReaderTests : IDisposable
         Dictionary<string, string> environment = new() { ["ALLOW_NONE_AUTHENTICATION"] = allowNone };
         Assert.Equal(isRequired ? 1 : 0, Run(environment).Result.ExitCode);
         ContainerImageTests.CreateMember(_directory.At("data"));
-        Assert.Null(Run(environment).Options.Root);
+        Assert.Null(Run(environment).Options.Member.Root);
         environment["ETCD_ROOT_PASSWORD"] = Password;
-        Assert.Equal(isRequired, Run(environment).Options.Root?.AppliesToExistingKeys);
+        Assert.Equal(isRequired, Run(environment).Options.Member.Root?.AppliesToExistingKeys);
     }
 
     private Starter Run(Dictionary<string, string> environment) =>

@@ -64,7 +64,8 @@ public sealed partial class SampleTests
             Assert.True(run.Result.Options is not null, $"{sample}: {run.Error}");
             Assert.DoesNotContain("unrecognized key", run.Error, StringComparison.Ordinal);
         }
-        Assert.Equal(8_589_934_592, Starter.Run("--config-file", ReadFile.PathOf("chart.yml")).Options.QuotaBackendBytes);
+        Assert.Equal(8_589_934_592,
+            Starter.Run("--config-file", ReadFile.PathOf("chart.yml")).Options.Member.QuotaBytes);
         Assert.Equal(TimeSpan.FromSeconds(5), Starter.Run("--config-file", ReadFile.PathOf("chart.yml")).Options.GrpcKeepaliveMinTime);
     }
 

@@ -28,7 +28,7 @@ public sealed class UnusedTlsTests : IDisposable
     {
         Starter run = Starter.RunFile(text);
         Assert.Contains(warning, run.Error, StringComparison.Ordinal);
-        EtcdOptions options = run.Options with { DataDir = _directory.Path };
+        EtcdOptions options = run.Options with { Member = run.Options.Member with { DataDirectory = _directory.Path } };
         Assert.NotNull(MemberTls.Load(options, TimeProvider.System, Log.Logger));
     }
 

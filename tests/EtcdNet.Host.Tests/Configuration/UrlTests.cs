@@ -169,7 +169,7 @@ public sealed class UrlTests
         Assert.Equal(["http://db1:1"], settings.PeerUrls);
         Assert.Equal(settings.PeerUrls, Assert.Single(settings.InitialCluster));
         // A member with data already has an ID, so its advertised URLs matter only to its peers.
-        var converted = MemberOptionsFactory.From(options, options.InitialCluster, null, Serilog.Core.Logger.None);
+        var converted = options.MemberOf(options.InitialCluster, null);
         Assert.Equal(["http://10.0.0.1:1"], converted.PeerUrls);
     }
 
@@ -181,7 +181,7 @@ public sealed class UrlTests
     {
         EtcdOptions options = Starter.Run("--name", "a", "--initial-cluster", "a=HTTP://127.0.0.1:1", "--initial-advertise-peer-urls", "http://127.0.0.1:1").Options;
         string[] urls = [founded.Replace("http", "HTTP", StringComparison.Ordinal)];
-        ulong id = MemberIds.OfMember(urls, options.InitialClusterToken);
+        ulong id = MemberIds.OfMember(urls, options.Member.ClusterToken);
         using var text = new StringWriter();
         using (var log = ServerLog.ToWriter(text, LogEventLevel.Warning))
             new PreviousBootstrap(options, log.Logger).WarnIfIgnored(MemberIds.OfCluster([id]), [new Member { Id = id, PeerUrls = urls }], []);

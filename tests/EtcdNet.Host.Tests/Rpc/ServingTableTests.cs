@@ -83,7 +83,7 @@ public sealed class ServingTableTests
         member.Serving.SimulatedState = state;
         var gate = new CallGate(metrics, member, new InstantDelays())
         {
-            RequestTimeout = TimeSpan.FromSeconds(7), RedirectsEarly = isEarly, Limits = null,
+            RequestTimeout = TimeSpan.FromSeconds(7), Options = new() { RedirectsEarly = isEarly }, Limits = null,
         };
         IReadOnlyList<GrpcMethod> etcd = new RpcTable(gate, member.Memory).Build(member.Services);
         IReadOnlyList<GrpcMethod> methods =
@@ -219,7 +219,7 @@ public sealed class ServingTableTests
         var clock = new InstantDelays();
         var gate = new CallGate(metrics, member, clock)
         {
-            RequestTimeout = TimeSpan.FromSeconds(7), RedirectsEarly = isEarly, Limits = null,
+            RequestTimeout = TimeSpan.FromSeconds(7), Options = new() { RedirectsEarly = isEarly }, Limits = null,
         };
         CancellationToken? redirected = null;
         GrpcMethod method = GrpcMethod.Duplex<LeaseKeepAliveRequest, LeaseKeepAliveResponse>(

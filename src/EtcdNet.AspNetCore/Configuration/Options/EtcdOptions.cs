@@ -1,8 +1,10 @@
 using System.Net;
 using System.Security.Authentication;
 using EtcdNet.AspNetCore.Logging;
-using EtcdNet.Core.Auth;
+using EtcdNet.Core.AutoRecovery;
+using EtcdNet.Core.Options;
 using EtcdNet.Grpc;
+using EtcdNet.Storage.WriteAhead;
 using Serilog.Events;
 
 namespace EtcdNet.AspNetCore.Configuration.Options;
@@ -13,20 +15,22 @@ namespace EtcdNet.AspNetCore.Configuration.Options;
 /// </summary>
 public sealed record EtcdOptions
 {
+    /// <summary>
+    /// The settings that the member's core acts on. Startup adds the cluster, the backups and the process's hooks.
+    /// </summary>
+    public required MemberOptions Member { get; init; }
+
     /// <summary>Name of this member.</summary>
-    public required string Name { get; init; }
+    public string Name => Member.Name;
 
     /// <summary>Directory of the data; see <see cref="DefaultDataDirectory"/> for the default.</summary>
-    public required string DataDir { get; init; }
+    public string DataDir => Member.DataDirectory;
 
     /// <summary>A separate WAL directory; null to keep the WAL in the data directory.</summary>
-    public string? WalDir { get; init; }
+    public string? WalDir => Member.LogDirectory;
 
     /// <summary>Keep all memory from being swapped out.</summary>
     public bool MemoryMlock { get; init; }
-
-    /// <summary>Defragment at startup if that frees at least this many megabytes; 0 disables it.</summary>
-    public required long BootstrapDefragThresholdMegabytes { get; init; }
 
     /// <summary>The URLs to listen on for clients.</summary>
     public required IReadOnlyList<EtcdUrl> ListenClientUrls { get; init; }
@@ -81,47 +85,8 @@ public sealed record EtcdOptions
     /// <summary>False when the member joins an existing cluster.</summary>
     public required bool IsNewCluster { get; init; }
 
-    /// <summary>Whether to start a single-member cluster from this member's data.</summary>
-    public required bool ForceNewCluster { get; init; }
-
-    /// <summary>Whether to reject membership changes that could lose the quorum.</summary>
-    public required bool StrictReconfigCheck { get; init; }
-
-    /// <summary>The maximum number of learners in the cluster (<c>--max-learners</c>).</summary>
-    public required long MaxLearners { get; init; }
-
-    /// <summary>
-    /// The token from which a new cluster's IDs are derived. With <see cref="Discovery"/>, this is the discovery token.
-    /// </summary>
-    public required string InitialClusterToken { get; init; }
-
-    /// <summary>The heartbeat interval, which is one Raft tick.</summary>
-    public required TimeSpan HeartbeatInterval { get; init; }
-
-    /// <summary>Time without a leader until an election.</summary>
-    public required TimeSpan ElectionTimeout { get; init; }
-
     /// <summary>The election timeout in ticks, rounded down as in etcd; at least 5.</summary>
-    public int ElectionTicks => (int)(ElectionTimeout / HeartbeatInterval);
-
-    /// <summary>
-    /// Whether to shorten the first election timeout after startup, so that a leader is elected sooner.
-    /// </summary>
-    public required bool InitialElectionTickAdvance { get; init; }
-
-    /// <summary>The number of applied entries after which old entries are dropped from memory.</summary>
-    public required ulong SnapshotCount { get; init; }
-
-    /// <summary>The number of log entries kept for slow followers (<c>--snapshot-catchup-entries</c>).</summary>
-    public required ulong SnapshotCatchUpEntries { get; init; }
-
-    /// <summary>How often to check whether a downgrade has finished; zero disables the check.</summary>
-    public required TimeSpan DowngradeCheckTime { get; init; }
-
-    /// <summary>
-    /// The number of revisions compacted per batch. A flag value of 0 is already replaced with the default.
-    /// </summary>
-    public required long CompactionBatchLimit { get; init; }
+    public int ElectionTicks => (int)(Member.ElectionTimeout / Member.HeartbeatInterval);
 
     /// <summary>The read timeout of peer connections; at least five seconds.</summary>
     public required TimeSpan RaftReadTimeout { get; init; }
@@ -138,12 +103,6 @@ public sealed record EtcdOptions
     /// <summary>The rotation settings of the file in <see cref="LogOutputs"/>; null disables rotation.</summary>
     public LogRotation? LogRotation { get; init; }
 
-    /// <summary>The maximum number of operations in a transaction branch.</summary>
-    public required long MaxTxnOps { get; init; }
-
-    /// <summary>The maximum request size, in bytes.</summary>
-    public required long MaxRequestBytes { get; init; }
-
     /// <summary>The maximum number of streams per connection.</summary>
     public required uint MaxConcurrentStreams { get; init; }
 
@@ -156,56 +115,23 @@ public sealed record EtcdOptions
     /// <summary>How long to wait for a ping response.</summary>
     public required TimeSpan GrpcKeepaliveTimeout { get; init; }
 
-    /// <summary>
-    /// The quota as configured: 0 for the default, negative for no limit. See <see cref="EffectiveQuotaBytes"/>.
-    /// </summary>
-    public required long QuotaBackendBytes { get; init; }
-
     /// <summary>Size of the store that raises NOSPACE, in bytes; null for no limit.</summary>
-    public long? EffectiveQuotaBytes => QuotaBackendBytes switch { 0 => QuotaDefaultBytes, < 0 => null, _ => QuotaBackendBytes };
-
-    /// <summary>
-    /// The memory quota in bytes. 0 derives it from the process's memory limit, and a negative value means no quota.
-    /// </summary>
-    public long MemoryQuotaBytes { get; init; }
-
-    /// <summary>The memory budget in bytes. 0 derives it from the heap limit, and a negative value lifts it.</summary>
-    public long MemoryBudgetBytes { get; init; }
+    public long? EffectiveQuotaBytes =>
+        Member.QuotaBytes switch { 0 => QuotaDefaultBytes, < 0 => null, var bytes => bytes };
 
     /// <summary>Automatic promotion and disarming; null if both are off.</summary>
-    public Core.AutoRecovery.AutoRecoveryOptions? AutoRecovery { get; init; }
+    public AutoRecoveryOptions? AutoRecovery { get; init; }
 
     /// <summary>Automatic joining; null if it is off.</summary>
     public JoinOptions? Join { get; init; }
 
-    /// <summary>What automatic compaction keeps.</summary>
-    public required CompactionRetention AutoCompaction { get; init; }
-
     /// <summary>2 GiB, the quota when none is given.</summary>
     public const long QuotaDefaultBytes = 2L * 1024 * 1024 * 1024;
-
-    /// <summary>The interval between corruption checks; zero disables them.</summary>
-    public required TimeSpan CorruptCheckTime { get; init; }
 
     /// <summary>
     /// The interval between comparisons of the members' compaction hashes (<c>--compact-hash-check-time</c>).
     /// </summary>
     public required TimeSpan CompactHashCheckTime { get; init; }
-
-    /// <summary>The interval between comparisons of state summaries; zero disables them.</summary>
-    public required TimeSpan StateCheckInterval { get; init; }
-
-    /// <summary>A leader hands over to a healthy member with a higher value.</summary>
-    public sbyte LeaderPriority { get; init; }
-
-    /// <summary>Whether a stalled or isolated member sends Go clients and their watches elsewhere at once.</summary>
-    public bool RedirectsEarly { get; init; }
-
-    /// <summary>Time between progress notifications of an idle watch.</summary>
-    public required TimeSpan WatchProgressNotifyInterval { get; init; }
-
-    /// <summary>Applying an entry logs a warning if it takes longer than this.</summary>
-    public required TimeSpan WarningApplyDuration { get; init; }
 
     /// <summary>A unary request logs a warning if it takes longer than this.</summary>
     public required TimeSpan WarningUnaryRequestDuration { get; init; }
@@ -225,21 +151,6 @@ public sealed record EtcdOptions
     /// <summary>The validity of self-signed certificates, in years.</summary>
     public long SelfSignedCertValidity { get; init; } = 1;
 
-    /// <summary>The type and settings of auth tokens.</summary>
-    public required TokenOptions AuthToken { get; init; }
-
-    /// <summary>The first user of a fresh cluster; null for none.</summary>
-    public RootAccount? Root { get; init; }
-
-    /// <summary>The bcrypt cost, which is the base-2 logarithm of the number of rounds.</summary>
-    public required long BcryptCost { get; init; }
-
-    /// <summary>Whether to skip fsync.</summary>
-    public required bool UnsafeNoFsync { get; init; }
-
-    /// <summary>Whether to run a pre-vote phase before elections.</summary>
-    public required bool PreVote { get; init; }
-
     /// <summary>Whether to record a latency histogram for each RPC.</summary>
     public required bool ExtensiveMetrics { get; init; }
 
@@ -248,9 +159,6 @@ public sealed record EtcdOptions
 
     /// <summary>Whether to serve the web console under <c>/console/</c>.</summary>
     public bool EnableConsole { get; init; } = true;
-
-    /// <summary>Serve the v2 API under <c>/v2/</c>.</summary>
-    public bool EnableV2 { get; init; }
 
     /// <summary>The implementation of sockets and HTTP/2, for all listeners and for connections to peers.</summary>
     public GrpcTransport Transport { get; init; } = GrpcTransport.Kestrel;
@@ -284,4 +192,14 @@ public sealed record EtcdOptions
 
     /// <summary>Feature gates.</summary>
     public required FeatureGates FeatureGates { get; init; }
+
+    /// <summary>Completes <see cref="Member"/> with what is known only at startup.</summary>
+    /// <param name="cluster">The initial members.</param>
+    /// <param name="joins">The member and cluster IDs when joining; null for a restart or a new cluster.</param>
+    public MemberOptions MemberOf(InitialCluster cluster, WalMetadata? joins) => Member with
+    {
+        Joins = joins,
+        InitialCluster = [.. cluster.Members.Values.Select(MemberOptionsReader.Texts)],
+        SessionScale = Transport.SessionScale,
+    };
 }

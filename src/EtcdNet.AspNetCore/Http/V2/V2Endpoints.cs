@@ -39,7 +39,7 @@ internal sealed class V2Endpoints
         _time = time;
         _log = log.ForContext<V2Endpoints>();
         bool certificates = options.ClientTls.ClientCertAuth;
-        var authorizer = new V2Authorizer(member.V2, certificates, (int)options.BcryptCost, log)
+        var authorizer = new V2Authorizer(member.V2, certificates, options.Member.BcryptCost, log)
         {
             Limits = limiter is null ? null : new V2LimitGate(limiter),
         };

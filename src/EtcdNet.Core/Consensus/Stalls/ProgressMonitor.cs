@@ -130,7 +130,7 @@ internal sealed class ProgressMonitor
             Applied = Math.Max(_state.AppliedIndex, leads ? _ahead : 0),
             Received = _lastIndex,
             Pace = leads ? _clusterPace ?? Pace : Pace,
-            Priority = _settings.LeaderPriority,
+            Priority = _settings.Options.LeaderPriority,
             Links = Links,
             IsBehind = _isBehind,
             IsReceiving = _appends.Wait == TimeSpan.Zero,
@@ -214,7 +214,7 @@ internal sealed class ProgressMonitor
             WalWait = Wal.Wait, CommitWait = _commit.Wait, ApplyWait = Apply.Wait,
             Stall = _isBehind || isStalled ? new Stall(stage, Max(Unit, Max(wait, lag))) : null,
             Impairment = impairment,
-            Redirects = impairment != Impairment.None && (isLong || _settings.RedirectsEarly),
+            Redirects = impairment != Impairment.None && (isLong || _settings.Options.RedirectsEarly),
             EndsAtIndex = _isBehind && _hold > TimeSpan.Zero ? ulong.MaxValue : Math.Max(_ahead, applied + 1),
             RenewsLeases = wait < Unit && silence < Unit,
         });
