@@ -33,7 +33,8 @@ public sealed class AuthGuard(AuthStore store, LeaseStore leases, ITokenProvider
 
     /// <summary>Identifies the caller, which is anonymous if authentication is disabled or no token was sent.</summary>
     /// <exception cref="EtcdException">InvalidAuthToken, or the member cannot validate the token.</exception>
-    public async ValueTask<Caller> IdentifyAsync(CallContext call) => (await AdmitAsync(call).ConfigureAwait(false)).Caller;
+    public async ValueTask<Caller> IdentifyAsync(CallContext call) =>
+        (await AdmitAsync(call).ConfigureAwait(false)).Caller;
 
     /// <summary>Requires an authenticated user.</summary>
     /// <exception cref="EtcdException">UserEmpty, InvalidAuthToken.</exception>
@@ -69,17 +70,43 @@ public sealed class AuthGuard(AuthStore store, LeaseStore leases, ITokenProvider
     }
 
     /// <summary>
-    /// Requires read permission for a range. Call <see cref="Holds"/> before sending the result of the read.
+    /// Authorizes a read, runs it, and repeats both until the authorization still holds afterwards. A result that is
+    /// not returned is disposed if it is disposable.
     /// </summary>
+    /// <param name="request">
+    /// The range or read-only transaction to authorize. Null only if the read selects the permitted keys itself.
+    /// </param>
+    /// <param name="call">The client's call.</param>
+    /// <param name="state">Passed to <paramref name="read"/>, so that it needs no closure.</param>
+    /// <param name="read">Receives the state, the authorization and the number of the attempt, from 1.</param>
     /// <exception cref="EtcdException">UserEmpty, InvalidAuthToken, AuthOldRevision, PermissionDenied.</exception>
-    public async ValueTask<AuthorizationResult> AdmitAsync(RangeRequest request, CallContext call)
+    internal async ValueTask<T> ReadAsync<TState, T>(
+        IMessage? request, CallContext call, TState state, Func<TState, AuthorizationResult, int, ValueTask<T>> read)
     {
-        AuthorizationResult admission = await AdmitAsync(call).ConfigureAwait(false);
-        admission.Auth.CheckRead(admission.Caller, request.Key.Span, request.RangeEnd.Span);
-        return admission;
+        for (int attempt = 1; ; attempt++)
+        {
+            AuthorizationResult admission = await AdmitAsync(call).ConfigureAwait(false);
+            if (request is RangeRequest range)
+                admission.Auth.CheckRead(admission.Caller, range.Key.Span, range.RangeEnd.Span);
+            else if (request is not null)
+                RequestPermissions.Check(admission.Auth, admission.Caller, leases, (TxnRequest)request);
+            T result = await read(state, admission, attempt).ConfigureAwait(false);
+            bool holds = false;
+            try
+            {
+                holds = Holds(admission, attempt, call);
+            }
+            finally
+            {
+                if (!holds)
+                    (result as IDisposable)?.Dispose();
+            }
+            if (holds)
+                return result;
+        }
     }
 
-    /// <summary>Like <see cref="AdmitAsync(RangeRequest, CallContext)"/>, for a read-only transaction.</summary>
+    /// <summary>Requires the permissions for a transaction, according to the local auth state.</summary>
     /// <exception cref="EtcdException">UserEmpty, InvalidAuthToken, AuthOldRevision, PermissionDenied.</exception>
     public async ValueTask<AuthorizationResult> AdmitAsync(TxnRequest request, CallContext call)
     {
@@ -99,12 +126,13 @@ public sealed class AuthGuard(AuthStore store, LeaseStore leases, ITokenProvider
     /// AuthOldRevision: the token is for another auth revision, or the auth state keeps changing.
     /// </exception>
     /// <exception cref="OperationCanceledException">A retry is needed, but the call was cancelled.</exception>
-    public bool Holds(AuthorizationResult admission, int attempt, CallContext call)
+    private bool Holds(AuthorizationResult admission, int attempt, CallContext call)
     {
         if (!IsStillValid(admission, attempt, call))
             return false;
         // A JWT may carry an auth revision that this member has not reached yet.
-        if (admission.Auth.Enabled && !admission.Caller.IsAnonymous && admission.Caller.Revision != admission.Auth.Revision)
+        if (admission.Auth.Enabled && !admission.Caller.IsAnonymous
+            && admission.Caller.Revision != admission.Auth.Revision)
             throw EtcdError.AuthOldRevision.ToException();
         return true;
     }
@@ -114,8 +142,10 @@ public sealed class AuthGuard(AuthStore store, LeaseStore leases, ITokenProvider
     /// so that they cannot fill the Raft log.
     /// </summary>
     /// <exception cref="EtcdException">UserEmpty, RequestTooLarge, InvalidAuthToken, or a proposal error.</exception>
-    public ValueTask<IMessage> ProposeAsync(IProposer proposer, InternalRaftRequest request, CallContext call, CancellationToken cancellation) =>
-        IsOn ? ProposeStampedAsync(proposer, request, call, cancellation) : proposer.ProposeAsync(request, call, cancellation);
+    public ValueTask<IMessage> ProposeAsync(
+        IProposer proposer, InternalRaftRequest request, CallContext call, CancellationToken cancellation) =>
+        IsOn ? ProposeStampedAsync(proposer, request, call, cancellation)
+            : proposer.ProposeAsync(request, call, cancellation);
 
     /// <inheritdoc/>
     public async ValueTask StampAsync(CallContext context, InternalRaftRequest request)
@@ -131,7 +161,7 @@ public sealed class AuthGuard(AuthStore store, LeaseStore leases, ITokenProvider
         if (request.LeaseGrant is { } grant && !admission.Auth.IsAdmin(admission.Caller))
             Check(admission, LeaseAccess.Write, leases.KeysOfMissing(grant.ID));
         if (!admission.Caller.IsAnonymous)
-            request.Header = new RequestHeader { Username = admission.Caller.Name, AuthRevision = admission.Caller.Revision };
+            request.Header = new() { Username = admission.Caller.Name, AuthRevision = admission.Caller.Revision };
     }
 
     /// <inheritdoc/>
@@ -154,7 +184,8 @@ public sealed class AuthGuard(AuthStore store, LeaseStore leases, ITokenProvider
     }
 
     /// <inheritdoc/>
-    public async ValueTask CheckAsync(CallContext context, WatchRange range) => await AdmitAsync(context, range).ConfigureAwait(false);
+    public async ValueTask CheckAsync(CallContext context, WatchRange range) =>
+        await AdmitAsync(context, range).ConfigureAwait(false);
 
     /// <inheritdoc/>
     public async ValueTask<AuthorizationResult?> AdmitAsync(CallContext context, WatchRange range)
@@ -170,7 +201,8 @@ public sealed class AuthGuard(AuthStore store, LeaseStore leases, ITokenProvider
         return admission;
     }
 
-    private async ValueTask<IMessage> ProposeStampedAsync(IProposer proposer, InternalRaftRequest request, CallContext call, CancellationToken cancellation)
+    private async ValueTask<IMessage> ProposeStampedAsync(
+        IProposer proposer, InternalRaftRequest request, CallContext call, CancellationToken cancellation)
     {
         (AuthView auth, Caller caller) = await AdmitAsync(call).ConfigureAwait(false);
         if (caller.IsAnonymous && auth.Enabled)
@@ -178,7 +210,8 @@ public sealed class AuthGuard(AuthStore store, LeaseStore leases, ITokenProvider
             // Report RequestTooLarge in preference to UserEmpty, as etcd does: it checks the size when it proposes, but
             // the user only when it applies.
             request.Header = new RequestHeader { ID = ulong.MaxValue };
-            throw (request.CalculateSize() > proposer.RequestBytesMax ? EtcdError.RequestTooLarge : EtcdError.UserEmpty).ToException();
+            throw (request.CalculateSize() > proposer.RequestBytesMax ? EtcdError.RequestTooLarge : EtcdError.UserEmpty)
+                .ToException();
         }
         if (!caller.IsAnonymous)
             request.Header = new RequestHeader { Username = caller.Name, AuthRevision = caller.Revision };

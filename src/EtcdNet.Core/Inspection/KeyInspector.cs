@@ -49,14 +49,9 @@ public sealed class KeyInspector : IDisposable
         if (request.Key.IsEmpty)
             throw EtcdError.EmptyKey.ToException();
         await ConfirmAsync(call).ConfigureAwait(false);
-        var range = new RangeRequest { Key = request.Key };
-        for (int attempt = 1; ; attempt++)
-        {
-            AuthorizationResult admission = await _guard.AdmitAsync(range, call).ConfigureAwait(false);
-            KeyHistoryResponse response = KeyBrowser.History(_machine.Store, request);
-            if (_guard.Holds(admission, attempt, call))
-                return response;
-        }
+        return await _guard.ReadAsync(
+            new RangeRequest { Key = request.Key }, call, _machine,
+            (machine, _, _) => ValueTask.FromResult(KeyBrowser.History(machine.Store, request))).ConfigureAwait(false);
     }
 
     /// <summary>Adds up the keys that the caller may read.</summary>
@@ -101,17 +96,15 @@ public sealed class KeyInspector : IDisposable
         await ConfirmAsync(call).ConfigureAwait(false);
         KeySelection? previous = null;
         T? response = null;
-        for (int attempt = 1; ; attempt++)
+        return await _guard.ReadAsync(request: null, call, prefix.Memory, async (start, admission, _) =>
         {
-            AuthorizationResult admission = await _guard.AdmitAsync(call).ConfigureAwait(false);
-            KeySelection keys = KeySelection.Of(prefix.Memory, admission.Auth, admission.Caller);
+            KeySelection keys = KeySelection.Of(start, admission.Auth, admission.Caller);
             // A change to the auth state repeats the read only if it affects the selected keys.
             if (response is null || previous is null || !keys.IsSameAs(previous))
                 response = await read(keys).ConfigureAwait(false);
-            if (_guard.Holds(admission, attempt, call))
-                return response;
             previous = keys;
-        }
+            return response;
+        }).ConfigureAwait(false);
     }
 
     private async Task<T> QueueScanAsync<T>(Func<CancellationToken, T> scan, CallContext call)

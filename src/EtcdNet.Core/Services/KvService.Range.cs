@@ -1,4 +1,3 @@
-using EtcdNet.Core.Auth;
 using EtcdNet.Core.Calls;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.StateMachine.Errors;
@@ -107,45 +106,27 @@ public sealed partial class KvService
         return _guard.CanSkipAuthorization ? response : null;
     }
 
-    private async ValueTask<RangeResponse> ReadAdmittedAsync(RangeRequest request, int? size, CallContext call)
-    {
-        for (int turn = 1; ; turn++)
+    private ValueTask<RangeResponse> ReadAdmittedAsync(RangeRequest request, int? size, CallContext call) =>
+        _guard.ReadAsync(request, call, (this, request, size, call), static async (state, _, _) =>
         {
-            AuthorizationResult admission = await _guard.AdmitAsync(request, call).ConfigureAwait(false);
+            (KvService kv, RangeRequest request, int? size, CallContext call) = state;
             long bytes = size
-                ?? await EstimateAsync(Wrap(new RequestOp { RequestRange = request }), call).ConfigureAwait(false);
+                ?? await kv.EstimateAsync(Wrap(new RequestOp { RequestRange = request }), call).ConfigureAwait(false);
             await ResponseMemory.ReserveMessageAsync(call, bytes).ConfigureAwait(false);
-            RangeResponse response = ReadRange(request);
-            if (_guard.Holds(admission, turn, call))
-                return response;
-        }
-    }
+            return kv.ReadRange(request);
+        });
 
-    private async ValueTask<PinnedRange> OpenAdmittedAsync(RangeRequest request, long bufferBytes, CallContext call)
-    {
-        for (int turn = 1; ; turn++)
+    private ValueTask<PinnedRange> OpenAdmittedAsync(RangeRequest request, long bufferBytes, CallContext call) =>
+        _guard.ReadAsync(request, call, (_store, request, bufferBytes, call), static async (state, _, attempt) =>
         {
-            AuthorizationResult admission = await _guard.AdmitAsync(request, call).ConfigureAwait(false);
-            if (turn == 1)
+            (MvccStore store, RangeRequest request, long bufferBytes, CallContext call) = state;
+            if (attempt == 1)
             {
-                long bytes = bufferBytes + RangeSizes.OfOrdering(request, _store.View);
+                long bytes = bufferBytes + RangeSizes.OfOrdering(request, store.View);
                 await ResponseMemory.ReserveAsync(call, bytes).ConfigureAwait(false);
             }
-            PinnedRange range = _store.OpenRange(request);
-            bool holds = false;
-            try
-            {
-                holds = _guard.Holds(admission, turn, call);
-            }
-            finally
-            {
-                if (!holds)
-                    range.Dispose();
-            }
-            if (holds)
-                return range;
-        }
-    }
+            return store.OpenRange(request);
+        });
 
     private async ValueTask<IEncodedResponse> EncodeAdmittedAsync(RangeRequest request, CallContext call)
     {

@@ -92,7 +92,8 @@ public sealed partial class KvService
                 .ConfigureAwait(false);
         }
         IMessage outcome = await _guard
-            .ProposeAsync(_proposer, new InternalRaftRequest { DeleteRange = request }, call, NotCancelled).ConfigureAwait(false);
+            .ProposeAsync(_proposer, new InternalRaftRequest { DeleteRange = request }, call, NotCancelled)
+            .ConfigureAwait(false);
         var response = (DeleteRangeResponse)outcome;
         _headers.Complete(response.Header);
         return response;
@@ -119,17 +120,7 @@ public sealed partial class KvService
             }
             // The transaction may read any number of keys, so do not run it on the calling thread.
             await Task.Yield();
-            AuthorizationResult admission;
-            int turn = 0;
-            do
-            {
-                admission = await _guard.AdmitAsync(request, call).ConfigureAwait(false);
-                long bytes = TxnSizes.Of(request, _store.View).SmallBytes
-                    ?? await EstimateAsync(request, call).ConfigureAwait(false);
-                await ResponseMemory.ReserveMessageAsync(call, bytes).ConfigureAwait(false);
-                response = _txns.Read(request);
-            }
-            while (!_guard.Holds(admission, ++turn, call));
+            response = await ReadAdmittedAsync(request, call).ConfigureAwait(false);
         }
         else
         {
@@ -148,7 +139,8 @@ public sealed partial class KvService
     {
         await _guard.RequireAdminForChangeAsync(call).ConfigureAwait(false);
         var response = (CompactionResponse)await _guard
-            .ProposeAsync(_proposer, new InternalRaftRequest { Compaction = request }, call, NotCancelled).ConfigureAwait(false);
+            .ProposeAsync(_proposer, new InternalRaftRequest { Compaction = request }, call, NotCancelled)
+            .ConfigureAwait(false);
         if (request.Physical)
             await _compactions.WaitAsync(request.Revision, call.Cancellation).ConfigureAwait(false);
         response.Header ??= new ResponseHeader();
@@ -156,6 +148,16 @@ public sealed partial class KvService
         _headers.Complete(response.Header);
         return response;
     }
+
+    private ValueTask<TxnResponse> ReadAdmittedAsync(TxnRequest request, CallContext call) =>
+        _guard.ReadAsync(request, call, (this, request, call), static async (state, _, _) =>
+        {
+            (KvService kv, TxnRequest request, CallContext call) = state;
+            long bytes = TxnSizes.Of(request, kv._store.View).SmallBytes
+                ?? await kv.EstimateAsync(request, call).ConfigureAwait(false);
+            await ResponseMemory.ReserveMessageAsync(call, bytes).ConfigureAwait(false);
+            return kv._txns.Read(request);
+        });
 
     private ValueTask<IMessage> ProposeWriteAsync(InternalRaftRequest request, CallContext call) =>
         PrefixQuotas is { } quotas
