@@ -8,7 +8,9 @@ namespace EtcdNet.AspNetCore.Diagnostics;
 /// <param name="Time">When the measurements were taken.</param>
 /// <param name="ClusterId">The ID of the cluster.</param>
 /// <param name="Members">All members, including those that did not respond.</param>
-internal sealed record ClusterReport(DateTimeOffset Time, ulong ClusterId, IReadOnlyList<MemberReport> Members)
+/// <param name="Names">The names of the settings in advice.</param>
+internal sealed record ClusterReport(
+    DateTimeOffset Time, ulong ClusterId, IReadOnlyList<MemberReport> Members, ISettingNames Names)
 {
     /// <summary>The active alarms.</summary>
     public IReadOnlyList<AlarmMember> Alarms { get; init; } = [];

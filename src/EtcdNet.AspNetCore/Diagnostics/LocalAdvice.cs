@@ -1,4 +1,3 @@
-using EtcdNet.AspNetCore.Configuration.Flags;
 using EtcdNet.Protocol.Etcdnetpb;
 
 namespace EtcdNet.AspNetCore.Diagnostics;
@@ -22,8 +21,8 @@ internal static class LocalAdvice
             return ($"Set {string.Join(" and ", settings.Select(static each => $"--{each.Flag} to {each.Value}"))}. "
                 + "The command checks the result on a member's host.", CheckConfiguration(first));
         }
-        return (WhereToSet, "export " + string.Join(' ', settings.Select(static each =>
-            $"{FlagTable.ByName[each.Flag].EnvironmentName}={ShellCommand.Quote(each.Value)}")));
+        return (WhereToSet, "export " + string.Join(' ', settings.Select(each =>
+            $"{report.Names.AsVariables("--" + each.Flag)}={ShellCommand.Quote(each.Value)}")));
     }
 
     /// <summary>Returns the member's configuration file as a word of a command, or a placeholder.</summary>
@@ -35,7 +34,7 @@ internal static class LocalAdvice
     {
         if (finding.Problem.Length == 0 || Running(report) is not [_, ..] members)
             return;
-        RenameSettings(finding, members);
+        RenameSettings(finding, members, report.Names);
         // A stopped member reports nothing, so it is assumed to run like the others.
         if (members.All(static member => member.Settings is { SystemdUnit: "" })
             && ShellCommand.NeedsService(finding.Command))
@@ -52,24 +51,21 @@ internal static class LocalAdvice
     private static string CheckConfiguration(MemberReport member) =>
         $"etcdnet config check --config-file {ConfigurationFile(member)}";
 
-    private static void RenameSettings(DoctorFinding finding, MemberReport[] members)
+    private static void RenameSettings(DoctorFinding finding, MemberReport[] members, ISettingNames names)
     {
         MemberReport[] configured = Array.FindAll(members, HasFile);
         string files = configured.Select(static member => member.Settings!.ConfigFile).Distinct().ToArray() is [var one]
             ? one
             : "their configuration files";
-        string? keys = FlagMentions.KeysHint(finding.Fix, files);
-        Func<Flag, string>? name = configured.Length == members.Length ? static flag => flag.YamlPath!
-            : members.All(static m => m.Settings?.UsesVariables == true) ? static flag => flag.EnvironmentName
+        string? keys = names.KeysHint(finding.Fix, files);
+        Func<string, string>? rename = configured.Length == members.Length ? names.AsKeys
+            : members.All(static m => m.Settings?.UsesVariables == true) ? names.AsVariables
             : null;
-        if (name is not null)
-        {
-            finding.Measured = FlagMentions.Replace(finding.Measured, name);
-            finding.Fix = FlagMentions.Replace(finding.Fix, name);
-        }
+        if (rename is not null)
+            (finding.Measured, finding.Fix) = (rename(finding.Measured), rename(finding.Fix));
         if (keys is not null && configured.Length > 0)
         {
-            finding.Fix += name is null
+            finding.Fix += rename is null
                 ? $" For {Wording.Names(configured)}, {keys}."
                 : $" The members read their settings only from {files}.";
         }

@@ -63,7 +63,7 @@ internal sealed class OverviewCollector(
         // A shutdown cancels the requests, which would make healthy members appear unreachable.
         if (stopping.IsCancellationRequested)
             throw EtcdError.Stopped.ToException();
-        var report = new ClusterReport(time.GetUtcNow(), member.Status.Current.ClusterId, members)
+        var report = new ClusterReport(time.GetUtcNow(), member.Status.Current.ClusterId, members, new SettingNames())
         {
             IsFromPeerPorts = true,
             Alarms = [.. member.Machine.Alarms.Get(AlarmType.None)],

@@ -2,6 +2,7 @@ using System.Globalization;
 using EtcdNet.AspNetCore.Configuration;
 using EtcdNet.AspNetCore.Configuration.Options;
 using EtcdNet.AspNetCore.Diagnostics;
+using EtcdNet.AspNetCore.Inspection;
 using EtcdNet.Protocol.Etcdserverpb;
 using Grpc.Core;
 using Metadata = Grpc.Core.Metadata;
@@ -245,7 +246,7 @@ internal sealed class ClusterProbe : IDisposable
         MemberReport[] reports = [.. members.Select(member => ProbeOf(member)?.Report(member) ?? Unmatched(member))];
         List<EndpointProbe> unused = _probes.FindAll(
             probe => _options.Endpoints.Contains(probe.Url) && !probe.IsWaiting && !IsUsed(probe, members));
-        return new ClusterReport(_time, ClusterId, reports)
+        return new ClusterReport(_time, ClusterId, reports, new SettingNames())
         {
             Alarms =
             [

@@ -1,4 +1,5 @@
 using EtcdNet.AspNetCore.Diagnostics;
+using EtcdNet.AspNetCore.Inspection;
 using EtcdNet.Cli.Migration;
 using EtcdNet.Core.Versioning;
 using EtcdNet.Protocol.Etcdserverpb;
@@ -200,8 +201,8 @@ internal sealed class FakeDeployment(string initial) : IMigrationHost, IMigratio
             members.Add(Report(4, "etcd"));
         Observed?.Invoke();
         if (Stranger is { } stranger)
-            return new ClusterReport(default, stranger.ClusterId, [Report(stranger.MemberId, Running)]);
-        return new ClusterReport(default, ClusterId, members);
+            return new(default, stranger.ClusterId, [Report(stranger.MemberId, Running)], new SettingNames());
+        return new ClusterReport(default, ClusterId, members, new SettingNames());
     }));
 
     public Task<bool> HasV2DataAsync(ClusterReport report) => Task.FromResult(Do(static () => false));

@@ -1,5 +1,6 @@
 using System.Text.Json;
 using EtcdNet.AspNetCore.Diagnostics;
+using EtcdNet.AspNetCore.Inspection;
 using EtcdNet.Cli.Migration;
 using EtcdNet.Cli.Terminal;
 using EtcdNet.Protocol.Etcdserverpb;
@@ -103,8 +104,9 @@ public sealed class MigrationPlanTests
         Assert.Empty(new MigrationPlan(report, new MigrationGoal("etcdnet"), hasV2Data: false).Blockers);
     }
 
-    private static ClusterReport Report(string members) =>
-        new(default, 7, [.. members.Split(' ').Select(static (text, i) => Describe((ulong)i + 1, text))]);
+    private static ClusterReport Report(string members) => new(
+        default, 7, [.. members.Split(' ').Select(static (text, i) => Describe((ulong)i + 1, text))],
+        new SettingNames());
 
     private static MemberReport Describe(ulong id, string text)
     {

@@ -145,7 +145,10 @@ public sealed class ServingTableTests
         using var directory = new TempDirectory();
         await using RunningMember member = Open(directory);
         var metrics = new ServerMetrics(new Prometheus.CollectorRegistry().Factory());
-        var gate = new CallGate(metrics, member, new InstantDelays()) { RequestTimeout = TimeSpan.FromSeconds(7) };
+        var gate = new CallGate(metrics, member, new InstantDelays())
+        {
+            RequestTimeout = TimeSpan.FromSeconds(7), Options = new(), Limits = null,
+        };
 
         IReadOnlyList<GrpcMethod> methods = new RpcTable(gate, member.Memory).Build(member.Services);
 
