@@ -1,8 +1,7 @@
-using EtcdNet.AspNetCore.Backups;
 using EtcdNet.AspNetCore.Configuration.Options;
 using EtcdNet.Core;
-using EtcdNet.Core.Backups;
 using EtcdNet.Core.Features;
+using EtcdNet.Operations.Backups;
 using Serilog;
 
 namespace EtcdNet.AspNetCore;

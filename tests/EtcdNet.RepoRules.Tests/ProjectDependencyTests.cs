@@ -26,9 +26,12 @@ public sealed class ProjectDependencyTests
         { "EtcdNet.Grpc", ["EtcdNet.Epoll", "EtcdNet.Memory"], ["Google.Protobuf", "Grpc.AspNetCore"] },
         { "EtcdNet.Peer", ["EtcdNet.Core"], [] },
         {
-            "EtcdNet.AspNetCore", ["EtcdNet.Core", "EtcdNet.Grpc", "EtcdNet.Peer"],
+            "EtcdNet.Operations", ["EtcdNet.Core", "EtcdNet.Peer"],
+            ["AWSSDK.S3", "AWSSDK.SSO", "AWSSDK.SSOOIDC", "AWSSDK.SecurityToken"]
+        },
+        {
+            "EtcdNet.AspNetCore", ["EtcdNet.Core", "EtcdNet.Grpc", "EtcdNet.Operations", "EtcdNet.Peer"],
             [
-                "AWSSDK.S3", "AWSSDK.SSO", "AWSSDK.SSOOIDC", "AWSSDK.SecurityToken",
                 "DnsClient", "Grpc.AspNetCore.Server.Reflection", "Grpc.Net.Client", "Serilog", "YamlDotNet",
                 "prometheus-net.AspNetCore",
             ]
@@ -65,6 +68,16 @@ public sealed class ProjectDependencyTests
             Directory.GetDirectories(Path.Combine(Repository.Root, "src"), "EtcdNet.*").Select(Path.GetFileName);
         IEnumerable<string?> planned = Projects.Select(static row => (string?)row[0]);
         Assert.Equal(planned.Order(StringComparer.Ordinal), folders.Order(StringComparer.Ordinal));
+    }
+
+    /// <summary>Offline tools need Core's internal types, so the compiler cannot enforce this rule.</summary>
+    [Fact]
+    public void Operator_features_see_a_running_member_only_through_its_view()
+    {
+        string[] files = [.. Repository.SourceFiles("src/EtcdNet.Operations")];
+        string[] hidden = ["RunningMember", "MemberCore", "EtcdNet.Core.Wiring"];
+        Assert.NotEmpty(files);
+        Assert.DoesNotContain(files, path => Repository.Lines(path).Any(line => hidden.Any(line.Contains)));
     }
 
     [Fact]

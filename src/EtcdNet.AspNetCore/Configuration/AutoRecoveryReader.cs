@@ -1,6 +1,6 @@
 using EtcdNet.AspNetCore.Common;
 using EtcdNet.AspNetCore.Configuration.Flags;
-using EtcdNet.Core.AutoRecovery;
+using EtcdNet.Operations.AutoRecovery;
 
 namespace EtcdNet.AspNetCore.Configuration;
 

@@ -1,8 +1,7 @@
 using System.Globalization;
 using EtcdNet.AspNetCore.Common;
 using EtcdNet.AspNetCore.Configuration.Flags;
-using EtcdNet.AspNetCore.Configuration.Options;
-using EtcdNet.Core.Backups;
+using EtcdNet.Operations.Backups;
 using Serilog;
 
 namespace EtcdNet.AspNetCore.Configuration;

@@ -3,7 +3,7 @@ using EtcdNet.AspNetCore.Configuration.Files;
 using EtcdNet.AspNetCore.Configuration.Flags;
 using EtcdNet.AspNetCore.Configuration.Options;
 using EtcdNet.AspNetCore.Logging;
-using EtcdNet.Core.Joining;
+using EtcdNet.Operations.Joining;
 using Serilog;
 
 namespace EtcdNet.AspNetCore.Configuration;

@@ -1,8 +1,8 @@
-using EtcdNet.AspNetCore.Diagnostics;
 using EtcdNet.AspNetCore.Rpc;
 using EtcdNet.Core;
 using EtcdNet.Core.Calls;
 using EtcdNet.Grpc;
+using EtcdNet.Operations.Diagnostics;
 using EtcdNet.Protocol.Etcdnetpb;
 using EtcdNet.Protocol.Etcdserverpb;
 using Google.Protobuf;

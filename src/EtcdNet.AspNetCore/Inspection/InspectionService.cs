@@ -1,10 +1,10 @@
 using EtcdNet.AspNetCore.Configuration;
 using EtcdNet.AspNetCore.Rpc;
 using EtcdNet.Core;
-using EtcdNet.Core.Backups;
 using EtcdNet.Core.Calls;
 using EtcdNet.Core.Metrics;
 using EtcdNet.Core.Serving;
+using EtcdNet.Operations.Backups;
 using EtcdNet.Protocol.Etcdnetpb;
 using EtcdNet.StateMachine.Auth;
 

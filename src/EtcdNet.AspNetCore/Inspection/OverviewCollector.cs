@@ -1,6 +1,6 @@
-using EtcdNet.AspNetCore.Diagnostics;
 using EtcdNet.Core;
 using EtcdNet.Core.Services;
+using EtcdNet.Operations.Diagnostics;
 using EtcdNet.Peer.Transport;
 using EtcdNet.Peer.Wire;
 using EtcdNet.Protocol.Etcdnetpb;

@@ -2,10 +2,10 @@ using System.Security.Cryptography;
 using System.Text;
 using EtcdNet.AspNetCore.Common;
 using EtcdNet.AspNetCore.Configuration.Options;
-using EtcdNet.AspNetCore.Diagnostics;
 using EtcdNet.AspNetCore.Policies;
 using EtcdNet.AspNetCore.Tls;
 using EtcdNet.Core.Policies;
+using EtcdNet.Operations.Diagnostics;
 using EtcdNet.Protocol.Etcdnetpb;
 
 namespace EtcdNet.AspNetCore.Inspection;

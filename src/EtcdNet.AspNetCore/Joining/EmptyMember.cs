@@ -1,10 +1,9 @@
 using System.Security.Cryptography;
-using EtcdNet.AspNetCore.Backups;
 using EtcdNet.AspNetCore.Configuration;
 using EtcdNet.AspNetCore.Logging;
-using EtcdNet.Core.Backups;
-using EtcdNet.Core.Joining;
-using EtcdNet.Core.Migration;
+using EtcdNet.Operations.Backups;
+using EtcdNet.Operations.Joining;
+using EtcdNet.Operations.Migration;
 using EtcdNet.Peer.Bootstrap;
 using EtcdNet.Protocol.Etcdnetpb;
 using EtcdNet.Storage;

@@ -1,5 +1,5 @@
 using EtcdNet.Core;
-using EtcdNet.Core.Joining;
+using EtcdNet.Operations.Joining;
 using EtcdNet.Peer.Bootstrap;
 using EtcdNet.Peer.Transport;
 using EtcdNet.Protocol.Etcdnetpb;

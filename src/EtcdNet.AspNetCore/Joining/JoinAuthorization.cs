@@ -1,7 +1,7 @@
 using System.Security.Cryptography.X509Certificates;
 using EtcdNet.AspNetCore.Tls;
 using EtcdNet.Core;
-using EtcdNet.Core.Joining;
+using EtcdNet.Operations.Joining;
 using EtcdNet.Protocol.Etcdnetpb;
 using EtcdNet.StateMachine.Auth;
 

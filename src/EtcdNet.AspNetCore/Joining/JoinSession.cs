@@ -4,7 +4,7 @@ using EtcdNet.AspNetCore.Common;
 using EtcdNet.AspNetCore.Configuration;
 using EtcdNet.AspNetCore.Configuration.Options;
 using EtcdNet.AspNetCore.Logging;
-using EtcdNet.Core.Joining;
+using EtcdNet.Operations.Joining;
 using EtcdNet.Peer.Bootstrap;
 using EtcdNet.Peer.Transport;
 using EtcdNet.Protocol.Etcdnetpb;

@@ -1,8 +1,9 @@
 using System.Security.Cryptography.X509Certificates;
 using EtcdNet.AspNetCore.Logging;
 using EtcdNet.Core;
-using EtcdNet.Core.Joining;
 using EtcdNet.Core.Metrics;
+using EtcdNet.Operations.Joining;
+using EtcdNet.Peer.Bootstrap;
 using EtcdNet.Protocol.Etcdnetpb;
 using EtcdNet.Raft;
 using EtcdNet.StateMachine.Cluster;

@@ -1,6 +1,6 @@
 using EtcdNet.AspNetCore.Logging;
 using EtcdNet.Core.History;
-using EtcdNet.Core.Joining;
+using EtcdNet.Operations.Joining;
 using EtcdNet.Protocol.Etcdnetpb;
 using Serilog;
 

@@ -1,8 +1,8 @@
 using System.Globalization;
 using EtcdNet.AspNetCore.Configuration;
 using EtcdNet.AspNetCore.Configuration.Options;
-using EtcdNet.AspNetCore.Diagnostics;
 using EtcdNet.AspNetCore.Inspection;
+using EtcdNet.Operations.Diagnostics;
 using EtcdNet.Protocol.Etcdserverpb;
 using Grpc.Core;
 using Metadata = Grpc.Core.Metadata;

@@ -4,7 +4,7 @@ using System.Security.Cryptography.X509Certificates;
 using EtcdNet.AspNetCore.Client;
 using EtcdNet.AspNetCore.Common;
 using EtcdNet.AspNetCore.Configuration.Options;
-using EtcdNet.AspNetCore.Diagnostics;
+using EtcdNet.Operations.Diagnostics;
 using EtcdNet.Protocol.Etcdnetpb;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.StateMachine.Errors;

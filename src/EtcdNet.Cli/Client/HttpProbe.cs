@@ -7,8 +7,8 @@ using System.Text;
 using System.Text.Json;
 using EtcdNet.AspNetCore.Client;
 using EtcdNet.AspNetCore.Configuration;
-using EtcdNet.AspNetCore.Diagnostics;
 using EtcdNet.AspNetCore.Tls;
+using EtcdNet.Operations.Diagnostics;
 using EtcdNet.Peer.Transport;
 using Grpc.Core;
 

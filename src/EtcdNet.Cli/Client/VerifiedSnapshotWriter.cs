@@ -1,5 +1,5 @@
 using System.Security.Cryptography;
-using EtcdNet.Core.Backups;
+using EtcdNet.Operations.Backups;
 using Google.Protobuf;
 
 namespace EtcdNet.Cli.Client;

@@ -1,8 +1,7 @@
-using EtcdNet.AspNetCore.Backups;
 using EtcdNet.AspNetCore.Common;
 using EtcdNet.AspNetCore.Configuration;
 using EtcdNet.AspNetCore.Configuration.Flags;
-using EtcdNet.Core.Backups;
+using EtcdNet.Operations.Backups;
 using EtcdNet.Storage.Disk;
 using Serilog;
 

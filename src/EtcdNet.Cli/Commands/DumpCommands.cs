@@ -1,6 +1,6 @@
 using EtcdNet.AspNetCore.Configuration.Flags;
 using EtcdNet.Cli.Undo;
-using EtcdNet.Core.Migration;
+using EtcdNet.Operations.Migration;
 using EtcdNet.Storage.Disk;
 using EtcdNet.Storage.Snapshots;
 

@@ -1,6 +1,6 @@
 using EtcdNet.Cli.Terminal;
-using EtcdNet.Core.Migration;
 using EtcdNet.Core.Versioning;
+using EtcdNet.Operations.Migration;
 using EtcdNet.Storage.Progress;
 
 namespace EtcdNet.Cli.Commands;

@@ -1,12 +1,12 @@
 using EtcdNet.AspNetCore.Common;
 using EtcdNet.AspNetCore.Configuration.Flags;
 using EtcdNet.AspNetCore.Configuration.Options;
-using EtcdNet.AspNetCore.Diagnostics;
 using EtcdNet.Cli.Client;
 using EtcdNet.Cli.Migration;
 using EtcdNet.Cli.Terminal;
 using EtcdNet.Core.Options;
 using EtcdNet.Core.Versioning;
+using EtcdNet.Operations.Diagnostics;
 using EtcdNet.Storage.Disk;
 using EtcdNet.Storage.Etcd;
 using EtcdNet.Storage.Progress;

@@ -1,8 +1,8 @@
 using EtcdNet.AspNetCore.Common;
 using EtcdNet.AspNetCore.Configuration.Flags;
 using EtcdNet.AspNetCore.Configuration.Options;
-using EtcdNet.AspNetCore.Diagnostics;
 using EtcdNet.Cli.Terminal;
+using EtcdNet.Operations.Diagnostics;
 
 namespace EtcdNet.Cli.Commands;
 

@@ -1,7 +1,7 @@
 using EtcdNet.AspNetCore.Configuration.Flags;
 using EtcdNet.AspNetCore.Observability;
 using EtcdNet.Cli.Terminal;
-using EtcdNet.Core.Migration;
+using EtcdNet.Operations.Migration;
 using EtcdNet.StateMachine.Cluster;
 using EtcdNet.Storage;
 using Serilog.Events;

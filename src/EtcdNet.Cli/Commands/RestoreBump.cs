@@ -1,7 +1,7 @@
 using EtcdNet.AspNetCore.Common;
 using EtcdNet.AspNetCore.Configuration.Flags;
-using EtcdNet.Core.Backups;
-using EtcdNet.Core.Migration;
+using EtcdNet.Operations.Backups;
+using EtcdNet.Operations.Migration;
 
 namespace EtcdNet.Cli.Commands;
 

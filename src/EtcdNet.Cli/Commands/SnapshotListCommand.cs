@@ -1,7 +1,7 @@
 using EtcdNet.AspNetCore.Configuration.Flags;
 using EtcdNet.AspNetCore.Observability;
 using EtcdNet.Cli.Terminal;
-using EtcdNet.Core.Backups;
+using EtcdNet.Operations.Backups;
 using EtcdNet.Protocol.Etcdnetpb;
 using Serilog.Events;
 

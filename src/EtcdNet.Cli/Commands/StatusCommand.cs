@@ -1,6 +1,6 @@
-using EtcdNet.AspNetCore.Diagnostics;
 using EtcdNet.Cli.Client;
 using EtcdNet.Cli.Terminal;
+using EtcdNet.Operations.Diagnostics;
 using EtcdNet.Protocol.Etcdnetpb;
 
 namespace EtcdNet.Cli.Commands;

@@ -1,4 +1,4 @@
-using EtcdNet.AspNetCore.Diagnostics;
+using EtcdNet.Operations.Diagnostics;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Storage.WriteAhead;
 using Grpc.Core;

@@ -1,4 +1,4 @@
-using EtcdNet.AspNetCore.Diagnostics;
+using EtcdNet.Operations.Diagnostics;
 using EtcdNet.Storage.WriteAhead;
 
 namespace EtcdNet.Cli.Migration;

@@ -1,5 +1,5 @@
-using EtcdNet.AspNetCore.Diagnostics;
 using EtcdNet.Core.Versioning;
+using EtcdNet.Operations.Diagnostics;
 using EtcdNet.Storage.WriteAhead;
 
 namespace EtcdNet.Cli.Migration;

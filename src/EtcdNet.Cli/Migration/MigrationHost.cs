@@ -1,6 +1,6 @@
-using EtcdNet.AspNetCore.Diagnostics;
-using EtcdNet.Core.Migration;
 using EtcdNet.Core.Options;
+using EtcdNet.Operations.Diagnostics;
+using EtcdNet.Operations.Migration;
 using EtcdNet.Storage;
 using EtcdNet.Storage.Disk;
 using EtcdNet.Storage.Etcd;

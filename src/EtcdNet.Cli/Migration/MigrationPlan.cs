@@ -1,5 +1,5 @@
-using EtcdNet.AspNetCore.Diagnostics;
 using EtcdNet.Core.Versioning;
+using EtcdNet.Operations.Diagnostics;
 using EtcdNet.Protocol.Etcdserverpb;
 
 namespace EtcdNet.Cli.Migration;

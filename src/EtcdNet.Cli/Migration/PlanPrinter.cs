@@ -1,6 +1,6 @@
 using EtcdNet.AspNetCore.Common;
-using EtcdNet.AspNetCore.Diagnostics;
 using EtcdNet.Cli.Terminal;
+using EtcdNet.Operations.Diagnostics;
 
 namespace EtcdNet.Cli.Migration;
 

@@ -1,9 +1,9 @@
 using System.Diagnostics;
 using EtcdNet.AspNetCore.Common;
 using EtcdNet.AspNetCore.Configuration.Flags;
-using EtcdNet.AspNetCore.Diagnostics;
 using EtcdNet.Core.Options;
 using EtcdNet.Core.Versioning;
+using EtcdNet.Operations.Diagnostics;
 using EtcdNet.Storage.Etcd;
 
 namespace EtcdNet.Cli.Migration;

@@ -1,5 +1,5 @@
 using EtcdNet.AspNetCore.Configuration.Flags;
-using EtcdNet.AspNetCore.Diagnostics;
+using EtcdNet.Operations.Diagnostics;
 
 namespace EtcdNet.Cli.Migration;
 

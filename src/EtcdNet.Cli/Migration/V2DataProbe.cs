@@ -1,10 +1,9 @@
 using System.Net;
 using System.Net.Security;
 using EtcdNet.AspNetCore.Client;
-using EtcdNet.AspNetCore.Configuration;
 using EtcdNet.AspNetCore.Configuration.Options;
-using EtcdNet.AspNetCore.Diagnostics;
 using EtcdNet.Cli.Client;
+using EtcdNet.Operations.Diagnostics;
 
 namespace EtcdNet.Cli.Migration;
 

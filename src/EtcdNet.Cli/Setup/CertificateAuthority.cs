@@ -1,7 +1,7 @@
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
-using EtcdNet.AspNetCore.Diagnostics;
 using EtcdNet.AspNetCore.Tls;
+using EtcdNet.Operations.Diagnostics;
 
 namespace EtcdNet.Cli.Setup;
 

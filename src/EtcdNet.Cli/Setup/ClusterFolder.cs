@@ -1,6 +1,6 @@
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
-using EtcdNet.AspNetCore.Diagnostics;
+using EtcdNet.Operations.Diagnostics;
 
 namespace EtcdNet.Cli.Setup;
 

@@ -1,4 +1,4 @@
-using EtcdNet.AspNetCore.Diagnostics;
+using EtcdNet.Operations.Diagnostics;
 
 namespace EtcdNet.Cli.Terminal;
 

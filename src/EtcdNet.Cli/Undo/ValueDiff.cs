@@ -1,5 +1,5 @@
 using System.Text.Unicode;
-using EtcdNet.AspNetCore.Diagnostics;
+using EtcdNet.Operations.Diagnostics;
 using EtcdNet.Protocol.Mvccpb;
 
 namespace EtcdNet.Cli.Undo;

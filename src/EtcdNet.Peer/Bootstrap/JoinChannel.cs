@@ -2,7 +2,6 @@ using System.Net;
 using System.Net.Sockets;
 using System.Security.Cryptography;
 using System.Text;
-using EtcdNet.Core.Joining;
 using EtcdNet.Core.Membership;
 using EtcdNet.Peer.Endpoints;
 using EtcdNet.Peer.Transport;

@@ -1,6 +1,6 @@
-using EtcdNet.Core.AutoRecovery;
 using EtcdNet.Core.Consensus.Peers;
 using EtcdNet.Core.Tests.Backups;
+using EtcdNet.Operations.AutoRecovery;
 using EtcdNet.Protocol.Etcdserverpb;
 
 namespace EtcdNet.Core.Tests.AutoRecovery;

@@ -1,5 +1,5 @@
-using EtcdNet.Core.AutoRecovery;
 using EtcdNet.Core.Consensus.Peers;
+using EtcdNet.Operations.AutoRecovery;
 using EtcdNet.Protocol;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.StateMachine.Errors;

@@ -1,6 +1,6 @@
-using EtcdNet.Core.AutoRecovery;
 using EtcdNet.Core.Capacity;
 using EtcdNet.Core.Tests.Cluster;
+using EtcdNet.Operations.AutoRecovery;
 using EtcdNet.StateMachine.Mvcc;
 using EtcdNet.Storage.Disk;
 using EtcdNet.Testing;

@@ -1,6 +1,6 @@
-using EtcdNet.Core.AutoRecovery;
 using EtcdNet.Core.Consensus.Peers;
 using EtcdNet.Core.Tests.Cluster;
+using EtcdNet.Operations.AutoRecovery;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.StateMachine.Errors;
 

@@ -1,5 +1,5 @@
 using System.Text.RegularExpressions;
-using EtcdNet.Core.Backups;
+using EtcdNet.Operations.Backups;
 using EtcdNet.Testing;
 
 namespace EtcdNet.Core.Tests.Backups;

@@ -1,4 +1,4 @@
-using EtcdNet.Core.Backups;
+using EtcdNet.Operations.Backups;
 using EtcdNet.Raft;
 
 namespace EtcdNet.Core.Tests.Backups;

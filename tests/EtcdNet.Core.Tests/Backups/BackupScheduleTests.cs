@@ -1,6 +1,6 @@
 using System.Security.Cryptography;
-using EtcdNet.Core.Backups;
 using EtcdNet.Core.Services;
+using EtcdNet.Operations.Backups;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Storage.Bolt;
 using EtcdNet.Storage.Disk;

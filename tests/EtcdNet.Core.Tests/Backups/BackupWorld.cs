@@ -1,8 +1,8 @@
 using System.Collections.Concurrent;
-using EtcdNet.Core.Backups;
 using EtcdNet.Core.Consensus;
 using EtcdNet.Core.Consensus.Apply;
 using EtcdNet.Core.Services;
+using EtcdNet.Operations.Backups;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Raft;
 using EtcdNet.StateMachine.Errors;

@@ -1,5 +1,5 @@
 using System.IO.Compression;
-using EtcdNet.Core.Backups;
+using EtcdNet.Operations.Backups;
 
 namespace EtcdNet.Core.Tests.Backups;
 

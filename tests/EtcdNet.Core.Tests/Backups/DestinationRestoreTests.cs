@@ -1,6 +1,6 @@
-using EtcdNet.Core.Backups;
 using EtcdNet.Core.Consensus;
-using EtcdNet.Core.Migration;
+using EtcdNet.Operations.Backups;
+using EtcdNet.Operations.Migration;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Testing.Processes;
 using Serilog.Core;

@@ -1,6 +1,6 @@
 using System.Collections.Concurrent;
 using System.Runtime.CompilerServices;
-using EtcdNet.Core.Backups;
+using EtcdNet.Operations.Backups;
 
 namespace EtcdNet.Core.Tests.Backups;
 

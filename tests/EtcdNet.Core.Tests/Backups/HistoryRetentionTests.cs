@@ -1,4 +1,4 @@
-using EtcdNet.Core.Backups;
+using EtcdNet.Operations.Backups;
 
 namespace EtcdNet.Core.Tests.Backups;
 

@@ -1,5 +1,5 @@
-using EtcdNet.Core.Backups;
 using EtcdNet.Memory;
+using EtcdNet.Operations.Backups;
 using EtcdNet.Testing;
 using Serilog.Core;
 

@@ -1,7 +1,7 @@
-using EtcdNet.Core.Backups;
 using EtcdNet.Core.Calls;
 using EtcdNet.Core.Options;
 using EtcdNet.Core.Tests.Damage;
+using EtcdNet.Operations.Backups;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Storage.Disk;
 using EtcdNet.Testing;

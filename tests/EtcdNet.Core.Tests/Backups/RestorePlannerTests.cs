@@ -1,4 +1,4 @@
-using EtcdNet.Core.Backups;
+using EtcdNet.Operations.Backups;
 using EtcdNet.Protocol.Etcdnetpb;
 using EtcdNet.Testing;
 

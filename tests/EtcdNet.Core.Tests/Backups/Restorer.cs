@@ -1,5 +1,5 @@
-using EtcdNet.Core.Backups;
-using EtcdNet.Core.Migration;
+using EtcdNet.Operations.Backups;
+using EtcdNet.Operations.Migration;
 using EtcdNet.Raft;
 using EtcdNet.Storage.Bolt;
 using EtcdNet.Storage.Disk;

@@ -1,7 +1,7 @@
 using System.Text;
-using EtcdNet.Core.Backups;
 using EtcdNet.Core.Metrics;
 using EtcdNet.Core.Tests.Damage;
+using EtcdNet.Operations.Backups;
 using EtcdNet.Storage;
 using EtcdNet.Storage.Disk;
 using EtcdNet.Testing;

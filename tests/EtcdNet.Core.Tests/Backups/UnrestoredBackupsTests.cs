@@ -1,4 +1,4 @@
-using EtcdNet.Core.Backups;
+using EtcdNet.Operations.Backups;
 using EtcdNet.Storage.Disk;
 using EtcdNet.Testing.Processes;
 using Serilog.Core;

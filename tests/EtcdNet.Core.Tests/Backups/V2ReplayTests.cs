@@ -1,5 +1,5 @@
-using EtcdNet.Core.Backups;
 using EtcdNet.Core.Tests.Migration;
+using EtcdNet.Operations.Backups;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Raft;
 using Google.Protobuf;

@@ -1,5 +1,5 @@
 using EtcdNet.Core.History;
-using EtcdNet.Core.Joining;
+using EtcdNet.Operations.Joining;
 using EtcdNet.Protocol.Etcdnetpb;
 using EtcdNet.StateMachine.Cluster;
 

@@ -1,5 +1,5 @@
-using EtcdNet.Core.Migration;
 using EtcdNet.Core.Options;
+using EtcdNet.Operations.Migration;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.Raftpb;
 using EtcdNet.StateMachine;

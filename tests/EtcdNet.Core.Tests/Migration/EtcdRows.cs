@@ -1,5 +1,5 @@
 using System.Text;
-using EtcdNet.Core.Migration;
+using EtcdNet.Operations.Migration;
 using EtcdNet.Protocol.Leasepb;
 using EtcdNet.Protocol.Mvccpb;
 using EtcdNet.Storage.Bolt;

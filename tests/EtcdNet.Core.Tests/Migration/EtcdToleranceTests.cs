@@ -1,4 +1,4 @@
-using EtcdNet.Core.Migration;
+using EtcdNet.Operations.Migration;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.StateMachine.Auth;
 using EtcdNet.StateMachine.Errors;

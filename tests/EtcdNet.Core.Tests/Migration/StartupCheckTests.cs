@@ -1,4 +1,4 @@
-using EtcdNet.Core.Migration;
+using EtcdNet.Operations.Migration;
 using EtcdNet.Protocol.Raftpb;
 using EtcdNet.Storage;
 using EtcdNet.Storage.Disk;

@@ -1,8 +1,8 @@
 using EtcdNet.Cli.Commands;
 using EtcdNet.Cli.Undo;
-using EtcdNet.Core.Backups;
-using EtcdNet.Core.Migration;
 using EtcdNet.Core.Tests.Backups;
+using EtcdNet.Operations.Backups;
+using EtcdNet.Operations.Migration;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Storage.Progress;
 using EtcdNet.Testing;

@@ -1,7 +1,7 @@
 using System.Text.Json;
 using EtcdNet.Cli.Commands;
-using EtcdNet.Core.Backups;
 using EtcdNet.Core.Tests.Backups;
+using EtcdNet.Operations.Backups;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Raft;
 using EtcdNet.StateMachine.Cluster;

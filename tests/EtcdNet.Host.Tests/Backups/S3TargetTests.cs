@@ -1,5 +1,4 @@
-using EtcdNet.AspNetCore.Backups;
-using EtcdNet.Core.Backups;
+using EtcdNet.Operations.Backups;
 using Microsoft.AspNetCore.Http.Features;
 
 namespace EtcdNet.Host.Tests.Backups;

@@ -1,8 +1,6 @@
 using System.Runtime.CompilerServices;
 using Amazon.Runtime;
-using EtcdNet.AspNetCore.Backups;
-using EtcdNet.AspNetCore.Configuration.Options;
-using EtcdNet.Core.Backups;
+using EtcdNet.Operations.Backups;
 using Serilog;
 using Serilog.Core;
 

@@ -1,6 +1,6 @@
 using EtcdNet.Cli.Commands;
-using EtcdNet.Core.Backups;
-using EtcdNet.Core.Migration;
+using EtcdNet.Operations.Backups;
+using EtcdNet.Operations.Migration;
 
 namespace EtcdNet.Host.Tests.Commands;
 

@@ -1,4 +1,4 @@
-using EtcdNet.Core.AutoRecovery;
+using EtcdNet.Operations.AutoRecovery;
 
 namespace EtcdNet.Host.Tests.Configuration;
 

@@ -1,5 +1,4 @@
-using EtcdNet.AspNetCore.Configuration.Options;
-using EtcdNet.Core.Backups;
+using EtcdNet.Operations.Backups;
 
 namespace EtcdNet.Host.Tests.Configuration;
 

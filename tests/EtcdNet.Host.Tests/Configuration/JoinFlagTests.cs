@@ -1,6 +1,6 @@
 using System.Text;
 using EtcdNet.AspNetCore.Configuration;
-using EtcdNet.Core.Joining;
+using EtcdNet.Operations.Joining;
 using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Host.Tests.Configuration;

@@ -1,7 +1,7 @@
-using EtcdNet.AspNetCore.Diagnostics;
 using EtcdNet.Cli.Client;
 using EtcdNet.Cli.Commands;
 using EtcdNet.Cli.Terminal;
+using EtcdNet.Operations.Diagnostics;
 using EtcdNet.Protocol.Etcdnetpb;
 using EtcdNet.Protocol.Etcdserverpb;
 using static EtcdNet.Host.Tests.Diagnostics.SampleCluster;

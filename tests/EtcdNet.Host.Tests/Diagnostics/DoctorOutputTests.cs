@@ -1,6 +1,6 @@
-using EtcdNet.AspNetCore.Diagnostics;
 using EtcdNet.Cli.Commands;
 using EtcdNet.Cli.Terminal;
+using EtcdNet.Operations.Diagnostics;
 using EtcdNet.Protocol.Etcdnetpb;
 using static EtcdNet.Host.Tests.Diagnostics.SampleCluster;
 

@@ -1,4 +1,4 @@
-using EtcdNet.AspNetCore.Diagnostics;
+using EtcdNet.Operations.Diagnostics;
 using static EtcdNet.Host.Tests.Diagnostics.SampleCluster;
 
 namespace EtcdNet.Host.Tests.Diagnostics;

@@ -1,5 +1,5 @@
 using System.Text;
-using EtcdNet.AspNetCore.Diagnostics;
+using EtcdNet.Operations.Diagnostics;
 using EtcdNet.Testing;
 using Google.Protobuf;
 using Xunit.Abstractions;

@@ -1,5 +1,5 @@
-using EtcdNet.AspNetCore.Diagnostics;
 using EtcdNet.AspNetCore.Inspection;
+using EtcdNet.Operations.Diagnostics;
 using EtcdNet.Protocol.Etcdnetpb;
 using EtcdNet.Protocol.Etcdserverpb;
 

@@ -1,7 +1,7 @@
-using EtcdNet.AspNetCore.Diagnostics;
 using EtcdNet.AspNetCore.Inspection;
 using EtcdNet.Cli.Migration;
 using EtcdNet.Core.Versioning;
+using EtcdNet.Operations.Diagnostics;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Storage.WriteAhead;
 using EtcdNet.Testing;

@@ -1,8 +1,8 @@
 using System.Text.Json;
-using EtcdNet.AspNetCore.Diagnostics;
 using EtcdNet.AspNetCore.Inspection;
 using EtcdNet.Cli.Migration;
 using EtcdNet.Cli.Terminal;
+using EtcdNet.Operations.Diagnostics;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Testing;
 

@@ -1,6 +1,6 @@
 using EtcdNet.AspNetCore.Configuration.Flags;
-using EtcdNet.AspNetCore.Diagnostics;
 using EtcdNet.Cli.Migration;
+using EtcdNet.Operations.Diagnostics;
 using EtcdNet.Storage.Etcd;
 using EtcdNet.Testing;
 using EtcdNet.Testing.Processes;

@@ -1,6 +1,6 @@
 using System.Runtime.InteropServices;
 using EtcdNet.AspNetCore.Platform;
-using EtcdNet.Core.Migration;
+using EtcdNet.Operations.Migration;
 using EtcdNet.Testing;
 using EtcdNet.Testing.Processes;
 

@@ -1,5 +1,4 @@
 using System.Net;
-using EtcdNet.Core.Joining;
 using EtcdNet.Peer.Bootstrap;
 using EtcdNet.Protocol.Etcdnetpb;
 using Google.Protobuf;

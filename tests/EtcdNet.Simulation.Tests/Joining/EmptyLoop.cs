@@ -1,4 +1,5 @@
-using EtcdNet.Core.Joining;
+using EtcdNet.Operations.Joining;
+using EtcdNet.Peer.Bootstrap;
 using EtcdNet.Protocol.Etcdnetpb;
 
 namespace EtcdNet.Simulation.Tests.Joining;

@@ -1,4 +1,5 @@
-using EtcdNet.Core.Joining;
+using EtcdNet.Operations.Joining;
+using EtcdNet.Peer.Bootstrap;
 using EtcdNet.Protocol.Etcdnetpb;
 using EtcdNet.Raft;
 using EtcdNet.Simulation.Tests.Replicas;

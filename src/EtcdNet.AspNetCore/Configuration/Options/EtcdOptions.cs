@@ -1,9 +1,10 @@
 using System.Net;
 using System.Security.Authentication;
 using EtcdNet.AspNetCore.Logging;
-using EtcdNet.Core.AutoRecovery;
 using EtcdNet.Core.Options;
 using EtcdNet.Grpc;
+using EtcdNet.Operations.AutoRecovery;
+using EtcdNet.Operations.Backups;
 using EtcdNet.Storage.WriteAhead;
 using Serilog.Events;
 

@@ -1,4 +1,4 @@
-using EtcdNet.Core.Joining;
+using EtcdNet.Operations.Joining;
 
 namespace EtcdNet.AspNetCore.Configuration.Options;
 

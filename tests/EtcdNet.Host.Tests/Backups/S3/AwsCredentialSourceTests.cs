@@ -1,7 +1,6 @@
 using Amazon.Runtime;
-using EtcdNet.AspNetCore.Backups;
-using EtcdNet.AspNetCore.Backups.S3;
-using EtcdNet.Core.Backups;
+using EtcdNet.Operations.Backups;
+using EtcdNet.Operations.Backups.S3;
 using EtcdNet.Testing;
 
 namespace EtcdNet.Host.Tests.Backups.S3;

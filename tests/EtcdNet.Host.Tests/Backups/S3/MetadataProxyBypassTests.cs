@@ -1,5 +1,5 @@
 using System.Net;
-using EtcdNet.AspNetCore.Backups.S3;
+using EtcdNet.Operations.Backups.S3;
 
 namespace EtcdNet.Host.Tests.Backups.S3;
 

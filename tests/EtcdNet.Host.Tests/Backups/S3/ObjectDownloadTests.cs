@@ -1,4 +1,4 @@
-using EtcdNet.AspNetCore.Backups;
+using EtcdNet.Operations.Backups;
 using EtcdNet.Testing;
 using Microsoft.AspNetCore.Http;
 

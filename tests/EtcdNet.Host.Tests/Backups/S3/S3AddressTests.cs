@@ -1,8 +1,8 @@
 using Amazon.Runtime.Endpoints;
 using Amazon.S3;
 using Amazon.S3.Model;
-using EtcdNet.AspNetCore.Backups.S3;
-using EtcdNet.AspNetCore.Configuration.Options;
+using EtcdNet.Operations.Backups;
+using EtcdNet.Operations.Backups.S3;
 
 namespace EtcdNet.Host.Tests.Backups.S3;
 

@@ -2,8 +2,7 @@ using System.Net;
 using System.Net.Sockets;
 using System.Xml.Linq;
 using Amazon.Runtime;
-using EtcdNet.AspNetCore.Backups;
-using EtcdNet.Core.Backups;
+using EtcdNet.Operations.Backups;
 using EtcdNet.Testing;
 using Microsoft.AspNetCore.Http;
 

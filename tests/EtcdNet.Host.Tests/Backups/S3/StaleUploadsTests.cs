@@ -1,6 +1,5 @@
-using EtcdNet.AspNetCore.Backups;
-using EtcdNet.Core.Backups;
 using EtcdNet.Core.Tests.Backups;
+using EtcdNet.Operations.Backups;
 using EtcdNet.Testing;
 
 namespace EtcdNet.Host.Tests.Backups.S3;

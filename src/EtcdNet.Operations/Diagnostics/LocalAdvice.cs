@@ -1,0 +1,73 @@
+using EtcdNet.Protocol.Etcdnetpb;
+
+namespace EtcdNet.Operations.Diagnostics;
+
+/// <summary>
+/// Puts advice into the form that works for the members. Checks name settings as flags, but members may read them from
+/// a configuration file or from variables.
+/// </summary>
+internal static class LocalAdvice
+{
+    private const string WhereToSet = "Before you use the command, remove any flag for the same setting: a member does "
+        + "not start with both. If the member has a configuration file, change that instead, because it then ignores "
+        + "variables.";
+
+    /// <summary>Returns the sentence that ends a fix which changes settings, and the command for it.</summary>
+    public static (string Where, string Command) Change(
+        ClusterReport report, params (string Flag, string Value)[] settings)
+    {
+        if (Running(report) is [var first, ..] members && members.All(HasFile))
+        {
+            return ($"Set {string.Join(" and ", settings.Select(static each => $"--{each.Flag} to {each.Value}"))}. "
+                + "The command checks the result on a member's host.", CheckConfiguration(first));
+        }
+        return (WhereToSet, "export " + string.Join(' ', settings.Select(each =>
+            $"{report.Names.AsVariables("--" + each.Flag)}={ShellCommand.Quote(each.Value)}")));
+    }
+
+    /// <summary>Returns the member's configuration file as a word of a command, or a placeholder.</summary>
+    public static string ConfigurationFile(MemberReport member) =>
+        HasFile(member) ? ShellCommand.Quote(member.Settings!.ConfigFile) : "FILE";
+
+    /// <summary>Rewrites a finding, as far as the running members have reported their settings.</summary>
+    public static void Apply(DoctorFinding finding, ClusterReport report)
+    {
+        if (finding.Problem.Length == 0 || Running(report) is not [_, ..] members)
+            return;
+        RenameSettings(finding, members, report.Names);
+        // A stopped member reports nothing, so it is assumed to run like the others.
+        if (members.All(static member => member.Settings is { SystemdUnit: "" })
+            && ShellCommand.NeedsService(finding.Command))
+        {
+            finding.Fix += " The members are not systemd services, so instead of the command, use the tool that starts "
+                + "them and keeps their logs, such as docker or kubectl.";
+        }
+    }
+
+    private static MemberReport[] Running(ClusterReport report) => [.. report.Members.Where(MemberFacts.Responds)];
+
+    private static bool HasFile(MemberReport member) => member.Settings is { ConfigFile.Length: > 0 };
+
+    private static string CheckConfiguration(MemberReport member) =>
+        $"etcdnet config check --config-file {ConfigurationFile(member)}";
+
+    private static void RenameSettings(DoctorFinding finding, MemberReport[] members, ISettingNames names)
+    {
+        MemberReport[] configured = Array.FindAll(members, HasFile);
+        string files = configured.Select(static member => member.Settings!.ConfigFile).Distinct().ToArray() is [var one]
+            ? one
+            : "their configuration files";
+        string? keys = names.KeysHint(finding.Fix, files);
+        Func<string, string>? rename = configured.Length == members.Length ? names.AsKeys
+            : members.All(static m => m.Settings?.UsesVariables == true) ? names.AsVariables
+            : null;
+        if (rename is not null)
+            (finding.Measured, finding.Fix) = (rename(finding.Measured), rename(finding.Fix));
+        if (keys is not null && configured.Length > 0)
+        {
+            finding.Fix += rename is null
+                ? $" For {Wording.Names(configured)}, {keys}."
+                : $" The members read their settings only from {files}.";
+        }
+    }
+}

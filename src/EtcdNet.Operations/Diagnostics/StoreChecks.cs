@@ -1,0 +1,100 @@
+using EtcdNet.Protocol.Etcdnetpb;
+using EtcdNet.Protocol.Etcdserverpb;
+
+namespace EtcdNet.Operations.Diagnostics;
+
+/// <summary>Checks the alarms, history and watchers of the key-value store.</summary>
+internal static class StoreChecks
+{
+    public const string LosesHistory = "Compaction permanently discards older revisions, and cancels watches that "
+        + "still need them.";
+
+    private const long NeverCompactedLimit = 10_000;
+    private const long RetainedLimit = 1_000_000;
+    private const long RevisionsToKeep = 1000;
+
+    public static List<DoctorFinding> Alarms(ClusterReport report)
+    {
+        List<DoctorFinding> findings = [];
+        if (Raisers(report, AlarmType.Corrupt) is { Length: > 0 } corrupt)
+        {
+            findings.Add(Finding.Problem("corrupt-alarm", Finding.Error, $"The CORRUPT alarm is active for {corrupt}.",
+                "A member's data differs from that of the others, so the cluster rejects writes.",
+                "Compare the hashes, and replace the member that differs, which discards its data. Only then run "
+                + "'etcdnet alarm disarm'.", ShellCommand.Etcdnet(report, "endpoint hashkv --cluster -w table")));
+        }
+        if (Raisers(report, AlarmType.Nospace) is { Length: > 0 } full)
+            findings.Add(SpaceChecks.NoSpace(report, full, mayDisarm: findings.Count == 0));
+        if (findings.Count > 0)
+            return findings;
+        return [Revision(report) is null ? Finding.MissingStatus(report) : Finding.Pass("No alarm is active.")];
+    }
+
+    public static List<DoctorFinding> Compaction(ClusterReport report)
+    {
+        if (Revision(report) is not { } revision)
+            return [Finding.MissingStatus(report)];
+        if (CompactRevision(report) is not { } compacted)
+            return [Finding.Missing(report, "its compaction revision")];
+        long retained = Math.Max(revision - compacted, 0);
+        string measured = compacted == 0
+            ? $"The store has {Wording.Count(retained, "revision")} and has never been compacted."
+            : $"The store has {Wording.Count(retained, "revision")} since the compaction at revision {compacted}.";
+        if (retained < (compacted == 0 ? NeverCompactedLimit : RetainedLimit))
+            return [Finding.Pass(measured)];
+        return [Finding.Problem("uncompacted", Finding.Warning, measured,
+            "Without regular compaction, old versions of keys accumulate until they fill the quota.",
+            "Set --auto-compaction-retention, for example to 1h, on all members. The command compacts once and keeps "
+            + $"the last {RevisionsToKeep:N0} revisions. {LosesHistory}",
+            ShellCommand.Etcdnet(report, $"compaction {revision - RevisionsToKeep}"))];
+    }
+
+    public static List<DoctorFinding> SlowWatchers(ClusterReport report)
+    {
+        if (report.Members.All(static member => member.Metrics?.Value(MetricNames.SlowWatchers) is null))
+            return [Finding.Missing(report, "metrics")];
+        List<DoctorFinding> findings = [];
+        foreach (MemberReport member in report.Members)
+        {
+            if (member.Metrics?.Value(MetricNames.SlowWatchers) is not { } count || count < 1)
+                continue;
+            findings.Add(Finding.Problem("slow-watcher", Finding.Warning,
+                $"{member.Name()} has {Wording.Count(count, "slow watcher")}.",
+                "A slow watcher sees stale data, and is canceled if a compaction overtakes it.",
+                "A new watch may only be catching up. If this persists, fix or restart the client that does not read "
+                + "its events. On the member's host, its connection has a large Send-Q or a high bytes_sent."
+                + (member.IsEtcdNet() ? " The console's Clients view lists each client's watches." : ""),
+                "ss -tinp state established"));
+        }
+        return findings.Count > 0 ? findings : [Finding.Pass("No watcher is behind.")];
+    }
+
+    private static string Raisers(ClusterReport report, AlarmType type) => string.Join(", ", report.Alarms
+        .Where(alarm => alarm.Alarm == type)
+        .Select(alarm => report.Members.FirstOrDefault(member => member.Member.ID == alarm.MemberID)?.Name()
+            ?? (alarm.MemberID == 0 ? "the cluster" : $"member {alarm.MemberID:x}")));
+
+    /// <summary>Returns the newest revision that a member reports; null if none does.</summary>
+    public static long? Revision(ClusterReport report)
+    {
+        long? newest = null;
+        foreach (MemberReport member in report.Members)
+        {
+            if (member.Status is { } status)
+                newest = Math.Max(newest ?? 0, status.Header?.Revision ?? 0);
+        }
+        return newest;
+    }
+
+    /// <summary>Returns the revision of the last compaction: 0 if there was none, or null if it is unknown.</summary>
+    public static long? CompactRevision(ClusterReport report)
+    {
+        long? newest = report.CompactRevision is { } known ? Math.Max(known, 0) : null;
+        foreach (MemberReport member in report.Members)
+        {
+            if (((long?)member.Metrics?.Value(MetricNames.CompactRevision) ?? member.Hash?.CompactRevision) is { } at)
+                newest = Math.Max(newest ?? 0, at);
+        }
+        return newest;
+    }
+}
