@@ -15,6 +15,7 @@ using EtcdNet.Storage;
 using EtcdNet.Storage.Disk;
 using EtcdNet.Storage.WriteAhead;
 using Serilog;
+using static EtcdNet.AspNetCore.Configuration.MemberOptionsReader;
 
 namespace EtcdNet.AspNetCore;
 
@@ -45,7 +46,8 @@ internal sealed class Bootstrap(
         StorageCheck.Run(options.DataDir, options.WalDir, _log);
         WalMetadata? joins = null;
         bool isFirstStart = !DataDirectory.HasMember(FileDisk.Create(), options.DataDir)
-            || await new PreviousBootstrap(options, log).CanReplaceAsync(() => AskAsync(BootstrapQueryTimeout, NoResponseLogLevel.Debug, cancellation)).ConfigureAwait(false);
+            || await new PreviousBootstrap(options, log).CanReplaceAsync(
+                () => AskAsync(BootstrapQueryTimeout, NoResponseLogLevel.Debug, cancellation)).ConfigureAwait(false);
         if (isFirstStart)
         {
             // Check that the local source address is usable, because bootstrapping needs it to contact peers. A member
@@ -59,7 +61,8 @@ internal sealed class Bootstrap(
                     DiscoveredTlsPeers?.Invoke();
             }
             if (options.Discovery is { } service)
-                _cluster = await new ClusterDiscovery(options, service, TimeProvider.System, log).JoinAsync(cancellation).ConfigureAwait(false);
+                _cluster = await new ClusterDiscovery(options, service, TimeProvider.System, log)
+                    .JoinAsync(cancellation).ConfigureAwait(false);
             if (options.IsNewCluster)
                 await BootstrapAsync(cancellation).ConfigureAwait(false);
             else
@@ -67,12 +70,13 @@ internal sealed class Bootstrap(
         }
         else if (options.Discovery is not null || options.OldDiscoveryUrl.Length > 0)
         {
-            _log.ForContext("data-dir", options.DataDir).Warning("discovery token is ignored since cluster already initialized; valid logs are found");
+            _log.ForContext("data-dir", options.DataDir)
+                .Warning("discovery token is ignored since cluster already initialized; valid logs are found");
         }
         MemberOptions settings = options.MemberOf(_cluster, joins);
         // An initial member's ID is derived from its URLs in the initial cluster, which may use host names where the
         // advertised URLs use addresses.
-        return isFirstStart ? settings with { IsFirstStart = true, PeerUrls = [.. OwnUrls.Select(static url => url.Text)] } : settings;
+        return isFirstStart ? settings with { IsFirstStart = true, PeerUrls = Texts(OwnUrls) } : settings;
     }
 
     private bool HasTlsPeers => _cluster.Members.Values.Any(static urls => urls.Any(static url => url.IsTls));
@@ -95,13 +99,15 @@ internal sealed class Bootstrap(
     private IReadOnlyList<EtcdUrl> OwnUrls => _cluster.Members[options.Name];
 
     private IEnumerable<string> OthersUrls => _cluster.Members
-        .Where(member => member.Key != options.Name).SelectMany(static member => member.Value).Select(static url => url.Text);
+        .Where(member => member.Key != options.Name).SelectMany(static member => Texts(member.Value));
 
     private async Task BootstrapAsync(CancellationToken cancellation)
     {
-        await _cluster.VerifyBootstrapAsync(options.Name, options.InitialAdvertisePeerUrls, _comparison, cancellation).ConfigureAwait(false);
+        await _cluster.VerifyBootstrapAsync(options.Name, options.InitialAdvertisePeerUrls, _comparison, cancellation)
+            .ConfigureAwait(false);
         ulong clusterId = MemberIds.OfCluster(_cluster.Members.Values.Select(IdOf));
-        _log.ForContext("cluster-id", $"{clusterId:x}").ForContext("local-member-id", $"{IdOf(OwnUrls):x}").Information("bootstrapping a new cluster");
+        _log.ForContext("cluster-id", $"{clusterId:x}").ForContext("local-member-id", $"{IdOf(OwnUrls):x}")
+            .Information("bootstrapping a new cluster");
         await ThrowIfBootstrappedAsync(cancellation).ConfigureAwait(false);
     }
 
@@ -117,26 +123,30 @@ internal sealed class Bootstrap(
     {
         ulong self = IdOf(OwnUrls);
         string[] others = [.. OthersUrls];
-        IReadOnlyList<RunningCluster> clusters = await AskAsync(BootstrapQueryTimeout, NoResponseLogLevel.Debug, cancellation).ConfigureAwait(false);
+        IReadOnlyList<RunningCluster> clusters =
+            await AskAsync(BootstrapQueryTimeout, NoResponseLogLevel.Debug, cancellation).ConfigureAwait(false);
         ThrowIfPeersTooOld(clusters);
         foreach (ulong id in FormerIds(clusters).Prepend(self))
             ThrowIfStarted(id, clusters);
         if (others.Length > 0 && clusters.Count == 0)
-            _log.With(("peer-urls", others)).Information("no other member is reachable; this member waits for them before it takes part in a cluster");
+            _log.With(("peer-urls", others)).Information(
+                "no other member is reachable; this member waits for them before it takes part in a cluster");
     }
 
     /// <summary>
     /// Returns the IDs that this member has in a cluster that derived them from another spelling of its URLs, such as
     /// an upper-case scheme.
     /// </summary>
-    private IEnumerable<ulong> FormerIds(IEnumerable<RunningCluster> clusters) => clusters.SelectMany(static cluster => cluster.Members)
+    private IEnumerable<ulong> FormerIds(IEnumerable<RunningCluster> clusters) => clusters
+        .SelectMany(static cluster => cluster.Members)
         .Where(member => member.Id == MemberIds.OfMember(member.PeerUrls, options.Member.ClusterToken)
-            && EtcdUrl.TryParseList(member.PeerUrls, out IReadOnlyList<EtcdUrl> urls) is null && urls.SequenceEqual(OwnUrls))
+            && EtcdUrl.TryParseList(member.PeerUrls, out IReadOnlyList<EtcdUrl> urls) is null
+            && urls.SequenceEqual(OwnUrls))
         .Select(static member => member.Id);
 
     private void ThrowIfStarted(ulong self, IReadOnlyList<RunningCluster> clusters)
     {
-        if (clusters.SelectMany(static cluster => cluster.Members).Any(member => member.Id == self && HasStarted(member)))
+        if (clusters.SelectMany(static cluster => cluster.Members).Any(one => one.Id == self && HasStarted(one)))
             throw Fatal($"member {self:x} has already been bootstrapped; its data is not in {options.DataDir}: "
                 + "remove the member from the cluster and add it again (etcdnet member remove, member add)"
                 + ", then start it with --initial-cluster-state=existing. " + RecoveryHints.WithoutQuorum);
@@ -153,27 +163,34 @@ internal sealed class Bootstrap(
             if (EtcdVersion.IsTooOld(answer.ServerVersion))
                 throw Fatal(new IncompatibleMemberException(answer.Answering, answer.ServerVersion!).Message);
             // Do not reject version "3.0.0", which a cluster reports until it knows the versions of all its members.
-            if (EtcdVersion.IsTooOld(answer.ClusterVersion) && EtcdVersion.Minor(answer.ClusterVersion) > new Version(3, 0))
-                throw Fatal($"the version of the cluster is {answer.ClusterVersion}, so one of its members runs an etcd below {EtcdVersion.OldestPeer}, the oldest that works together with EtcdNet: upgrade all members first");
+            if (EtcdVersion.IsTooOld(answer.ClusterVersion)
+                && EtcdVersion.Minor(answer.ClusterVersion) > new Version(3, 0))
+                throw Fatal($"the version of the cluster is {answer.ClusterVersion}, so one of its members "
+                    + $"runs an etcd below {EtcdVersion.OldestPeer}, the oldest that works together with "
+                    + "EtcdNet: upgrade all members first");
         }
     }
 
     private async Task<WalMetadata> JoinAsync(CancellationToken cancellation)
     {
         _cluster.VerifyMembers(options.Name);
-        IReadOnlyList<RunningCluster> clusters = await AskAsync(JoinQueryTimeout, NoResponseLogLevel.Warning, cancellation).ConfigureAwait(false);
+        IReadOnlyList<RunningCluster> clusters =
+            await AskAsync(JoinQueryTimeout, NoResponseLogLevel.Warning, cancellation).ConfigureAwait(false);
         if (clusters.Count == 0)
-            throw Fatal("cannot fetch cluster info from peer urls: could not retrieve cluster information from the given URLs");
+            throw Fatal(
+                "cannot fetch cluster info from peer urls: could not retrieve cluster information from the given URLs");
         ThrowIfPeersTooOld(clusters);
         (RunningCluster running, Member self) = await FindSelfAsync(clusters, cancellation).ConfigureAwait(false);
         CheckVersions(running);
         ThrowIfStarted(self.Id, clusters);
-        _log.ForContext("cluster-id", $"{running.ClusterId:x}").ForContext("local-member-id", $"{self.Id:x}").Information("joining an existing cluster");
+        _log.ForContext("cluster-id", $"{running.ClusterId:x}").ForContext("local-member-id", $"{self.Id:x}")
+            .Information("joining an existing cluster");
         return new WalMetadata(self.Id, running.ClusterId);
     }
 
     /// <summary>Finds this member in the running cluster, whose membership must match the flags.</summary>
-    private async Task<(RunningCluster Running, Member Self)> FindSelfAsync(IReadOnlyList<RunningCluster> clusters, CancellationToken cancellation)
+    private async Task<(RunningCluster Running, Member Self)> FindSelfAsync(
+        IReadOnlyList<RunningCluster> clusters, CancellationToken cancellation)
     {
         string? mismatch = null;
         // Try each peer's view of the cluster, because a lagging peer may not know this member yet.
@@ -189,13 +206,16 @@ internal sealed class Bootstrap(
 
     private async Task<string?> FindMismatchAsync(RunningCluster running, CancellationToken cancellation)
     {
-        string found = string.Join(", ", running.Members.Select(static member => $"{member.Id:x}={string.Join(',', member.PeerUrls)}"));
+        string found = string.Join(
+            ", ", running.Members.Select(static member => $"{member.Id:x}={string.Join(',', member.PeerUrls)}"));
         if (running.Members.Count != _cluster.Members.Count)
-            return $"error validating peerURLs: member count is unequal: the cluster {running.ClusterId:x} has {found}; --initial-cluster={_cluster}";
+            return $"error validating peerURLs: member count is unequal: the cluster {running.ClusterId:x} has "
+                + $"{found}; --initial-cluster={_cluster}";
         foreach (IReadOnlyList<EtcdUrl> urls in _cluster.Members.Values)
         {
             if (await FindAsync(running, urls, cancellation).ConfigureAwait(false) is null)
-                return $"error validating peerURLs: unmatched member while checking PeerURLs ({string.Join(',', urls)}): the cluster {running.ClusterId:x} has {found}{_comparison.Findings}";
+                return $"error validating peerURLs: unmatched member while checking PeerURLs "
+                    + $"({string.Join(',', urls)}): the cluster {running.ClusterId:x} has {found}{_comparison.Findings}";
         }
         return null;
     }
@@ -210,7 +230,8 @@ internal sealed class Bootstrap(
                 + $"supports up to {EtcdVersion.Cluster}");
     }
 
-    private async Task<IReadOnlyList<RunningCluster>> AskAsync(TimeSpan timeout, NoResponseLogLevel level, CancellationToken cancellation)
+    private async Task<IReadOnlyList<RunningCluster>> AskAsync(
+        TimeSpan timeout, NoResponseLogLevel level, CancellationToken cancellation)
     {
         using var inquiry = new ClusterInfoClient(
             timeout, BoundDialer.NewHandler(options.PeerLocalAddress, tls, timeouts: _connect));
@@ -233,19 +254,22 @@ internal sealed class Bootstrap(
     private static bool HasStarted(Member member) => member.ClientUrls.Count > 0;
 
     /// <summary>Finds the member with these peer URLs. A host name matches the addresses that it resolves to.</summary>
-    private async Task<Member?> FindAsync(RunningCluster running, IReadOnlyList<EtcdUrl> urls, CancellationToken cancellation)
+    private async Task<Member?> FindAsync(
+        RunningCluster running, IReadOnlyList<EtcdUrl> urls, CancellationToken cancellation)
     {
-        if (running.Members.FirstOrDefault(member => member.PeerUrls.ToHashSet().SetEquals(urls.Select(static url => url.Text))) is { } same)
+        if (running.Members.FirstOrDefault(one => one.PeerUrls.ToHashSet().SetEquals(Texts(urls))) is { } same)
             return same;
         foreach (Member member in running.Members)
         {
-            if (EtcdUrl.TryParseList(member.PeerUrls, out IReadOnlyList<EtcdUrl> known) is null && await _comparison.AreSameAsync(known, urls, cancellation).ConfigureAwait(false))
+            if (EtcdUrl.TryParseList(member.PeerUrls, out IReadOnlyList<EtcdUrl> known) is null
+                && await _comparison.AreSameAsync(known, urls, cancellation).ConfigureAwait(false))
                 return member;
         }
         return null;
     }
 
-    private static ConfigurationException Fatal(string message) => new(message) { LogMessage = "discovery failed", IsFatal = true };
+    private static ConfigurationException Fatal(string message) =>
+        new(message) { LogMessage = "discovery failed", IsFatal = true };
 
     private enum NoResponseLogLevel
     {

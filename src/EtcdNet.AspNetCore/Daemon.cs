@@ -130,8 +130,9 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
     }
 
     private static bool IsExpected(Exception error) =>
-        error is DataDirectoryException or WalCorruptedException or GrpcBindException or IOException or UnauthorizedAccessException
-            or SocketException or StateMachine.StateCorruptedException or StateMachine.BackendCorruptedException
+        error is DataDirectoryException or WalCorruptedException or GrpcBindException or IOException
+            or UnauthorizedAccessException or SocketException
+            or StateMachine.StateCorruptedException or StateMachine.BackendCorruptedException
             or IncompatibleMemberException or Storage.Faster.IncompatibleFasterException
             or StateMachine.UnknownEntryException;
 

@@ -1,5 +1,4 @@
 using System.Net.Security;
-using EtcdNet.AspNetCore.Configuration;
 using EtcdNet.AspNetCore.Configuration.Options;
 using EtcdNet.Core;
 using EtcdNet.Core.Consensus.Peers;

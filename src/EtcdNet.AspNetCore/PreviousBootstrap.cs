@@ -38,9 +38,11 @@ internal sealed class PreviousBootstrap(EtcdOptions options, ILogger log)
         // A member that joined an existing cluster got its ID from that cluster. Keep its data if no peer responds.
         if (!options.IsNewCluster && answers.Count == 0)
             return false;
-        _log.ForContext("data-dir", options.DataDir).ForContext("cluster-id", $"{founded.ClusterId:x}").ForContext("local-member-id", $"{founded.MemberId:x}")
+        _log.ForContext("data-dir", options.DataDir).ForContext("cluster-id", $"{founded.ClusterId:x}")
+            .ForContext("local-member-id", $"{founded.MemberId:x}")
             .ForContext("initial-cluster", options.InitialCluster.ToString())
-            .Warning("an earlier start bootstrapped another cluster in this data directory, but never reached its other members; starting over with --initial-cluster");
+            .Warning("an earlier start bootstrapped another cluster in this data directory, but never "
+                + "reached its other members; starting over with --initial-cluster");
         return true;
     }
 
@@ -53,11 +55,13 @@ internal sealed class PreviousBootstrap(EtcdOptions options, ILogger log)
     /// <param name="removed">The IDs of removed members.</param>
     public void WarnIfIgnored(ulong clusterId, IReadOnlyList<Member> members, IReadOnlyList<ulong> removed)
     {
-        if (!options.NamesInitialCluster || ClusterOfFlags == clusterId || members.Count == 0 || AreTheSame(members) || IsOrdinary(members, removed))
+        if (!options.NamesInitialCluster || ClusterOfFlags == clusterId || members.Count == 0 || AreTheSame(members)
+            || IsOrdinary(members, removed))
             return;
         _log.ForContext("data-dir", options.DataDir).ForContext("cluster-id", $"{clusterId:x}")
-            .ForContext("members", members.Select(static member => $"{member.Id:x}={string.Join(',', member.PeerUrls)}").ToArray())
-            .ForContext("initial-cluster", options.InitialCluster.ToString()).ForContext("initial-cluster-id", $"{ClusterOfFlags:x}")
+            .ForContext("members", members.Select(static m => $"{m.Id:x}={string.Join(',', m.PeerUrls)}").ToArray())
+            .ForContext("initial-cluster", options.InitialCluster.ToString())
+            .ForContext("initial-cluster-id", $"{ClusterOfFlags:x}")
             .Warning("ignoring --initial-cluster: the data directory belongs to a member of another cluster; to start "
                 + "a member of the cluster that the flag describes, give it an empty data directory. "
                 + "If this member has only moved, keep its data and run 'etcdnet member update' instead");
@@ -95,7 +99,8 @@ internal sealed class PreviousBootstrap(EtcdOptions options, ILogger log)
     /// </summary>
     private bool AreTheSame(IReadOnlyList<Member> members) =>
         members.Count == options.InitialCluster.Members.Count
-        && members.All(member => EtcdUrl.TryParseList(member.PeerUrls, out IReadOnlyList<EtcdUrl> known) is null && options.InitialCluster.Members.Values.Any(known.SequenceEqual));
+        && members.All(member => EtcdUrl.TryParseList(member.PeerUrls, out IReadOnlyList<EtcdUrl> known) is null
+            && options.InitialCluster.Members.Values.Any(known.SequenceEqual));
 
     /// <summary>
     /// Whether membership changes explain why <c>--initial-cluster</c> differs from the current members. Operators may
@@ -106,7 +111,8 @@ internal sealed class PreviousBootstrap(EtcdOptions options, ILogger log)
     {
         ulong[] named = [.. MembersOfFlags];
         int unknown = options.InitialCluster.Members.Values.Count(urls =>
-            !removed.Contains(IdOf(urls)) && !members.Any(member => member.Id == IdOf(urls) || member.PeerUrls.ToHashSet().SetEquals(urls.Select(static url => url.Text))));
+            !removed.Contains(IdOf(urls)) && !members.Any(member =>
+                member.Id == IdOf(urls) || member.PeerUrls.ToHashSet().SetEquals(urls.Select(static url => url.Text))));
         bool omitsFounder = members.Any(member =>
             member.Id == MemberIds.OfMember(member.PeerUrls, options.Member.ClusterToken)
             && !named.Contains(member.Id));

@@ -2,7 +2,6 @@ using System.Buffers;
 using System.IO.Pipelines;
 using System.Runtime.CompilerServices;
 using EtcdNet.Grpc.Hosting;
-using EtcdNet.Grpc.Transport;
 using EtcdNet.Memory;
 using Google.Protobuf;
 using Grpc.Core;

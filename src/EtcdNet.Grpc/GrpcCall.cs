@@ -1,7 +1,6 @@
 using System.Diagnostics;
 using System.Security.Cryptography.X509Certificates;
 using EtcdNet.Grpc.Hosting;
-using EtcdNet.Grpc.Transport;
 using EtcdNet.Memory;
 using Grpc.AspNetCore.Server;
 using Grpc.Core;
@@ -176,7 +175,8 @@ public sealed partial class GrpcCall : IServiceProvidersFeature, IServiceProvide
     internal Exception? ReadingBroke(Exception error)
     {
         if (_host.IsStopping || (error is OperationCanceledException && !IsAborted))
-            return error as OperationCanceledException ?? new OperationCanceledException("the client's stream broke", error);
+            return error as OperationCanceledException
+                ?? new OperationCanceledException("the client's stream broke", error);
         _hasLeft = true;
         _ended?.Cancel();
         return null;
@@ -204,7 +204,8 @@ public sealed partial class GrpcCall : IServiceProvidersFeature, IServiceProvide
     internal Status Finished()
     {
         if (_hasLeft)
-            return IsOverdue ? new Status(StatusCode.DeadlineExceeded, GrpcErrorMessages.DeadlineExceeded) : new Status(StatusCode.Cancelled, GrpcErrorMessages.Canceled);
+            return IsOverdue ? new Status(StatusCode.DeadlineExceeded, GrpcErrorMessages.DeadlineExceeded)
+                : new Status(StatusCode.Cancelled, GrpcErrorMessages.Canceled);
         if (IsTorn)
             throw new InvalidOperationException($"the handler of {Method.Path} has not finished its last message");
         if (Method.Kind == MethodType.DuplexStreaming)
@@ -282,7 +283,8 @@ public sealed partial class GrpcCall : IServiceProvidersFeature, IServiceProvide
     /// <summary>Returns the status of a request that Grpc.AspNetCore rejected before the handler ran.</summary>
     private Status StatusOfRejectedRequest()
     {
-        Status status = Http.Features.Get<IServerCallContextFeature>()?.ServerCallContext.Status ?? new Status(StatusCode.Internal, "");
+        Status status = Http.Features.Get<IServerCallContextFeature>()?.ServerCallContext.Status
+            ?? new Status(StatusCode.Internal, "");
         // Keep a status that our marshaller produced. Such a status has an exception attached and is not Unknown, the
         // code that Grpc.AspNetCore uses for unexpected errors.
         if (status.DebugException is not null && status.StatusCode != StatusCode.Unknown)

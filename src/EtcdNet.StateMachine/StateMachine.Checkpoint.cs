@@ -2,7 +2,6 @@ using EtcdNet.Protocol.Etcdnetpb;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.StateMachine.Auth;
 using EtcdNet.StateMachine.Cluster;
-using EtcdNet.StateMachine.Leases;
 using EtcdNet.StateMachine.Mvcc;
 using Google.Protobuf;
 

@@ -1,10 +1,8 @@
 using System.Text.Json;
-using EtcdNet.Protocol;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.StateMachine.Auth;
 using EtcdNet.StateMachine.Errors;
 using EtcdNet.StateMachine.Leases;
-using EtcdNet.StateMachine.Mvcc;
 using EtcdNet.StateMachine.Txn;
 
 namespace EtcdNet.StateMachine;

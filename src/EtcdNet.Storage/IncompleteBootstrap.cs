@@ -1,4 +1,3 @@
-using EtcdNet.Raft;
 using EtcdNet.Storage.Checkpoints;
 using EtcdNet.Storage.Disk;
 using EtcdNet.Storage.Etcd;

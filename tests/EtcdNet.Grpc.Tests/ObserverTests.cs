@@ -73,6 +73,7 @@ public sealed class ObserverTests
         Assert.NotNull(await stream.ReadAsync(WatchResponse.Parser));
         stream.Cancel();
         await Eventually.TrueAsync(() => recorder.Lines.Count >= 4, "the end of the call");
-        Assert.Equal(["started etcdserverpb.Watch Watch DuplexStreaming", "received 4", "sent 4", "handled Cancelled"], recorder.Lines);
+        Assert.Equal(["started etcdserverpb.Watch Watch DuplexStreaming", "received 4", "sent 4", "handled Cancelled"],
+            recorder.Lines);
     }
 }

@@ -1,5 +1,4 @@
 using System.Net;
-using EtcdNet.Core.Membership;
 
 namespace EtcdNet.AspNetCore.Configuration;
 

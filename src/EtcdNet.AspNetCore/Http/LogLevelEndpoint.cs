@@ -62,7 +62,8 @@ internal sealed class LogLevelEndpoint(LoggingLevelSwitch level, IAdminAuthorize
         bool isOpen = !access.IsAuthEnabled;
         try
         {
-            var caller = new CallContext { Token = BearerToken.Of(context.Request.Headers.Authorization), Cancellation = context.RequestAborted };
+            string? token = BearerToken.Of(context.Request.Headers.Authorization);
+            var caller = new CallContext { Token = token, Cancellation = context.RequestAborted };
             await access.RequireAdminAsync(caller).ConfigureAwait(false);
         }
         catch (EtcdException refused)
@@ -90,11 +91,13 @@ internal sealed class LogLevelEndpoint(LoggingLevelSwitch level, IAdminAuthorize
     private static async ValueTask<string?> ReadLevelAsync(HttpContext context)
     {
         var body = new byte[BodyBytesMax];
-        var length = await context.Request.Body.ReadAtLeastAsync(body, BodyBytesMax, throwOnEndOfStream: false, context.RequestAborted).ConfigureAwait(false);
+        var length = await context.Request.Body.ReadAtLeastAsync(
+            body, BodyBytesMax, throwOnEndOfStream: false, context.RequestAborted).ConfigureAwait(false);
         try
         {
             using var document = JsonDocument.Parse(body.AsMemory(0, length));
-            return document.RootElement is { ValueKind: JsonValueKind.Object } root && root.TryGetProperty("Level", out var value)
+            return document.RootElement is { ValueKind: JsonValueKind.Object } root
+                && root.TryGetProperty("Level", out var value)
                 && value.ValueKind == JsonValueKind.String ? value.GetString() : null;
         }
         catch (JsonException)

@@ -22,7 +22,10 @@ internal static class StartupChecks
     public static IEnumerable<string> Find(EtcdOptions options, ILogger log)
     {
         // Disable auto TLS, because it writes certificate files.
-        EtcdOptions withoutAuto = options with { ClientTls = options.ClientTls with { Auto = false }, PeerTls = options.PeerTls with { Auto = false } };
+        EtcdOptions withoutAuto = options with
+        {
+            ClientTls = options.ClientTls with { Auto = false }, PeerTls = options.PeerTls with { Auto = false },
+        };
         return
         [
             .. Try(() => CheckJournal(options)),

@@ -27,7 +27,7 @@ internal sealed class CallTracing : IDisposable
         {
             ShouldListenTo = source => ReferenceEquals(source, _source),
             // Record every activity, because Begin creates one only for calls that it has already chosen to sample.
-            Sample = static (ref ActivityCreationOptions<ActivityContext> _) => ActivitySamplingResult.AllDataAndRecorded,
+            Sample = static (ref _) => ActivitySamplingResult.AllDataAndRecorded,
             ActivityStopped = finished,
         };
         ActivitySource.AddActivityListener(_listener);
@@ -38,7 +38,8 @@ internal sealed class CallTracing : IDisposable
     {
         string? parentText = call.Metadata("traceparent");
         ActivityContext parent = default;
-        if (parentText is not null && ActivityContext.TryParse(parentText, call.Metadata("tracestate"), isRemote: true, out parent))
+        if (parentText is not null
+            && ActivityContext.TryParse(parentText, call.Metadata("tracestate"), isRemote: true, out parent))
         {
             if (!parent.TraceFlags.HasFlag(ActivityTraceFlags.Recorded))
                 return;
@@ -66,7 +67,8 @@ internal sealed class CallTracing : IDisposable
             return;
         string peer = call.Peer;
         int colon = peer.LastIndexOf(':');
-        if (colon > 0 && int.TryParse(peer.AsSpan(colon + 1), NumberStyles.None, CultureInfo.InvariantCulture, out int port))
+        if (colon > 0
+            && int.TryParse(peer.AsSpan(colon + 1), NumberStyles.None, CultureInfo.InvariantCulture, out int port))
         {
             activity.SetTag("net.sock.peer.addr", peer[..colon].Trim('[', ']'));
             activity.SetTag("net.sock.peer.port", port);

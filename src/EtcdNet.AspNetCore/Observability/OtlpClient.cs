@@ -59,7 +59,8 @@ internal sealed class OtlpClient(string address, ILogger log) : IDisposable
     /// <inheritdoc/>
     public void Dispose() => _http.Dispose();
 
-    private async Task<(OtlpOutcome Outcome, string Reason)> CallAsync(string service, IMessage request, CancellationToken cancellation)
+    private async Task<(OtlpOutcome Outcome, string Reason)> CallAsync(
+        string service, IMessage request, CancellationToken cancellation)
     {
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
         limit.CancelAfter(s_callTimeout);
@@ -140,7 +141,8 @@ internal sealed class OtlpClient(string address, ILogger log) : IDisposable
     }
 
     private static string? Field(HttpResponseMessage response, string name) =>
-        response.TrailingHeaders.TryGetValues(name, out IEnumerable<string>? values) || response.Headers.TryGetValues(name, out values)
+        response.TrailingHeaders.TryGetValues(name, out IEnumerable<string>? values)
+        || response.Headers.TryGetValues(name, out values)
             ? values.FirstOrDefault() : null;
 
     private static byte[] Frame(IMessage request)

@@ -84,7 +84,8 @@ internal sealed class SlowCalls(TimeSpan read, TimeSpan unary, Counter slowReads
         GrpcCall call, GrpcStatus code, string message, TimeSpan took, GrpcCallContext context, string kind)
     {
         ILogger line = _log.With(
-            ("took", took), ("expected-duration", read), ("prefix", kind), ("request", ContentOf(context.Request)), ("response", ResponseOf(call)));
+            ("took", took), ("expected-duration", read), ("prefix", kind), ("request", ContentOf(context.Request)),
+            ("response", ResponseOf(call)));
         if (code != GrpcStatus.OK)
             line = line.ForContext("error", message);
         line.Warning("apply request took too long");
@@ -93,24 +94,30 @@ internal sealed class SlowCalls(TimeSpan read, TimeSpan unary, Counter slowReads
     private static string ResponseOf(GrpcCall call) => call.Answer switch
     {
         RangeResponse range => $"range_response_count:{range.Kvs.Count} size:{call.ResponseBytes}",
-        TxnResponse txn => $"responses:<{string.Join(' ', txn.Responses.Select(static part => $"range_response_count:{part.ResponseRange?.Kvs.Count ?? 0}"))}> size:{call.ResponseBytes}",
+        TxnResponse txn => "responses:<" + string.Join(' ', txn.Responses.Select(static part =>
+            $"range_response_count:{part.ResponseRange?.Kvs.Count ?? 0}")) + $"> size:{call.ResponseBytes}",
         // Log only the size if the response has another type or was sent in chunks, and nothing if there was none.
         _ => call.ResponseBytes > 0 ? $"size:{call.ResponseBytes}" : "",
     };
 
     private void NoteAny(GrpcCall call, TimeSpan took, GrpcCallContext? context)
     {
-        (long requestCount, long requestSize, long responseCount, long responseSize) = (context?.Request, call.Answer) switch
+        (long requestCount, long requestSize, long responseCount, long responseSize) =
+            (context?.Request, call.Answer) switch
         {
-            (RangeRequest range, var answer) => (0, range.CalculateSize(), (answer as RangeResponse)?.Count ?? 0, call.ResponseBytes),
+            (RangeRequest range, var answer) =>
+                (0, range.CalculateSize(), (answer as RangeResponse)?.Count ?? 0, call.ResponseBytes),
             (PutRequest put, _) => (1, put.CalculateSize(), 0, call.ResponseBytes),
-            (DeleteRangeRequest delete, var answer) => (0, delete.CalculateSize(), (answer as DeleteRangeResponse)?.Deleted ?? 0, call.ResponseBytes),
-            (TxnRequest txn, TxnResponse answer) => Sizes(answer.Succeeded ? txn.Success : txn.Failure, call.ResponseBytes),
+            (DeleteRangeRequest delete, var answer) =>
+                (0, delete.CalculateSize(), (answer as DeleteRangeResponse)?.Deleted ?? 0, call.ResponseBytes),
+            (TxnRequest txn, TxnResponse done) => Sizes(done.Succeeded ? txn.Success : txn.Failure, call.ResponseBytes),
             _ => (-1L, -1L, -1L, -1L),
         };
         _log.With(
-            ("start time", ZapFormatter.Timestamp(DateTimeOffset.UtcNow - took)), ("time spent", took), ("remote", context?.Remote ?? ""),
-            ("response type", call.Method.Path), ("request count", requestCount), ("request size", requestSize), ("response count", responseCount),
+            ("start time", ZapFormatter.Timestamp(DateTimeOffset.UtcNow - took)), ("time spent", took),
+            ("remote", context?.Remote ?? ""),
+            ("response type", call.Method.Path), ("request count", requestCount), ("request size", requestSize),
+            ("response count", responseCount),
             ("response size", responseSize), ("request content", ContentOf(context?.Request) ?? ""))
             .Write(took >= unary ? LogEventLevel.Warning : LogEventLevel.Debug, "request stats");
     }

@@ -6,7 +6,6 @@ using EtcdNet.AspNetCore.Configuration;
 using EtcdNet.AspNetCore.Configuration.Options;
 using EtcdNet.Operations.Diagnostics;
 using EtcdNet.Protocol.Etcdserverpb;
-using Google.Protobuf;
 using Grpc.Core;
 using Metadata = Grpc.Core.Metadata;
 

@@ -3,7 +3,6 @@ using EtcdNet.AspNetCore.Client;
 using EtcdNet.AspNetCore.Common;
 using EtcdNet.AspNetCore.Configuration.Flags;
 using EtcdNet.AspNetCore.Configuration.Options;
-using EtcdNet.Cli.Client;
 using EtcdNet.Cli.Commands.Etcdctl;
 using EtcdNet.Protocol.Etcdserverpb;
 using Google.Protobuf;

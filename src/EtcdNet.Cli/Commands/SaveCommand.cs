@@ -1,7 +1,6 @@
 using EtcdNet.AspNetCore.Common;
 using EtcdNet.AspNetCore.Configuration.Flags;
 using EtcdNet.AspNetCore.Configuration.Options;
-using EtcdNet.AspNetCore.Logging;
 using EtcdNet.AspNetCore.Observability;
 using EtcdNet.Cli.Client;
 using EtcdNet.Cli.Terminal;

@@ -19,7 +19,8 @@ internal static class SnapshotStatusCommand
         FILE may be compressed with gzip or zip; - reads standard input.
         """,
     [
-        Command.Flag("write-out", FlagKind.Choice, "simple", "Output format: simple, json, table or fields.") with { Choices = ["simple", "json", "table", "fields"] },
+        Command.Flag("write-out", FlagKind.Choice, "simple", "Output format: simple, json, table or fields.")
+            with { Choices = ["simple", "json", "table", "fields"] },
     ], Run);
 
     private static Task<int> Run(CommandCall call)
@@ -31,11 +32,14 @@ internal static class SnapshotStatusCommand
 
     private static string Format(SnapshotStatus status, CommandCall call)
     {
-        string[] values = [status.Hash.ToString("x", CultureInfo.InvariantCulture), $"{status.Revision}", $"{status.TotalKeys}", ByteSize.Text(status.TotalSize)];
+        string[] values =
+            [$"{status.Hash:x}", $"{status.Revision}", $"{status.TotalKeys}", ByteSize.Text(status.TotalSize)];
         return call.Flags.Text("write-out") switch
         {
-            "json" => $$"""{"hash":{{status.Hash}},"revision":{{status.Revision}},"totalKey":{{status.TotalKeys}},"totalSize":{{status.TotalSize}}}""" + "\n",
-            "fields" => $"\"Hash\" : {status.Hash}\n\"Revision\" : {status.Revision}\n\"Keys\" : {status.TotalKeys}\n\"Size\" : {status.TotalSize}\n",
+            "json" => $$"""{"hash":{{status.Hash}},"revision":{{status.Revision}},"totalKey":{{status.TotalKeys}},"""
+                + $"\"totalSize\":{status.TotalSize}}}\n",
+            "fields" => $"\"Hash\" : {status.Hash}\n\"Revision\" : {status.Revision}\n\"Keys\" : {status.TotalKeys}\n"
+                + $"\"Size\" : {status.TotalSize}\n",
             "table" => string.Join('\n', BoxTable.Lines(call.IsLink, s_titles, values)) + "\n",
             _ => string.Join(", ", values) + "\n",
         };

@@ -12,11 +12,13 @@ internal static class VerifyCommand
 {
     public static Command Definition { get; } = new("snapshot verify", "FILE", """
         Reads a whole snapshot file and reports whether it can be restored.
-        Checks the SHA-256 stored in the file, every page, and every key, lease, user and role. The exit code is 1 if anything is wrong.
+        Checks the SHA-256 stored in the file, every page, and every key, lease, user and role.
+        The exit code is 1 if anything is wrong.
         FILE may be compressed with gzip or zip; - reads standard input.
         """,
     [
-        Command.Flag("skip-hash-check", FlagKind.Bool, "false", "Skip the SHA-256 check; needed for a database copied from an etcd data directory (member/snap/db)."),
+        Command.Flag("skip-hash-check", FlagKind.Bool, "false",
+            "Skip the SHA-256 check; needed for a database copied from an etcd data directory (member/snap/db)."),
     ], Run);
 
     private static Task<int> Run(CommandCall call)

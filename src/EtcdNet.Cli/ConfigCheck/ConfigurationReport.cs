@@ -16,11 +16,15 @@ namespace EtcdNet.Cli.ConfigCheck;
 /// <param name="File">The configuration file; empty if there is none.</param>
 /// <param name="Settings">The effective settings.</param>
 /// <param name="Findings">The problems, errors first.</param>
-internal sealed record ConfigurationReport(string File, IReadOnlyList<Setting> Settings, IReadOnlyList<Finding> Findings)
+internal sealed record ConfigurationReport(
+    string File, IReadOnlyList<Setting> Settings, IReadOnlyList<Finding> Findings)
 {
     /// <summary>Settings that are shown even when not set, because their defaults cause most mistakes.</summary>
     private static readonly string[] s_essential =
-        ["name", "data-dir", "listen-peer-urls", "listen-client-urls", "initial-advertise-peer-urls", "initial-cluster", "advertise-client-urls"];
+    [
+        "name", "data-dir", "listen-peer-urls", "listen-client-urls", "initial-advertise-peer-urls", "initial-cluster",
+        "advertise-client-urls",
+    ];
 
     /// <summary>True when the server would not start.</summary>
     public bool HasErrors => Findings.Any(static finding => finding.IsError);
@@ -34,7 +38,8 @@ internal sealed record ConfigurationReport(string File, IReadOnlyList<Setting> S
     /// <param name="commandLine">The flags.</param>
     /// <param name="environment">The environment variables.</param>
     /// <param name="withDefaults">Whether to include the settings that were left at their defaults.</param>
-    public static ConfigurationReport Of(FlagValues commandLine, IReadOnlyDictionary<string, string> environment, bool withDefaults)
+    public static ConfigurationReport Of(
+        FlagValues commandLine, IReadOnlyDictionary<string, string> environment, bool withDefaults)
     {
         var sink = new FindingSink();
         using Logger log = new LoggerConfiguration().WriteTo.Sink(sink).CreateLogger();
@@ -45,7 +50,8 @@ internal sealed record ConfigurationReport(string File, IReadOnlyList<Setting> S
             options = loader.Load();
             sink.Findings.AddRange(StartupChecks.Find(options, log).Select(Finding.Error));
             sink.Findings.AddRange(PathChecks.Find(options));
-            sink.Findings.AddRange([.. ClusterRisks.Find(options), .. NetworkRisks.Find(options), .. TlsRisks.Find(options, TimeProvider.System), .. DiskRisks.Find(options, loader.Path, log)]);
+            sink.Findings.AddRange([.. ClusterRisks.Find(options), .. NetworkRisks.Find(options),
+                .. TlsRisks.Find(options, TimeProvider.System), .. DiskRisks.Find(options, loader.Path, log)]);
             sink.Findings.AddRange(V2Risks.Find(options));
             sink.Findings.AddRange(SharedTrustRisks.Find(options, static () => [.. TrustStore.OfSystem.All]));
         }
@@ -65,7 +71,8 @@ internal sealed record ConfigurationReport(string File, IReadOnlyList<Setting> S
     private static IEnumerable<Setting> SettingsOf(FlagValues values, EtcdOptions? options, bool withDefaults)
     {
         HashSet<Flag> idle = [.. values.WithoutEffect()];
-        foreach (Flag flag in FlagTable.All.Where(flag => !idle.Contains(flag) && (values.IsGiven(flag.Name) || IsShownAsDefault(flag, options, withDefaults))))
+        foreach (Flag flag in FlagTable.All.Where(flag => !idle.Contains(flag)
+            && (values.IsGiven(flag.Name) || IsShownAsDefault(flag, options, withDefaults))))
         {
             string text = flag.Name switch
             {
@@ -78,7 +85,8 @@ internal sealed record ConfigurationReport(string File, IReadOnlyList<Setting> S
             yield return new Setting(flag.Name, Redactor.Of(flag, text), values.Origin(flag.Name));
         }
         if (options?.Member.Root is { } root)
-            yield return new Setting("first user", $"{root.Name}:{Redactor.Hidden}", new ValueOrigin(ValueSource.Variable, root.Source));
+            yield return new Setting(
+                "first user", $"{root.Name}:{Redactor.Hidden}", new ValueOrigin(ValueSource.Variable, root.Source));
     }
 
     /// <summary>
@@ -86,7 +94,8 @@ internal sealed record ConfigurationReport(string File, IReadOnlyList<Setting> S
     /// defaults are then unknown.
     /// </summary>
     private static bool IsShownAsDefault(Flag flag, EtcdOptions? options, bool withDefaults) =>
-        options is not null && (s_essential.Contains(flag.Name) || (withDefaults && flag is { Status: FlagStatus.Built, Group: not FlagGroup.Deprecated }));
+        options is not null && (s_essential.Contains(flag.Name)
+            || (withDefaults && flag is { Status: FlagStatus.Built, Group: not FlagGroup.Deprecated }));
 
     private static Finding WithKeys(Finding finding, string file) =>
         file.Length > 0 && FlagMentions.KeysHint(finding.Text, Redactor.Of(file)) is { } hint

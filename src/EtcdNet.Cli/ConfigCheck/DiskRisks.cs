@@ -23,7 +23,9 @@ internal static class DiskRisks
         string? fate = (IsUnc(directory) ? "smb" : VolumeOf(directory)?.DriveFormat) switch
         {
             "tmpfs" or "ramfs" => "is in memory (tmpfs); all data is lost when the machine stops",
-            "overlay" or "overlayfs" => "is in the writable layer of a container; all data is lost with the container, unless a volume is mounted there",
+            "overlay" or "overlayfs" =>
+                "is in the writable layer of a container; all data is lost with the container, "
+                    + "unless a volume is mounted there",
             "nfs" or "nfs4" or "cifs" or "smb" or "smb2" or "smbfs" => "is on a network file system, where a power "
                 + "failure may lose acknowledged writes and locks may not hold; use a local disk",
             _ => null,
@@ -41,7 +43,8 @@ internal static class DiskRisks
             ? volume.TotalSize
             : volume.AvailableFreeSpace;
         if (options.EffectiveQuotaBytes is not { } quota)
-            return [Finding.Warning("--quota-backend-bytes is negative, which means no limit; a client can fill the disk")];
+            return [Finding.Warning(
+                "--quota-backend-bytes is negative, which means no limit; a client can fill the disk")];
         return quota <= room ? [] : [Finding.Warning(
             $"--quota-backend-bytes is {ByteSize.Text(quota)}, but {Path.GetFullPath(options.DataDir)} has space for "
             + $"{ByteSize.Text(room)}; writes fail when the disk is full")];
@@ -49,7 +52,8 @@ internal static class DiskRisks
 
     private static IEnumerable<Finding> Writable(string file) =>
         file.Length == 0 || OperatingSystem.IsWindows() || (File.GetUnixFileMode(file) & UnixFileMode.OtherWrite) == 0
-            ? [] : [Finding.Warning($"every user of this machine can change the configuration file {file}; run chmod o-w {file}")];
+            ? [] : [Finding.Warning(
+                $"every user of this machine can change the configuration file {file}; run chmod o-w {file}")];
 
     /// <summary>
     /// Returns the volume of a directory, or null for a Windows path whose drive letter is missing or does not exist.

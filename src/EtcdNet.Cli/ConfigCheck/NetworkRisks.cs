@@ -1,6 +1,5 @@
 using System.Net;
 using EtcdNet.AspNetCore.Configuration;
-using EtcdNet.AspNetCore.Configuration.Flags;
 using EtcdNet.AspNetCore.Configuration.Options;
 
 namespace EtcdNet.Cli.ConfigCheck;

@@ -206,7 +206,8 @@ internal sealed class Housekeeping : IHousekeeping
         _defragmentation = null;
         Defragmented(pass.Elapsed);
         if (pass.Done.IsCompletedSuccessfully)
-            _log.Information("defragmented; size {Size} bytes, {InUse} in use", _storage.Backend.SizeInBytes, _storage.Backend.SizeInUseInBytes);
+            _log.Information("defragmented; size {Size} bytes, {InUse} in use",
+                _storage.Backend.SizeInBytes, _storage.Backend.SizeInUseInBytes);
         return true;
     }
 

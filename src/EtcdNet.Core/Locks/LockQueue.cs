@@ -1,4 +1,5 @@
 using System.Globalization;
+using System.Text;
 using EtcdNet.Core.Auth;
 using EtcdNet.Core.Calls;
 using EtcdNet.Core.Policies;
@@ -37,7 +38,7 @@ internal sealed class LockQueue(KvService kv, WatchService watch, LeaseService l
     {
         if (lease != 0)
             return lease;
-        LeaseGrantResponse granted = await leases.LeaseGrantAsync(new LeaseGrantRequest { TTL = SessionSeconds }, call).ConfigureAwait(false);
+        var granted = await leases.LeaseGrantAsync(new() { TTL = SessionSeconds }, call).ConfigureAwait(false);
         return granted.ID;
     }
 
@@ -56,7 +57,7 @@ internal sealed class LockQueue(KvService kv, WatchService watch, LeaseService l
     {
         using var session = new WaiterSession(call, name, value);
         lease = await LeaseAsync(lease, call).ConfigureAwait(false);
-        ByteString key = ByteString.CopyFrom([.. name.Span, (byte)'/', .. System.Text.Encoding.ASCII.GetBytes(Hex(lease))]);
+        ByteString key = ByteString.CopyFrom([.. name.Span, (byte)'/', .. Encoding.ASCII.GetBytes(Hex(lease))]);
         _waiters.Enter(key);
         try
         {
@@ -92,7 +93,8 @@ internal sealed class LockQueue(KvService kv, WatchService watch, LeaseService l
         kv.RangeAsync(First(name, keysOnly: false), call);
 
     /// <summary>Watches a key, starting at a revision.</summary>
-    public LocalWatch Watch(ByteString key, long revision, CallContext call) => new(watch, call, Deletes(key, revision, alsoPuts: true));
+    public LocalWatch Watch(ByteString key, long revision, CallContext call) =>
+        new(watch, call, Deletes(key, revision, alsoPuts: true));
 
     /// <summary>Watches the puts to all keys of a queue, starting at a revision.</summary>
     public LocalWatch WatchAll(ByteString name, long revision, CallContext call)
@@ -104,7 +106,8 @@ internal sealed class LockQueue(KvService kv, WatchService watch, LeaseService l
     }
 
     /// <summary>Runs an operation if a key still has the given create revision.</summary>
-    public async ValueTask<TxnResponse> IfCreatedAtAsync(ByteString key, long revision, RequestOp operation, CallContext call)
+    public async ValueTask<TxnResponse> IfCreatedAtAsync(
+        ByteString key, long revision, RequestOp operation, CallContext call)
     {
         var txn = new TxnRequest { Compare = { IsCreatedAt(key, revision) }, Success = { operation } };
         return await kv.TxnAsync(txn, call).ConfigureAwait(false);

@@ -66,11 +66,13 @@ public sealed class ServerMetrics(IMetricFactory factory)
         if (clients.TryGetValue(version, out ClientCounters? known))
             return known;
         bool isShown = version.Length is > 0 and <= ClientVersionLengthMax && clients.Count < ClientVersionsMax;
-        return isShown ? clients.GetOrAdd(version, NewCounters) : clients.GetOrAdd("unknown", NewCounters) with { Version = version };
+        return isShown ? clients.GetOrAdd(version, NewCounters)
+            : clients.GetOrAdd("unknown", NewCounters) with { Version = version };
     }
 
     private ClientCounters NewCounters(string label) =>
-        new(label, Consensus.ClientRequests.WithLabels(label, "unary"), Consensus.ClientRequests.WithLabels(label, "stream"));
+        new(label, Consensus.ClientRequests.WithLabels(label, "unary"),
+            Consensus.ClientRequests.WithLabels(label, "stream"));
 
     private sealed record ClientCounters(string Version, Counter.Child Unary, Counter.Child Stream);
 }

@@ -42,6 +42,8 @@ public sealed class ClusterService
     // Without authentication, authorizing a change needs a quorum. Checking first keeps etcd's prompt errors.
     private ReconfigurationCheck? PrecheckIfOpen => _guard.IsOn || !_status.IsCurrent ? null : _changes.Check;
 
+    private IEnumerable<Protocol.Etcdserverpb.Member> MemberMessages => _members.Members.Select(ToMessage);
+
     /// <summary>Adds a member that has not started yet.</summary>
     /// <exception cref="StateMachine.Errors.EtcdException">
     /// MemberBadURLs, MemberNotEnoughStarted, Unhealthy, PeerURLExist, TooManyLearners; or any error of
@@ -52,13 +54,13 @@ public sealed class ClusterService
         MembershipChanges.ThrowUnlessUrls(request.PeerURLs);
         PrecheckIfOpen?.ThrowUnlessAddable(request.IsLearner);
         Caller caller = await _guard.RequireAdminForChangeAsync(call).ConfigureAwait(false);
-        Task<StateMachine.Cluster.Member> adding = _changes.AddAsync(request.PeerURLs, request.IsLearner, call.Cancellation).AsTask();
-        await _audit.WatchAsync(new ValueTask(adding), "MemberAdd", string.Join(',', request.PeerURLs), caller, call).ConfigureAwait(false);
+        Task<StateMachine.Cluster.Member> adding =
+            _changes.AddAsync(request.PeerURLs, request.IsLearner, call.Cancellation).AsTask();
+        await _audit.WatchAsync(new ValueTask(adding), "MemberAdd", string.Join(',', request.PeerURLs), caller, call)
+            .ConfigureAwait(false);
         StateMachine.Cluster.Member added = await adding.ConfigureAwait(false);
         _audit.Note("MemberAdd", $"{added.Id:x} {string.Join(',', added.PeerUrls)}", caller, call);
-        var response = new MemberAddResponse { Header = _headers.Header(0), Member = ToMessage(added) };
-        response.Members.AddRange(_members.Members.Select(ToMessage));
-        return response;
+        return new() { Header = _headers.Header(0), Member = ToMessage(added), Members = { MemberMessages } };
     }
 
     /// <summary>Removes a member permanently. The member stops when it learns of its removal.</summary>
@@ -70,11 +72,11 @@ public sealed class ClusterService
         PrecheckIfOpen?.ThrowUnlessRemovable(request.ID);
         Caller caller = await _guard.RequireAdminForChangeAsync(call).ConfigureAwait(false);
         string subject = $"{request.ID:x}";
-        await _audit.WatchAsync(_changes.RemoveAsync(request.ID, call.Cancellation), "MemberRemove", subject, caller, call).ConfigureAwait(false);
+        await _audit.WatchAsync(
+            _changes.RemoveAsync(request.ID, call.Cancellation), "MemberRemove", subject, caller, call)
+            .ConfigureAwait(false);
         _audit.Note("MemberRemove", subject, caller, call);
-        var response = new MemberRemoveResponse { Header = _headers.Header(0) };
-        response.Members.AddRange(_members.Members.Select(ToMessage));
-        return response;
+        return new() { Header = _headers.Header(0), Members = { MemberMessages } };
     }
 
     /// <summary>Changes the peer URLs of a member.</summary>
@@ -85,11 +87,10 @@ public sealed class ClusterService
     {
         Caller caller = await _guard.RequireAdminForChangeAsync(call).ConfigureAwait(false);
         string subject = $"{request.ID:x} {string.Join(',', request.PeerURLs)}";
-        await _audit.WatchAsync(_changes.UpdateAsync(request.ID, request.PeerURLs, call.Cancellation), "MemberUpdate", subject, caller, call).ConfigureAwait(false);
+        await _audit.WatchAsync(_changes.UpdateAsync(request.ID, request.PeerURLs, call.Cancellation),
+            "MemberUpdate", subject, caller, call).ConfigureAwait(false);
         _audit.Note("MemberUpdate", subject, caller, call);
-        var response = new MemberUpdateResponse { Header = _headers.Header(0) };
-        response.Members.AddRange(_members.Members.Select(ToMessage));
-        return response;
+        return new() { Header = _headers.Header(0), Members = { MemberMessages } };
     }
 
     /// <summary>Promotes a learner to a voter.</summary>
@@ -104,9 +105,7 @@ public sealed class ClusterService
         IReadOnlyList<StateMachine.Cluster.Member> members = await AuditPromotionAsync(
             _changes.PromoteAsync(request.ID, user, call.Cancellation).AsTask(), request.ID, caller, call)
             .ConfigureAwait(false);
-        var response = new MemberPromoteResponse { Header = _headers.Header(0) };
-        response.Members.AddRange(members.Select(ToMessage));
-        return response;
+        return new() { Header = _headers.Header(0), Members = { members.Select(ToMessage) } };
     }
 
     /// <summary>Lists the members in ascending order of ID.</summary>
@@ -115,9 +114,7 @@ public sealed class ClusterService
         if (request.Linearizable)
             await _reads.WaitAsync(call.Cancellation).ConfigureAwait(false);
         await _guard.RequireUserAsync(call).ConfigureAwait(false);
-        var response = new MemberListResponse { Header = _headers.Header(0) };
-        response.Members.AddRange(_members.Members.Select(ToMessage));
-        return response;
+        return new() { Header = _headers.Header(0), Members = { MemberMessages } };
     }
 
     /// <inheritdoc cref="IPeerReceiver.PromoteAsync"/>
@@ -144,7 +141,8 @@ public sealed class ClusterService
     /// <summary>Converts a member to its entry in the member list.</summary>
     public static Protocol.Etcdserverpb.Member ToMessage(StateMachine.Cluster.Member member)
     {
-        var message = new Protocol.Etcdserverpb.Member { ID = member.Id, Name = member.Name, IsLearner = member.IsLearner };
+        var message =
+            new Protocol.Etcdserverpb.Member { ID = member.Id, Name = member.Name, IsLearner = member.IsLearner };
         message.PeerURLs.AddRange(member.PeerUrls);
         message.ClientURLs.AddRange(member.ClientUrls);
         return message;

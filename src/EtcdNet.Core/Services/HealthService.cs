@@ -13,24 +13,15 @@ namespace EtcdNet.Core.Services;
 /// SERVING from startup to shutdown, except during defragmentation with the feature gate StopGRPCServiceOnDefrag and
 /// while the member is not working. Thread-safe.
 /// </summary>
-public sealed class HealthService
+/// <param name="stopsForDefragmentation">Whether to report NOT_SERVING during defragmentation.</param>
+/// <param name="isWorking">Returns false while the member is stalled or impaired, or must not serve.</param>
+/// <param name="log">The process log.</param>
+public sealed class HealthService(bool stopsForDefragmentation, Func<bool> isWorking, ILogger log)
 {
-    private readonly bool _stopsForDefragmentation;
-    private readonly Func<bool> _isWorking;
-    private readonly ILogger _log;
+    private readonly ILogger _log = log.ForContext<HealthService>();
     private readonly Lock _gate = new();
     private int _defragmentations;
     private TaskCompletionSource _changed = New();
-
-    /// <param name="stopsForDefragmentation">Whether to report NOT_SERVING during defragmentation.</param>
-    /// <param name="isWorking">Returns false while the member is stalled or impaired, or must not serve.</param>
-    /// <param name="log">The process log.</param>
-    public HealthService(bool stopsForDefragmentation, Func<bool> isWorking, ILogger log)
-    {
-        _isWorking = isWorking;
-        _stopsForDefragmentation = stopsForDefragmentation;
-        _log = log.ForContext<HealthService>();
-    }
 
     /// <summary>Returns the server's status.</summary>
     /// <exception cref="EtcdException">NotFound for any other service name.</exception>
@@ -50,11 +41,13 @@ public sealed class HealthService
     }
 
     /// <summary>Streams the current status and every change.</summary>
-    public async Task WatchAsync(HealthCheckRequest request, IResponseStream<HealthCheckResponse> responses, CallContext call)
+    public async Task WatchAsync(
+        HealthCheckRequest request, IResponseStream<HealthCheckResponse> responses, CallContext call)
     {
         if (request.Service.Length != 0)
         {
-            await responses.WriteAsync(new HealthCheckResponse { Status = ServingStatus.ServiceUnknown }, call.Cancellation).ConfigureAwait(false);
+            await responses.WriteAsync(new HealthCheckResponse { Status = ServingStatus.ServiceUnknown },
+                call.Cancellation).ConfigureAwait(false);
             await Task.Delay(Timeout.Infinite, call.Cancellation).ConfigureAwait(false);
         }
         ServingStatus? told = null;
@@ -62,7 +55,8 @@ public sealed class HealthService
         {
             (ServingStatus status, Task changed) = Now();
             if (status != told)
-                await responses.WriteAsync(new HealthCheckResponse { Status = status }, call.Cancellation).ConfigureAwait(false);
+                await responses.WriteAsync(new HealthCheckResponse { Status = status }, call.Cancellation)
+                    .ConfigureAwait(false);
             told = status;
             await changed.WaitAsync(call.Cancellation).ConfigureAwait(false);
         }
@@ -76,7 +70,7 @@ public sealed class HealthService
     /// <summary>Reports that a defragmentation has finished or failed.</summary>
     internal void DefragmentationEnds() => Change(-1);
 
-    /// <summary>Notifies the streams that <see cref="IsWorking"/> may have changed.</summary>
+    /// <summary>Notifies the streams that <c>isWorking</c> may have changed.</summary>
     internal void Refresh()
     {
         TaskCompletionSource before;
@@ -85,7 +79,7 @@ public sealed class HealthService
         before.SetResult();
     }
 
-    private bool IsServing => _defragmentations == 0 && _isWorking();
+    private bool IsServing => _defragmentations == 0 && isWorking();
 
     private static TaskCompletionSource New() => new(TaskCreationOptions.RunContinuationsAsynchronously);
 
@@ -97,7 +91,7 @@ public sealed class HealthService
 
     private void Change(int by)
     {
-        if (!_stopsForDefragmentation)
+        if (!stopsForDefragmentation)
             return;
         bool serves;
         TaskCompletionSource before;
@@ -112,7 +106,8 @@ public sealed class HealthService
             _changed = New();
         }
         before.SetResult();
-        _log.ForContext("service", "").ForContext("status", serves ? "SERVING" : "NOT_SERVING").ForContext("reason", serves ? "" : "defrag is active")
+        _log.ForContext("service", "").ForContext("status", serves ? "SERVING" : "NOT_SERVING")
+            .ForContext("reason", serves ? "" : "defrag is active")
             .Write(serves ? LogEventLevel.Information : LogEventLevel.Warning, "grpc service status changed");
     }
 }

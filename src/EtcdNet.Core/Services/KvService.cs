@@ -37,8 +37,8 @@ public sealed partial class KvService
     private readonly TimeProvider _time;
 
     internal KvService(
-        StateMachine.StateMachine machine, Proposer proposer, IReadIndexGate reads, AuthGuard guard, HeaderSource headers, QuotaGuard quota,
-        CompactionWaiters compactions, int txnOpsMax, TimeProvider time)
+        StateMachine.StateMachine machine, Proposer proposer, IReadIndexGate reads, AuthGuard guard,
+        HeaderSource headers, QuotaGuard quota, CompactionWaiters compactions, int txnOpsMax, TimeProvider time)
     {
         _store = machine.Store;
         _txns = machine.Txns;

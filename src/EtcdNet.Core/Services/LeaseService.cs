@@ -75,7 +75,8 @@ public sealed class LeaseService(
         while (true)
         {
             long id = request.ID == 0 ? PickId() : request.ID;
-            var proposal = new InternalRaftRequest { LeaseGrant = new LeaseGrantRequest { ID = id, TTL = Math.Max(request.TTL, TtlMin) } };
+            var proposal =
+                new InternalRaftRequest { LeaseGrant = new() { ID = id, TTL = Math.Max(request.TTL, TtlMin) } };
             try
             {
                 var answer = (LeaseGrantResponse)await ProposeAsync(proposal, context);
@@ -106,7 +107,8 @@ public sealed class LeaseService(
     /// </summary>
     /// <exception cref="EtcdException">NotLeader, NoLeader, Timeout, Stopped, PermissionDenied.</exception>
     public async Task LeaseKeepAliveAsync(
-        IRequestStream<LeaseKeepAliveRequest> requests, IResponseStream<LeaseKeepAliveResponse> responses, CallContext context)
+        IRequestStream<LeaseKeepAliveRequest> requests, IResponseStream<LeaseKeepAliveResponse> responses,
+        CallContext context)
     {
         if (context.RequireLeader && !leader.HasLeader)
             throw context.NoLeaderError.ToException();
@@ -170,7 +172,8 @@ public sealed class LeaseService(
 
     /// <summary>Returns a lease's remaining time, rounded down to seconds, or -1 if the lease does not exist.</summary>
     /// <exception cref="EtcdException">NotLeader, NoLeader, Timeout, PermissionDenied.</exception>
-    public async ValueTask<LeaseTimeToLiveResponse> LeaseTimeToLiveAsync(LeaseTimeToLiveRequest request, CallContext context)
+    public async ValueTask<LeaseTimeToLiveResponse> LeaseTimeToLiveAsync(
+        LeaseTimeToLiveRequest request, CallContext context)
     {
         if (guard is not null)
             await guard.CheckAsync(context, LeaseAccess.Read, []);
@@ -257,7 +260,9 @@ public sealed class LeaseService(
         }
     }
 
-    private static async ValueTask SendAsync(List<LeaseKeepAliveResponse> answers, IResponseStream<LeaseKeepAliveResponse> responses, CancellationToken cancellation)
+    private static async ValueTask SendAsync(
+        List<LeaseKeepAliveResponse> answers, IResponseStream<LeaseKeepAliveResponse> responses,
+        CancellationToken cancellation)
     {
         if (answers.Count > 0)
             await responses.WriteAsync(answers, cancellation);

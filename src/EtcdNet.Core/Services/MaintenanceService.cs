@@ -6,7 +6,6 @@ using EtcdNet.Core.Consensus.Proposals;
 using EtcdNet.Core.Consensus.Stalls;
 using EtcdNet.Core.Membership;
 using EtcdNet.Core.Versioning;
-using EtcdNet.Protocol;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.StateMachine;
 using EtcdNet.StateMachine.Errors;
@@ -42,9 +41,10 @@ public sealed class MaintenanceService
     private readonly CancellationToken _stopped;
 
     internal MaintenanceService(
-        StateMachine.StateMachine machine, IBackend backend, ConsensusState state, IProposer proposer, IReadIndexGate reads,
-        AuthGuard guard, HeaderSource headers, QuotaGuard quota, Func<Action, bool> runOnApplier, Func<Task> defragment, Leadership leadership,
-        HealthService health, DatabaseSnapshots snapshots, AuditLog audit, CancellationToken stopped)
+        StateMachine.StateMachine machine, IBackend backend, ConsensusState state, IProposer proposer,
+        IReadIndexGate reads, AuthGuard guard, HeaderSource headers, QuotaGuard quota, Func<Action, bool> runOnApplier,
+        Func<Task> defragment, Leadership leadership, HealthService health, DatabaseSnapshots snapshots, AuditLog audit,
+        CancellationToken stopped)
     {
         _stopped = stopped;
         _audit = audit;
@@ -100,7 +100,8 @@ public sealed class MaintenanceService
         if (FindStall() is { } stall)
             response.Errors.Add(stall.Message);
         foreach (AlarmMember alarm in _machine.Alarms.Get(AlarmType.None))
-            response.Errors.Add($"{(alarm.MemberID == 0 ? "" : $"memberID:{alarm.MemberID} ")}alarm:{AlarmName(alarm.Alarm)} ");
+            response.Errors.Add(
+                $"{(alarm.MemberID == 0 ? "" : $"memberID:{alarm.MemberID} ")}alarm:{AlarmName(alarm.Alarm)} ");
         return response;
     }
 
@@ -112,7 +113,8 @@ public sealed class MaintenanceService
         else
             await _guard.RequireAdminForChangeAsync(call).ConfigureAwait(false);
         var proposal = new InternalRaftRequest { Alarm = request };
-        var response = (AlarmResponse)await _audit.WatchAsync(_guard.ProposeAsync(_proposer, proposal, call, call.Cancellation), proposal, call).ConfigureAwait(false);
+        var response = (AlarmResponse)await _audit.WatchAsync(
+            _guard.ProposeAsync(_proposer, proposal, call, call.Cancellation), proposal, call).ConfigureAwait(false);
         // The member has caught up now, and may have learned that authentication is enabled.
         if (request.Action == AlarmRequest.Types.AlarmAction.Get)
             await _guard.RequireUserAsync(call).ConfigureAwait(false);
@@ -206,7 +208,8 @@ public sealed class MaintenanceService
     /// <exception cref="EtcdException">
     /// Stopped, or Compacted if the client is so slow that it would block compactions.
     /// </exception>
-    public async Task SnapshotAsync(SnapshotRequest request, IResponseStream<SnapshotResponse> responses, CallContext call)
+    public async Task SnapshotAsync(
+        SnapshotRequest request, IResponseStream<SnapshotResponse> responses, CallContext call)
     {
         await _guard.RequireAdminAsync(call).ConfigureAwait(false);
         // The pinned state can be newer, and authentication may be enabled in it.

@@ -12,8 +12,16 @@ namespace EtcdNet.Core.Services;
 /// Rejects a write before it is proposed if the store's quota, the memory quota or the disk has no space for it, and
 /// raises the NOSPACE alarm, which keeps every member from growing until it is disarmed.
 /// </summary>
-[SuppressMessage("Design", "CA1001", Justification = "A SemaphoreSlim whose wait handle is never asked for holds nothing.")]
-internal sealed class QuotaGuard
+/// <param name="size">The quota for the store.</param>
+/// <param name="memory">The quota for memory.</param>
+/// <param name="space">The disk reserve that must stay free.</param>
+/// <param name="pendingBytes">Bytes of the admitted writes that are not in the store yet.</param>
+/// <param name="raiseAlarm">Proposes the NOSPACE alarm and logs the reason; called for each rejected write.</param>
+/// <param name="time">Clock.</param>
+[SuppressMessage("Design", "CA1001", Justification = "A SemaphoreSlim without a wait handle holds nothing.")]
+internal sealed class QuotaGuard(
+    StoreQuota size, MemoryQuota memory, DiskSpaceGuard space, Func<long> pendingBytes, Action<string> raiseAlarm,
+    TimeProvider time)
 {
     // etcd's estimates of the overhead of a key and the size of a lease.
     private const int KeyOverheadBytes = 256;
@@ -33,40 +41,16 @@ internal sealed class QuotaGuard
     private static readonly TimeSpan s_waitLimit = TimeSpan.FromSeconds(3);
     private static readonly TimeSpan s_interval = TimeSpan.FromMilliseconds(10);
 
-    private readonly StoreQuota _size;
-    private readonly DiskSpaceGuard _space;
-    private readonly Func<long> _pendingBytes;
-    private readonly Action<string> _raiseAlarm;
-    private readonly TimeProvider _time;
-
     // The writer that holds this semaphore checks for free space; other writers wait in FIFO order.
     private readonly SemaphoreSlim _turn = new(1, 1);
     private long _passedBytes;
     private long _passedAt;
 
-    /// <param name="size">The quota for the store.</param>
-    /// <param name="memory">The quota for memory.</param>
-    /// <param name="space">The disk reserve that must stay free.</param>
-    /// <param name="pendingBytes">Bytes of the admitted writes that are not in the store yet.</param>
-    /// <param name="raiseAlarm">Proposes the NOSPACE alarm and logs the reason; called for each rejected write.</param>
-    /// <param name="time">Clock.</param>
-    public QuotaGuard(
-        StoreQuota size, MemoryQuota memory, DiskSpaceGuard space, Func<long> pendingBytes, Action<string> raiseAlarm,
-        TimeProvider time)
-    {
-        _size = size;
-        Memory = memory;
-        _space = space;
-        _pendingBytes = pendingBytes;
-        _raiseAlarm = raiseAlarm;
-        _time = time;
-    }
-
     /// <summary>The store's quota in bytes; negative for no limit.</summary>
-    public long QuotaBytes => _size.Bytes;
+    public long QuotaBytes => size.Bytes;
 
     /// <summary>The quota for memory.</summary>
-    public MemoryQuota Memory { get; }
+    public MemoryQuota Memory { get; } = memory;
 
     /// <summary>
     /// Returns whether disk space is about to be reclaimed automatically. Writes then wait briefly instead of failing:
@@ -80,7 +64,7 @@ internal sealed class QuotaGuard
     /// <summary>
     /// The used fraction of the store quota or the memory quota, whichever is fuller, after a write of this size.
     /// </summary>
-    public double UsedFraction(long cost) => Math.Max(_size.UsedFraction(cost), Memory.UsedFraction);
+    public double UsedFraction(long cost) => Math.Max(size.UsedFraction(cost), Memory.UsedFraction);
 
     /// <exception cref="EtcdException">NoSpace, or RequestTooManyRequests if space is not freed in time.</exception>
     public ValueTask CheckPutAsync(PutRequest request, CallContext call) => CheckAsync(CostOf(request), call);
@@ -101,7 +85,8 @@ internal sealed class QuotaGuard
 
     private static long CostOf(PutRequest request) => KeyOverheadBytes + request.Key.Length + request.Value.Length;
 
-    private static long CostOf(TxnRequest request) => Math.Max(CostOf(request.Success.AsSpan()), CostOf(request.Failure.AsSpan()));
+    private static long CostOf(TxnRequest request) =>
+        Math.Max(CostOf(request.Success.AsSpan()), CostOf(request.Failure.AsSpan()));
 
     private static long CostOf(ReadOnlySpan<RequestOp> branch)
     {
@@ -128,9 +113,9 @@ internal sealed class QuotaGuard
         Memory.WarnWhenNearlyFull();
         // Writes that are proposed but not yet applied are not added here: they were admitted against the same free
         // space, and may already be in the WAL.
-        string? shortage = _space.FindShortage(unappliedBytes)?.ToString();
+        string? shortage = space.FindShortage(unappliedBytes)?.ToString();
         if ((FindQuotaExcess(0, AlarmDuringCompactionAbove) ?? shortage) is { } excess)
-            _raiseAlarm(excess);
+            raiseAlarm(excess);
     }
 
     private ValueTask CheckAsync(long cost, CallContext call)
@@ -145,20 +130,20 @@ internal sealed class QuotaGuard
 
     private async ValueTask WaitForSpaceAsync(long cost, CancellationToken cancellation)
     {
-        long began = _time.GetTimestamp();
+        long began = time.GetTimestamp();
         await _turn.WaitAsync(cancellation).ConfigureAwait(false);
         try
         {
             bool shouldWait;
-            while ((shouldWait = ShouldWait(cost)) && _time.GetElapsedTime(began) < s_waitLimit)
-                await Task.Delay(s_interval, _time, cancellation).ConfigureAwait(false);
+            while ((shouldWait = ShouldWait(cost)) && time.GetElapsedTime(began) < s_waitLimit)
+                await Task.Delay(s_interval, time, cancellation).ConfigureAwait(false);
             // Space is still being reclaimed, so return a retryable error instead of raising the alarm.
             if (shouldWait && MustWaitForCompaction(cost))
                 throw EtcdError.TooManyRequests(Limit.SpaceReclaim);
             ThrowIfQuotaIsUsedUp(cost);
             if (FindShortage(cost) is { } shortage)
                 throw shouldWait ? EtcdError.TooManyRequests(Limit.SpaceReclaim) : Reject(shortage);
-            (_passedBytes, _passedAt) = (JustPassed() + cost, _time.GetTimestamp());
+            (_passedBytes, _passedAt) = (JustPassed() + cost, time.GetTimestamp());
         }
         finally
         {
@@ -171,17 +156,17 @@ internal sealed class QuotaGuard
     private bool ShouldWait(long cost) =>
         MustWaitForCompaction(cost)
         || (IsTight(JustPassed() + cost) && IsReclaimPending())
-        || (FindShortage(cost) is not null && _space.FindShortage(WritesPerByte * cost) is null);
+        || (FindShortage(cost) is not null && space.FindShortage(WritesPerByte * cost) is null);
 
     /// <summary>
     /// Returns the bytes of writes that were admitted so recently that they may not have been proposed yet, and so may
     /// be missing from the pending bytes.
     /// </summary>
-    private long JustPassed() => _time.GetElapsedTime(_passedAt) < s_interval ? _passedBytes : 0;
+    private long JustPassed() => time.GetElapsedTime(_passedAt) < s_interval ? _passedBytes : 0;
 
     private EtcdException Reject(string reason)
     {
-        _raiseAlarm(reason);
+        raiseAlarm(reason);
         return EtcdError.NoSpace.ToException();
     }
 
@@ -198,17 +183,17 @@ internal sealed class QuotaGuard
         // Call IsCompacting before reading the usage, so that a compaction that finishes in between cannot cause an
         // alarm.
         double limit = IsCompacting() ? limitDuringCompaction : 1;
-        return _size.UsedFraction(cost) > limit ? _size.DescribeExcess()
+        return size.UsedFraction(cost) > limit ? size.DescribeExcess()
             : Memory.UsedFraction > limit ? Memory.DescribeExcess()
             : null;
     }
 
     // Neither the WAL nor the store may ever hit a full disk, so the disk reserve is enforced like the quota.
-    private string? FindShortage(long cost) => _space.FindShortage(InFlightBytes(cost))?.ToString();
+    private string? FindShortage(long cost) => space.FindShortage(InFlightBytes(cost))?.ToString();
 
     // Writes start waiting a little before free space drops to the reserve. Otherwise an admitted write could still
     // raise the alarm when CheckGrowth checks it again after it reaches the WAL.
-    private bool IsTight(long cost) => _space.IsTight(InFlightBytes(cost));
+    private bool IsTight(long cost) => space.IsTight(InFlightBytes(cost));
 
-    private long InFlightBytes(long cost) => WritesPerByte * (_pendingBytes() + cost);
+    private long InFlightBytes(long cost) => WritesPerByte * (pendingBytes() + cost);
 }

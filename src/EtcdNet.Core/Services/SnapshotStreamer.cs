@@ -42,7 +42,8 @@ internal sealed class SnapshotStreamer : IDisposable
     private long _sent;
 
     /// <summary>Takes ownership of <paramref name="state"/>.</summary>
-    public SnapshotStreamer(PinnedState state, IResponseStream<SnapshotResponse> responses, TimeProvider time, ILogger log)
+    public SnapshotStreamer(
+        PinnedState state, IResponseStream<SnapshotResponse> responses, TimeProvider time, ILogger log)
     {
         (_state, _responses, _time, _log) = (state, responses, time, log);
         _file = EtcdDatabase.BackupOf(state);

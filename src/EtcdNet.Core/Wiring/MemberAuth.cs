@@ -34,6 +34,6 @@ internal sealed class MemberAuth
     /// <summary>Creates the root user of a new cluster; null if none is configured.</summary>
     public RootUserBootstrap? RootUserBootstrap { get; }
 
-    /// <summary>Stops the token provider. Call after the applier has stopped and before the storage is closed.</summary>
+    /// <summary>Stops the token provider. Call after the applier has stopped, before the storage is closed.</summary>
     public void StopTokens() => (Tokens as IDisposable)?.Dispose();
 }

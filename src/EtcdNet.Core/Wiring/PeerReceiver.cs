@@ -36,10 +36,12 @@ internal sealed class PeerReceiver(
     public required CancellationToken Diverged { get; init; }
 
     /// <inheritdoc/>
-    public ReceiveResult Receive(ulong peer, Message message, Action<IThreadPoolWorkItem>? post = null) => inbox.Receive(peer, message, post);
+    public ReceiveResult Receive(ulong peer, Message message, Action<IThreadPoolWorkItem>? post = null) =>
+        inbox.Receive(peer, message, post);
 
     /// <inheritdoc/>
-    public ReceiveResult ReceiveSnapshot(ulong peer, Message message, Stream state) => inbox.ReceiveSnapshot(peer, message, state);
+    public ReceiveResult ReceiveSnapshot(ulong peer, Message message, Stream state) =>
+        inbox.ReceiveSnapshot(peer, message, state);
 
     /// <inheritdoc/>
     public async ValueTask<IOutgoingSnapshot?> CaptureAsync(CancellationToken cancellation)
@@ -111,7 +113,8 @@ internal sealed class PeerReceiver(
         TrustedLeases().RenewHereAsync(ids, cancellation);
 
     /// <inheritdoc/>
-    public ValueTask<LeaseTimeToLiveResponse?> LeaseTimeToLiveAsync(LeaseTimeToLiveRequest request, CancellationToken cancellation) =>
+    public ValueTask<LeaseTimeToLiveResponse?> LeaseTimeToLiveAsync(
+        LeaseTimeToLiveRequest request, CancellationToken cancellation) =>
         TrustedLeases().TimeToLiveHereAsync(request, cancellation);
 
     /// <inheritdoc/>

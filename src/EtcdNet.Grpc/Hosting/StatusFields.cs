@@ -10,7 +10,8 @@ namespace EtcdNet.Grpc.Hosting;
 internal static class StatusFields
 {
     // The characters that are sent unchanged in the status message. All others are percent-encoded.
-    private static readonly SearchValues<char> s_plain = SearchValues.Create([.. Enumerable.Range(' ', '~' - ' ' + 1).Select(static c => (char)c).Where(static c => c != '%')]);
+    private static readonly SearchValues<char> s_plain = SearchValues.Create(
+        [.. Enumerable.Range(' ', '~' - ' ' + 1).Select(static c => (char)c).Where(static c => c != '%')]);
 
     /// <summary>Rejects a call before it reaches Grpc.AspNetCore.</summary>
     public static void Reject(HttpResponse response, Status status)
@@ -35,7 +36,8 @@ internal static class StatusFields
 
     private static void Write(IHeaderDictionary fields, Status status)
     {
-        fields.GrpcStatus = status.StatusCode == StatusCode.OK ? "0" : ((int)status.StatusCode).ToString(CultureInfo.InvariantCulture);
+        fields.GrpcStatus =
+            status.StatusCode == StatusCode.OK ? "0" : ((int)status.StatusCode).ToString(CultureInfo.InvariantCulture);
         if (!string.IsNullOrEmpty(status.Detail))
             fields.GrpcMessage = Escape(status.Detail);
     }

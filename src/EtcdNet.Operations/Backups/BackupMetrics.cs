@@ -1,4 +1,3 @@
-using EtcdNet.Core.Metrics;
 using Prometheus;
 
 namespace EtcdNet.Operations.Backups;

@@ -1,7 +1,6 @@
 using EtcdNet.Core.Options;
 using EtcdNet.Core.Persistence;
 using EtcdNet.Core.Versioning;
-using EtcdNet.Protocol.Etcdnetpb;
 using EtcdNet.Raft;
 using EtcdNet.StateMachine;
 using EtcdNet.Storage;

@@ -3,7 +3,6 @@ using EtcdNet.Core.Consensus.Entries;
 using EtcdNet.Core.Options;
 using EtcdNet.Core.Persistence;
 using EtcdNet.Raft;
-using EtcdNet.StateMachine;
 using EtcdNet.Storage;
 using EtcdNet.Storage.Disk;
 using EtcdNet.Storage.Progress;

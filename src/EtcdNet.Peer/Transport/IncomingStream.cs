@@ -11,7 +11,8 @@ namespace EtcdNet.Peer.Transport;
 internal sealed class IncomingStream(PeerLink link, StreamKind kind, OutgoingStream reverse)
 {
     private readonly PeerTransportOptions _options = link.Options;
-    private readonly string _path = $"/raft/stream/{(kind == StreamKind.Append ? "msgapp" : "message")}/{PeerHeaders.Hex(link.Options.MemberId)}";
+    private readonly string _path =
+        $"/raft/stream/{(kind == StreamKind.Append ? "msgapp" : "message")}/{PeerHeaders.Hex(link.Options.MemberId)}";
 
     private string Name => kind == StreamKind.Append ? "append" : "message";
 
@@ -117,7 +118,8 @@ internal sealed class IncomingStream(PeerLink link, StreamKind kind, OutgoingStr
         using var request = link.Request(HttpMethod.Get, url, _path);
         request.Headers.TryAddWithoutValidation(PeerHeaders.To, link.Name);
         watch.Expect(_options.ResponseTimeout(url));
-        var answer = await link.Streams.SendAsync(request, HttpCompletionOption.ResponseHeadersRead, watch.Token).ConfigureAwait(false);
+        var answer = await link.Streams.SendAsync(request, HttpCompletionOption.ResponseHeadersRead, watch.Token)
+            .ConfigureAwait(false);
         try
         {
             await PeerLink.CheckAsync(answer, HttpStatusCode.OK, watch.Token).ConfigureAwait(false);

@@ -69,7 +69,8 @@ internal sealed class SnapshotSender(PeerLink link, PeerMetrics metrics)
         catch (Exception e)
         {
             // Any error of the store or the network fails only this transfer, not the leader.
-            link.Log.Warning("failed to send a snapshot at index {Index}: {Reason}", message.Snapshot?.Metadata.Index, PeerLink.Root(e));
+            link.Log.Warning("failed to send a snapshot at index {Index}: {Reason}",
+                message.Snapshot?.Metadata.Index, PeerLink.Root(e));
             if (e is PeerRefusedException { IsRemoved: true })
                 link.Receiver.RemovedFromCluster();
         }
@@ -97,14 +98,16 @@ internal sealed class SnapshotSender(PeerLink link, PeerMetrics metrics)
         }
 
         EtcdSnapshot? etcd = null;
-        await BlockingThread.RunAsync("snapshot-measure", () => etcd = state.ToEtcd(cancellation)).ConfigureAwait(false);
+        await BlockingThread.RunAsync("snapshot-measure", () => etcd = state.ToEtcd(cancellation))
+            .ConfigureAwait(false);
         using (etcd)
             await PostAsync(With(message, etcd!.V2Store), etcd.WriteTo, cancellation).ConfigureAwait(false);
     }
 
     private static Message With(Message message, ReadOnlyMemory<byte> data) => new()
     {
-        Type = message.Type, To = message.To, From = message.From, Term = message.Term, Snapshot = message.Snapshot! with { Data = data },
+        Type = message.Type, To = message.To, From = message.From, Term = message.Term,
+        Snapshot = message.Snapshot! with { Data = data },
     };
 
     private async Task PostAsync(Message message, Action<Stream> writeState, CancellationToken cancellation)

@@ -3,7 +3,6 @@ using EtcdNet.Protocol.Mvccpb;
 using EtcdNet.StateMachine.Errors;
 using EtcdNet.StateMachine.Mvcc;
 using Google.Protobuf;
-using Google.Protobuf.Collections;
 
 namespace EtcdNet.StateMachine.Txn;
 

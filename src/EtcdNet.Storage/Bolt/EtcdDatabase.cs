@@ -1,10 +1,8 @@
 using System.Globalization;
 using System.Text;
-using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.Leasepb;
 using EtcdNet.StateMachine;
 using EtcdNet.StateMachine.Auth;
-using EtcdNet.StateMachine.Cluster;
 using Google.Protobuf;
 
 namespace EtcdNet.Storage.Bolt;

@@ -1,6 +1,5 @@
 using System.Text;
 using EtcdNet.StateMachine;
-using EtcdNet.StateMachine.Mvcc;
 
 namespace EtcdNet.Storage.Bolt;
 

@@ -1,9 +1,7 @@
 using System.Buffers;
 using EtcdNet.StateMachine;
 using EtcdNet.StateMachine.Mvcc;
-using EtcdNet.Storage.Disk;
 using EtcdNet.Storage.Records;
-using FASTER.core;
 
 namespace EtcdNet.Storage.Faster;
 

@@ -1,4 +1,3 @@
-using System.Buffers;
 using EtcdNet.Memory;
 using EtcdNet.StateMachine;
 using EtcdNet.Storage.Checkpoints;

@@ -260,7 +260,8 @@ public sealed class AuthClusterTests
         var bob = new AuthGuard(machine.Auth, machine.Leases, new OldToken("bob"), new CaughtUp());
         await bob.CheckAsync(As("old"), LeaseAccess.Write, []);
         await DeniedAsync(EtcdError.AuthOldRevision, async () => await bob.CheckAsync(As("old"), LeaseAccess.Write, [key]));
-        await new AuthGuard(machine.Auth, machine.Leases, new OldToken("root"), new CaughtUp()).CheckAsync(As("old"), LeaseAccess.Read, [key]);
+        await new AuthGuard(machine.Auth, machine.Leases, new OldToken("root"), new CaughtUp())
+            .CheckAsync(As("old"), LeaseAccess.Read, [key]);
     }
 
     [Fact]

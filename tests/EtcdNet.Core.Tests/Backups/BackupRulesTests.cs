@@ -74,7 +74,8 @@ public sealed class BackupRulesTests
         var owner = new BackupOwner("m", 1);
         BackupName[] backups = [.. new[] { 3, 1, 5, 2, 4 }.Select(day => owner.NewName(s_now.AddHours(10 * (day - 7)), revision: day, sequence: day))];
         var retention = new BackupRetention(count, TimeSpan.FromHours(hours));
-        Assert.Equal(surplus, string.Join(' ', retention.Surplus(backups, s_now, All).Select(static backup => backup.Revision)));
+        Assert.Equal(
+            surplus, string.Join(' ', retention.Surplus(backups, s_now, All).Select(static backup => backup.Revision)));
     }
 
     /// <summary>
@@ -91,7 +92,8 @@ public sealed class BackupRulesTests
         BackupName[] backups = [.. revisions.Select((revision, i) => owner.NewName(s_now.AddHours(10 * (i - 7)), revision, sequence: i + 1))];
         var retention = new BackupRetention(count, TimeSpan.FromHours(hours));
         Assert.Equal([2L, 1, 80, 70], retention.Surplus(backups, s_now, All).Select(static backup => backup.Revision));
-        Assert.Contains(backups[2], retention.Surplus([.. backups, owner.NewName(s_now, revision: 90, sequence: 7)], s_now, All));
+        Assert.Contains(backups[2],
+            retention.Surplus([.. backups, owner.NewName(s_now, revision: 90, sequence: 7)], s_now, All));
     }
 
     [Fact]

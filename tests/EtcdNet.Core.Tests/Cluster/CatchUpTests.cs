@@ -254,7 +254,8 @@ public sealed class CatchUpTests : IAsyncLifetime
     }
 
     private Task AwaitNoRetentionAsync() => _world.UntilAsync(
-        () => _leader is { CatchUps.Count: 0, Parts.Capacity.WalRetention.RetainedBytes: 0 }, "the release of the retained WAL");
+        () => _leader is { CatchUps.Count: 0, Parts.Capacity.WalRetention.RetainedBytes: 0 },
+        "the release of the retained WAL");
 
     private string[] Segments() =>
     [

@@ -33,7 +33,8 @@ public sealed class DivergedMemberTests
 
         // The diverged member still counts toward the quorum.
         RunningMember[] others = [.. world.Running.Where(member => member != victim)];
-        await world.UntilAsync(() => others.All(static other => other.Parts.Integrity.State.Mismatches > 0), "their comparisons");
+        await world.UntilAsync(
+            () => others.All(static other => other.Parts.Integrity.State.Mismatches > 0), "their comparisons");
         Assert.DoesNotContain(others, static other => other.Divergence.IsFound);
         await world.StopAsync(world.NumberOf(others[1]));
         await ClusterWorld.PutAsync(others[0], "b", "1");

@@ -64,7 +64,8 @@ public sealed class KeptLogTests
         var goOn = new TaskCompletionSource();
         world.DiskOf(away).BeforeChange = (operation, path) =>
         {
-            if (operation == "fdatasync" && path.Contains("/wal/", StringComparison.Ordinal) && member.Consensus.Loop.Incoming.IsInstalling && isHeld.TrySetResult())
+            if (operation == "fdatasync" && path.Contains("/wal/", StringComparison.Ordinal)
+                && member.Consensus.Loop.Incoming.IsInstalling && isHeld.TrySetResult())
                 goOn.Task.Wait(Deadline.Limit);
         };
         world.Network.Heal();

@@ -99,7 +99,8 @@ internal sealed class LeaseWorld : IDisposable
         Monitor = new LeaderMonitor(Consensus, Time, TimeSpan.FromSeconds(1));
         Router = new LeaseRouter(Expirer, Consensus, Consensus, () => forwarder, Time, new LeaseServiceOptions());
         Service = new LeaseService(
-            Proposer, Consensus, Expirer, Router, History, Headers, Monitor, guard, static _ => default, Stopping.Token);
+            Proposer, Consensus, Expirer, Router, History, Headers, Monitor, guard, static _ => default,
+            Stopping.Token);
     }
 
     public ManualTimeProvider Time { get; } = new();

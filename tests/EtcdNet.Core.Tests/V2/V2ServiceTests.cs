@@ -118,7 +118,8 @@ public sealed class V2ServiceTests
         Assert.Null((await SetAsync(member, "/1/more", value[..500_000])).Error);
 
         var wait = new Request { Path = "/1/w" };
-        V2Watch[] watches = [.. Enumerable.Range(0, V2Limits.WatchersMax).Select(_ => member.V2.Watch(wait, tryHold: null))];
+        V2Watch[] watches =
+            [.. Enumerable.Range(0, V2Limits.WatchersMax).Select(_ => member.V2.Watch(wait, tryHold: null))];
         Assert.Equal(429, Assert.Throws<V2RejectedException>(() => member.V2.Watch(wait, tryHold: null)).HttpStatus);
         Array.ForEach(watches, static watch => watch.Dispose());
         using V2Watch accepted = member.V2.Watch(wait, tryHold: null);

@@ -81,6 +81,7 @@ public sealed class LateCallTests
             Assert.True(SpinWait.SpinUntil(() => isOver(call), TimeSpan.FromSeconds(30)));
         }
 
-        public void CallHandled(GrpcMethod method, StatusCode code, TimeSpan elapsed) => Ends.Enqueue($"{method.Path} {code}");
+        public void CallHandled(GrpcMethod method, StatusCode code, TimeSpan elapsed) =>
+            Ends.Enqueue($"{method.Path} {code}");
     }
 }

@@ -313,6 +313,7 @@ public sealed class StreamEndTests
 
         public void CallStarted(GrpcCall call) => Started(call);
 
-        public void CallHandled(GrpcMethod method, StatusCode code, TimeSpan elapsed) => Lines.Enqueue($"{method.Path} {code}");
+        public void CallHandled(GrpcMethod method, StatusCode code, TimeSpan elapsed) =>
+            Lines.Enqueue($"{method.Path} {code}");
     }
 }

@@ -16,7 +16,8 @@ public sealed class OldRevisionTests : IDisposable
     private const int Keys = 8000;
 
     private readonly Machine _machine = new(new InMemoryBackend(dropReleased: true));
-    private readonly MemoryReservation _memory = new(new MemoryBudget(64 << 20, () => false, TimeProvider.System).Internal);
+    private readonly MemoryReservation _memory =
+        new(new MemoryBudget(64 << 20, () => false, TimeProvider.System).Internal);
     private readonly Random _random = new(TestSeed.Next());
 
     public void Dispose() => _memory.Dispose();

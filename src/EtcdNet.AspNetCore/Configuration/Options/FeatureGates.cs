@@ -1,6 +1,5 @@
 using System.Collections.Frozen;
 using EtcdNet.AspNetCore.Common;
-using EtcdNet.AspNetCore.Configuration.Flags;
 using Prometheus;
 
 namespace EtcdNet.AspNetCore.Configuration.Options;

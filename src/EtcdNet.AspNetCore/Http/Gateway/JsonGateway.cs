@@ -8,7 +8,6 @@ using EtcdNet.StateMachine.Errors;
 using Google.Protobuf;
 using Grpc.Core;
 using Microsoft.AspNetCore.Http;
-using Microsoft.AspNetCore.Http.Features;
 using Microsoft.Net.Http.Headers;
 using Serilog;
 

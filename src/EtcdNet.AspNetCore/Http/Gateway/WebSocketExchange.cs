@@ -64,7 +64,7 @@ internal sealed class WebSocketExchange : GatewayExchange
         if (protocol is not null)
             context.Response.Headers.SecWebSocketProtocol = protocol;
         Stream stream = await AcceptAsync(context).ConfigureAwait(false);
-        using var socket = WebSocket.CreateFromStream(stream, new WebSocketCreationOptions { IsServer = true, SubProtocol = protocol });
+        using var socket = WebSocket.CreateFromStream(stream, new() { IsServer = true, SubProtocol = protocol });
         using var gone = CancellationTokenSource.CreateLinkedTokenSource(context.RequestAborted);
         using var sending = new SemaphoreSlim(1);
         var exchange = new WebSocketExchange(socket, sending, gone.Token);
@@ -157,7 +157,8 @@ internal sealed class WebSocketExchange : GatewayExchange
     private static string? TakeToken(HttpRequest request)
     {
         string? protocol = null;
-        if (request.Headers.SecWebSocketProtocol.ToString().Split(',', StringSplitOptions.TrimEntries) is [var scheme, var token]
+        if (request.Headers.SecWebSocketProtocol.ToString().Split(',', StringSplitOptions.TrimEntries)
+            is [var scheme, var token]
             && scheme.Equals(BearerProtocol, StringComparison.OrdinalIgnoreCase))
         {
             request.Headers.Authorization = $"{BearerProtocol} {token}";
@@ -174,7 +175,8 @@ internal sealed class WebSocketExchange : GatewayExchange
     /// </summary>
     private static bool IsSameOrigin(HttpRequest request) =>
         request.Headers.Origin.Count == 0
-        || (Uri.TryCreate(request.Headers.Origin.ToString(), UriKind.Absolute, out Uri? page) && page.Authority.Equals(request.Host.Value, StringComparison.OrdinalIgnoreCase));
+        || (Uri.TryCreate(request.Headers.Origin.ToString(), UriKind.Absolute, out Uri? page)
+            && page.Authority.Equals(request.Host.Value, StringComparison.OrdinalIgnoreCase));
 
     private async Task ReceiveAsync(CancellationTokenSource gone, TimeSpan closeTimeout)
     {

@@ -1,6 +1,5 @@
 using System.Text;
 using System.Text.Json;
-using EtcdNet.Core.Membership;
 using EtcdNet.StateMachine.Cluster;
 using Microsoft.AspNetCore.Http;
 

@@ -101,7 +101,8 @@ public sealed class RaftLoop
     }
 
     /// <summary>Queues a proposal. False when the loop has stopped.</summary>
-    internal bool Propose(ulong id, ReadOnlyMemory<byte> data) => _inbox.Post(RaftInput.Proposal(id, data), Urgency.Soon);
+    internal bool Propose(ulong id, ReadOnlyMemory<byte> data) =>
+        _inbox.Post(RaftInput.Proposal(id, data), Urgency.Soon);
 
     /// <summary>
     /// Queues a batch of proposals and runs the loop inline if it is asleep. The caller must not hold a lock or own a
@@ -119,7 +120,8 @@ public sealed class RaftLoop
     /// Queues a message like <see cref="Step"/>, but without waking the loop. If <c>wouldWake</c> is true, the caller
     /// must call <see cref="RunInlineWhenDue"/>.
     /// </summary>
-    internal bool StepWithoutWake(Message message, out bool wouldWake) => _inbox.PostWithoutWake(RaftInput.Message(message), Urgency.Now, out wouldWake);
+    internal bool StepWithoutWake(Message message, out bool wouldWake) =>
+        _inbox.PostWithoutWake(RaftInput.Message(message), Urgency.Now, out wouldWake);
 
     /// <summary>
     /// Runs the loop inline if it is asleep and has work. The caller must not hold a lock or own a stage.
@@ -133,8 +135,9 @@ public sealed class RaftLoop
     internal bool ProposeAsLeader(ulong id, ReadOnlyMemory<byte> data, ulong term) =>
         _inbox.Post(RaftInput.LeaderProposal(id, data, term), Urgency.Soon);
 
-    /// <summary>Queues the proposal of a configuration change, in encoded form. False when the loop has stopped.</summary>
-    internal bool ProposeConfChange(ulong id, EntryType type, ReadOnlyMemory<byte> change) => _inbox.Post(RaftInput.ConfChange(id, type, change));
+    /// <summary>Queues the proposal of an encoded configuration change. False when the loop has stopped.</summary>
+    internal bool ProposeConfChange(ulong id, EntryType type, ReadOnlyMemory<byte> change) =>
+        _inbox.Post(RaftInput.ConfChange(id, type, change));
 
     /// <summary>Queues a configuration change that fails with NotLeader unless this member leads in the term.</summary>
     internal bool ProposeConfChangeAsLeader(ulong id, EntryType type, ReadOnlyMemory<byte> change, ulong term) =>
@@ -463,7 +466,8 @@ public sealed class RaftLoop
         else if (change.Leader == 0)
             _log.Information("lost leader {PreviousLeaderMemberId:x} at term {Term}", change.OldLeader, change.Term);
         else
-            _log.Information("changed leader from {PreviousLeaderMemberId:x} to {LeaderMemberId:x} at term {Term}", change.OldLeader, change.Leader, change.Term);
+            _log.Information("changed leader from {PreviousLeaderMemberId:x} to {LeaderMemberId:x} at term {Term}",
+                change.OldLeader, change.Leader, change.Term);
     }
 
     private void PublishState()

@@ -6,32 +6,25 @@ using EtcdNet.StateMachine.Cluster;
 namespace EtcdNet.Core.Consensus.Peers;
 
 /// <summary>Receives Raft messages and delivery reports from the peer transport. Thread-safe.</summary>
-internal sealed class PeerInbox : IThreadPoolWorkItem
+internal sealed class PeerInbox(
+    ConsensusState state, RaftLoop loop, MembershipStore members, IncomingSnapshots snapshots, IStateStore states)
+    : IThreadPoolWorkItem
 {
-    private readonly ConsensusState _state;
-    private readonly RaftLoop _loop;
-    private readonly MembershipStore _members;
-    private readonly IncomingSnapshots _snapshots;
-    private readonly IStateStore _states;
     private int _isTurnPosted;
-
-    public PeerInbox(ConsensusState state, RaftLoop loop, MembershipStore members, IncomingSnapshots snapshots, IStateStore states)
-    {
-        (_state, _loop, _members, _snapshots, _states) = (state, loop, members, snapshots, states);
-    }
 
     /// <summary>Returns whether the disk or the applier is too far behind to accept more entries.</summary>
     public required Func<bool> IsBacklogFull { get; init; }
 
-    public ulong MemberId => _state.MemberId;
+    public ulong MemberId => state.MemberId;
 
-    public ulong ClusterId => _state.ClusterId;
+    public ulong ClusterId => state.ClusterId;
 
     /// <summary>
     /// Returns whether a member has been removed, in which case its messages are rejected (etcd responds with 410
     /// Gone). A member that is leaving through a joint configuration still votes (Raft paper §6).
     /// </summary>
-    public bool IsRemoved(ulong id) => _members.Removed.Contains(id) && !_state.AppliedConfiguration.VotersOutgoing.Contains(id);
+    public bool IsRemoved(ulong id) =>
+        members.Removed.Contains(id) && !state.AppliedConfiguration.VotersOutgoing.Contains(id);
 
     /// <summary>Validates and queues a message from a peer.</summary>
     /// <param name="peer">The sender, as identified by the connection.</param>
@@ -48,14 +41,14 @@ internal sealed class PeerInbox : IThreadPoolWorkItem
         // Raft treats this as a lost message: the leader sends the entries again after a heartbeat.
         if (message is { Type: MessageType.App, Entries.Count: > 0 } && IsBacklogFull())
             return ReceiveResult.Taken;
-        if (message is { Type: MessageType.App or MessageType.Prop, Entries.Count: > 0 } && !_loop.TryAdmit(message))
+        if (message is { Type: MessageType.App or MessageType.Prop, Entries.Count: > 0 } && !loop.TryAdmit(message))
             return ReceiveResult.Taken;
-        if (!_loop.StepWithoutWake(message, out bool wouldWake))
+        if (!loop.StepWithoutWake(message, out bool wouldWake))
             return ReceiveResult.Stopped;
         if (!wouldWake)
             return ReceiveResult.Taken;
         if (post is null)
-            _loop.RunInlineWhenDue();
+            loop.RunInlineWhenDue();
         else if (Interlocked.Exchange(ref _isTurnPosted, 1) == 0)
             PostTurn(post);
         return ReceiveResult.Taken;
@@ -79,7 +72,7 @@ internal sealed class PeerInbox : IThreadPoolWorkItem
     public void Execute()
     {
         Volatile.Write(ref _isTurnPosted, 0);
-        _loop.RunInlineWhenDue();
+        loop.RunInlineWhenDue();
     }
 
     /// <summary>
@@ -96,33 +89,33 @@ internal sealed class PeerInbox : IThreadPoolWorkItem
             return ReceiveResult.Refused;
         if (Validate(peer, message) is var result and not ReceiveResult.Taken)
             return result;
-        if (!_snapshots.TryBegin())
+        if (!snapshots.TryBegin())
             return ReceiveResult.Busy;
         IReceivedState received;
         try
         {
-            received = _states.Receive(snapshot, state);
+            received = states.Receive(snapshot, state);
         }
         catch
         {
-            _snapshots.Fail();
+            snapshots.Fail();
             throw;
         }
-        _snapshots.Offer(received);
-        if (_loop.Step(message))
+        snapshots.Offer(received);
+        if (loop.Step(message))
             return ReceiveResult.Taken;
-        _snapshots.TakeRejected();
+        snapshots.TakeRejected();
         return ReceiveResult.Stopped;
     }
 
     /// <summary>Reports that a message to a peer could not be delivered.</summary>
-    public void ReportUnreachable(ulong peer) => _loop.ReportUnreachable(peer);
+    public void ReportUnreachable(ulong peer) => loop.ReportUnreachable(peer);
 
     /// <summary>Reports that a peer's process has exited: its connections closed, and it refuses new ones.</summary>
-    public void ReportGone(ulong peer) => _loop.ReportGone(peer);
+    public void ReportGone(ulong peer) => loop.ReportGone(peer);
 
     /// <summary>Reports whether a snapshot reached a peer.</summary>
-    public void ReportSnapshot(ulong peer, bool ok) => _loop.ReportSnapshot(peer, ok);
+    public void ReportSnapshot(ulong peer, bool ok) => loop.ReportSnapshot(peer, ok);
 
     private ReceiveResult Validate(ulong peer, Message message)
     {
@@ -131,7 +124,8 @@ internal sealed class PeerInbox : IThreadPoolWorkItem
             return ReceiveResult.Removed;
         // Forwarded requests keep the ID of their origin. All other messages must come from the peer itself.
         bool mayBePassedOn = message.Type is MessageType.Prop or MessageType.ReadIndex or MessageType.TransferLeader;
-        bool isHonest = message.To == MemberId && !LocalThreads.Contains(message.From) && !MessageTypes.IsLocal(message.Type)
+        bool isHonest = message.To == MemberId && !LocalThreads.Contains(message.From)
+            && !MessageTypes.IsLocal(message.Type)
             && message.Responses.Count == 0 && (mayBePassedOn || message.From == peer);
         return isHonest ? ReceiveResult.Taken : ReceiveResult.Refused;
     }

@@ -1,6 +1,5 @@
 using EtcdNet.Core.Consensus.Peers;
 using EtcdNet.Raft;
-using EtcdNet.StateMachine;
 
 namespace EtcdNet.Core.Consensus.Snapshots;
 

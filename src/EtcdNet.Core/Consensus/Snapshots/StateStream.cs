@@ -1,9 +1,7 @@
-using System.Buffers;
 using System.Buffers.Binary;
 using EtcdNet.Memory;
 using EtcdNet.StateMachine;
 using EtcdNet.StateMachine.Mvcc;
-using EtcdNet.Storage;
 using EtcdNet.Storage.Progress;
 
 namespace EtcdNet.Core.Consensus.Snapshots;

@@ -1,7 +1,6 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Security.Cryptography;
 using Amazon.S3.Model;
-using EtcdNet.Operations.Backups;
 
 namespace EtcdNet.Operations.Backups.S3;
 

@@ -2,7 +2,6 @@ using Amazon;
 using Amazon.Runtime;
 using Amazon.S3;
 using Amazon.S3.Model;
-using EtcdNet.Operations.Backups;
 
 namespace EtcdNet.Operations.Backups.S3;
 

@@ -1,7 +1,6 @@
 using System.Net;
 using Amazon.S3;
 using Amazon.S3.Model;
-using EtcdNet.Operations.Backups;
 using Serilog;
 
 namespace EtcdNet.Operations.Backups.S3;
