@@ -215,7 +215,8 @@ internal sealed class Bootstrap(
         {
             if (await FindAsync(running, urls, cancellation).ConfigureAwait(false) is null)
                 return $"error validating peerURLs: unmatched member while checking PeerURLs "
-                    + $"({string.Join(',', urls)}): the cluster {running.ClusterId:x} has {found}{_comparison.Findings}";
+                    + $"({string.Join(',', urls)}): the cluster {running.ClusterId:x} has "
+                    + $"{found}{_comparison.Findings}";
         }
         return null;
     }

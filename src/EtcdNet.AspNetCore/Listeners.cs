@@ -72,7 +72,7 @@ internal sealed class Listeners : IAsyncDisposable
         _policy = MemberPolicy.Start(options, member, registry, limits, log);
         var gate = new CallGate(metrics, member, TimeProvider.System)
         {
-            RequestTimeout = member.RequestTimeout,
+            RequestTimeout = member.Options.Proposals.RequestTimeout,
             Options = options.Member.Consensus,
             CertificatesAreUsers = options.ClientTls.ClientCertAuth,
             Limits = _policy is null ? null : new LimitGate(_policy.Clients, options.ClientTls.ClientCertAuth),

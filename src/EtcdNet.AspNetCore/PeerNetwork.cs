@@ -40,7 +40,8 @@ internal sealed class PeerNetwork : IAsyncDisposable
             ReadTimeout = options.RaftReadTimeout,
             WriteTimeout = options.RaftWriteTimeout,
             LocalAddress = options.PeerLocalAddress,
-            StreamBufferBytes = Math.Min(PeerTransportOptions.StreamBufferBytesDefault, member.EntryLimits.QueueBytes),
+            StreamBufferBytes =
+                Math.Min(PeerTransportOptions.StreamBufferBytesDefault, member.Options.Entries!.QueueBytes),
             Time = FailureScope.Clock,
             Tls = tls,
             Observer = observer,

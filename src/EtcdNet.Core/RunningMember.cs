@@ -30,7 +30,6 @@ public sealed class RunningMember : IAsyncDisposable
 {
     private static readonly TimeSpan s_stopTimeout = TimeSpan.FromSeconds(10);
 
-    private readonly MemberOptions _options;
     private readonly MemberStorage _storage;
     private readonly ILogger _log;
     private readonly MemberCore _core;
@@ -43,7 +42,7 @@ public sealed class RunningMember : IAsyncDisposable
     private RunningMember(
         MemberOptions options, MemberStorage storage, Action<Exception> fatal, TimeProvider time, ILogger log)
     {
-        (_options, _storage, _log) = (options, storage, log.ForContext<RunningMember>());
+        (_storage, _log) = (storage, log.ForContext<RunningMember>());
         Events = new MemberEvents(() => Parts!, _log);
         var recovered =
             new RecoveredState(storage.Log, storage.Entries, storage.Machine, storage.Configuration, storage);
@@ -66,6 +65,9 @@ public sealed class RunningMember : IAsyncDisposable
 
     /// <summary>The service behind the v2 API.</summary>
     public V2Service V2 => Parts.V2;
+
+    /// <summary>The member's settings, with the limits that were derived from the disk and the heap.</summary>
+    public MemberOptions Options => View.Options;
 
     /// <summary>What features may use of this member.</summary>
     public MemberView View { get; }
@@ -90,9 +92,6 @@ public sealed class RunningMember : IAsyncDisposable
 
     /// <summary>Whether this member may serve.</summary>
     public MemberServing Serving => Parts.Serving;
-
-    /// <summary>How long a request may wait for the cluster.</summary>
-    public TimeSpan RequestTimeout => _options.Proposals.RequestTimeout;
 
     /// <summary>The replicated state.</summary>
     public StateMachine.StateMachine Machine => _storage.Machine;
@@ -123,9 +122,6 @@ public sealed class RunningMember : IAsyncDisposable
 
     /// <summary>Whether this member is a voter and knows a leader.</summary>
     public bool IsVoterWithLeader => _core.IsVoterWithLeader();
-
-    /// <summary>The limits on queued log entries.</summary>
-    public EntryLimits EntryLimits => _options.Entries!;
 
     /// <summary>The budget for connections and work in flight.</summary>
     public MemoryBudget Memory => Parts.Capacity.Memory;
@@ -203,11 +199,6 @@ public sealed class RunningMember : IAsyncDisposable
         Parts.Leases.Expirer.StopExpiring();
         return Parts.Cluster.Leadership.LeaveAsync(cancellation);
     }
-
-    /// <summary>
-    /// Requests a leadership transfer, which is ignored if it is not possible. <see cref="Status"/> shows the outcome.
-    /// </summary>
-    public void TransferLeader(ulong to) => _core.Loop.TransferLeader(to);
 
     /// <summary>Proposes a single-member change and waits until this member has applied it.</summary>
     /// <exception cref="EtcdException">

@@ -1,8 +1,8 @@
-using System.Collections;
 using System.Runtime.InteropServices;
 using System.Text;
 using EtcdNet.AspNetCore;
 using EtcdNet.AspNetCore.Common;
+using EtcdNet.AspNetCore.Configuration.Flags;
 using EtcdNet.AspNetCore.Configuration.Options;
 using EtcdNet.AspNetCore.Observability;
 using EtcdNet.AspNetCore.Platform;
@@ -12,10 +12,7 @@ using EtcdNet.Cli.Migration;
 using EtcdNet.Cli.Terminal;
 using Serilog.Events;
 
-var environment = new Dictionary<string, string>(StringComparer.Ordinal);
-foreach (DictionaryEntry variable in Environment.GetEnvironmentVariables())
-    environment[(string)variable.Key] = (string?)variable.Value ?? "";
-
+IReadOnlyDictionary<string, string> environment = EnvironmentReader.OfProcess();
 HomeDirectory.EnsureKnown();
 if (ToolLink.NameOfProcess() is { } tool)
     return await ToolLink.RunAsync(tool, args, environment);
@@ -44,7 +41,8 @@ if (log is null)
 AppDomain.CurrentDomain.UnhandledException += (_, _) => log.FlushAsync().Wait(ServerLog.DrainTimeout);
 if (!await StartupFence.AdmitsAsync(options, environment, log.Logger))
     return 1;
-using var signals = new ShutdownSignals(environment.ContainsKey(ShutdownSignals.ParentVariable) ? Console.OpenStandardInput() : null);
+using var signals = new ShutdownSignals(
+    environment.ContainsKey(ShutdownSignals.ParentVariable) ? Console.OpenStandardInput() : null);
 using PosixSignalRegistration? hangup = log.ReopenOnHangup();
 RuntimeHeap.CollectInForegroundIfTiny();
 using var heap = HeapLimitMonitor.Start(environment, log.Logger);
@@ -59,7 +57,7 @@ var daemon = new Daemon(ProcessTransport.Apply(options, heap.SoftBytes, log.Logg
 };
 return await daemon.RunAsync(new ServiceProcess(signals));
 
-static CommandTerminal OpenTerminal(Dictionary<string, string> variables) =>
+static CommandTerminal OpenTerminal(IReadOnlyDictionary<string, string> variables) =>
     new(variables, Console.In, Console.Out, Console.Error)
     {
         OutputStream = TerminalStream.Detect(Console.Out, Console.IsOutputRedirected, variables),
@@ -69,7 +67,7 @@ static CommandTerminal OpenTerminal(Dictionary<string, string> variables) =>
     };
 
 // The server avoids Console.Out and Console.Error, which would put an escape sequence before the log on a terminal.
-static CommandLineResult ReadCommandLine(string[] arguments, Dictionary<string, string> variables)
+static CommandLineResult ReadCommandLine(string[] arguments, IReadOnlyDictionary<string, string> variables)
 {
     using var stdout = new StreamWriter(StandardStream.OpenOutput()) { AutoFlush = true };
     using var stderr = new StringWriter();
@@ -103,7 +101,8 @@ static ServerLog? OpenLog(EtcdOptions options, string configurationFile)
     {
         using var writer = new StringWriter();
         using var stderr = ServerLog.ToWriter(writer, LogEventLevel.Information);
-        stderr.Logger.ForContext("log-outputs", options.LogOutputs).ForContext("error", error.Message).Fatal("failed to open the log");
+        stderr.Logger.ForContext("log-outputs", options.LogOutputs).ForContext("error", error.Message)
+            .Fatal("failed to open the log");
         WriteError(writer.ToString());
         return null;
     }

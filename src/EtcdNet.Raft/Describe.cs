@@ -11,9 +11,6 @@ public static class Describe
     /// <summary>The error message for a dropped proposal.</summary>
     public const string ProposalDropped = "raft proposal dropped";
 
-    /// <summary>Formats the payload of a normal entry.</summary>
-    public delegate string EntryFormatter(ReadOnlyMemory<byte> data);
-
     /// <summary>Formats a message type, such as <c>MsgApp</c>.</summary>
     public static string Type(MessageType type) => $"Msg{type}";
 
@@ -33,9 +30,6 @@ public static class Describe
     public static string HardState(HardState state) =>
         $"Term:{state.Term}{(state.Vote != 0 ? $" Vote:{state.Vote}" : "")} Commit:{state.Commit}";
 
-    /// <summary>Formats a soft state, such as <c>Lead:1 State:StateLeader</c>.</summary>
-    public static string SoftState(SoftState state) => $"Lead:{state.Leader} State:{Role(state.Role)}";
-
     /// <summary>Formats a configuration, such as <c>Voters:[1 2] VotersOutgoing:[] …</c>.</summary>
     public static string ConfState(ConfState state)
     {
@@ -53,9 +47,9 @@ public static class Describe
     }
 
     /// <summary>Formats an entry, such as <c>1/4 EntryNormal "foo"</c>.</summary>
-    public static string Entry(in Entry entry, EntryFormatter? formatter = null)
+    public static string Entry(in Entry entry)
     {
-        var payload = entry.Type == EntryType.Normal ? (formatter ?? Quoted)(entry.Data) : Changes(entry);
+        var payload = entry.Type == EntryType.Normal ? Quoted(entry.Data) : Changes(entry);
         return $"{entry.Term}/{entry.Index} Entry{entry.Type}{(payload.Length > 0 ? " " : "")}{payload}";
     }
 
@@ -101,41 +95,13 @@ public static class Describe
     }
 
     /// <summary>Formats a message, followed by its attached responses, indented.</summary>
-    public static string Message(Message message, EntryFormatter? formatter = null)
+    public static string Message(Message message)
     {
         ArgumentNullException.ThrowIfNull(message);
         var text = new StringBuilder();
-        Message(text, "", message, formatter);
+        Message(text, "", message);
         return text.ToString();
     }
-
-    /// <summary>
-    /// Formats a <see cref="Raft.Ready"/> on several lines. Unless it is empty, the result ends with a line break.
-    /// </summary>
-    public static string Ready(Ready ready, EntryFormatter? formatter = null)
-    {
-        ArgumentNullException.ThrowIfNull(ready);
-        var text = new StringBuilder();
-        if (ready.SoftState is { } soft)
-            Line(text, SoftState(soft));
-        if (ready.HardState is { } hard)
-            Line(text, $"HardState {HardState(hard)}");
-        if (ready.ReadStates.Count > 0)
-            Line(text, $"ReadStates [{string.Join(' ', ready.ReadStates.Select(r => $"{{{r.Index} {Quoted(r.Context)}}}"))}]");
-        if (ready.Entries.Count > 0)
-            Line(text, $"Entries:\n{Entries(ready.Entries, formatter)}");
-        if (ready.Snapshot is { } snapshot)
-            Line(text, $"Snapshot {Snapshot(snapshot)}");
-        if (ready.CommittedEntries.Count > 0)
-            Line(text, $"CommittedEntries:\n{Entries(ready.CommittedEntries, formatter)}");
-        if (ready.Messages.Count > 0)
-            Line(text, $"Messages:\n{string.Join('\n', ready.Messages.Select(m => Message(m, formatter)))}");
-        return text.Length == 0 ? "<empty Ready>" : $"Ready MustSync={Bool(ready.MustSync)}:\n{text}";
-    }
-
-    /// <summary>Formats entries, one per line.</summary>
-    public static string Entries(IReadOnlyList<Entry> entries, EntryFormatter? formatter = null) =>
-        string.Join('\n', entries.Select(e => Entry(e, formatter)));
 
     /// <summary>Formats a member's progress, such as <c>StateProbe match=0 next=1 paused inactive</c>.</summary>
     public static string Progress(ProgressStatus progress)
@@ -155,10 +121,11 @@ public static class Describe
     }
 
     internal static string Log(RaftLog log) =>
-        $"committed={log.Committed}, applied={log.Applied}, applying={log.Applying}, unstable.offset={log.Unstable.Offset}, "
-        + $"unstable.offsetInProgress={log.Unstable.OffsetInProgress}, len(unstable.Entries)={log.Unstable.Count}";
+        $"committed={log.Committed}, applied={log.Applied}, applying={log.Applying}, "
+        + $"unstable.offset={log.Unstable.Offset}, unstable.offsetInProgress={log.Unstable.OffsetInProgress}, "
+        + $"len(unstable.Entries)={log.Unstable.Count}";
 
-    private static void Message(StringBuilder text, string indent, Message m, EntryFormatter? formatter)
+    private static void Message(StringBuilder text, string indent, Message m)
     {
         text.Append($"{indent}{Target(m.From)}->{Target(m.To)} {Type(m.Type)} Term:{m.Term} Log:{m.LogTerm}/{m.Index}");
         if (m.Reject)
@@ -168,9 +135,10 @@ public static class Describe
         if (m.Vote != 0)
             text.Append($" Vote:{m.Vote}");
         if (m.Entries.Count == 1)
-            text.Append($" Entries:[{Entry(m.Entries[0], formatter)}]");
+            text.Append($" Entries:[{Entry(m.Entries[0])}]");
         else if (m.Entries.Count > 1)
-            text.Append($" Entries:[\n{string.Join('\n', m.Entries.Select(e => $"{indent}  {Entry(e, formatter)}"))}\n{indent}]");
+            text.Append(" Entries:[\n").AppendJoin('\n', m.Entries.Select(e => $"{indent}  {Entry(e)}"))
+                .Append($"\n{indent}]");
         if (m.Snapshot is { IsEmpty: false } snapshot)
             text.Append($"\n{indent}  Snapshot: {Snapshot(snapshot)}");
         if (m.Responses.Count == 0)
@@ -179,17 +147,15 @@ public static class Describe
         foreach (var response in m.Responses)
         {
             text.Append('\n');
-            Message(text, indent + "  ", response, formatter);
+            Message(text, indent + "  ", response);
         }
 
         text.Append($"\n{indent}]");
     }
 
-    private static void Line(StringBuilder text, string line) => text.Append(line).Append('\n');
-
     private static string Ids(IReadOnlyList<ulong> ids) => $"[{string.Join(' ', ids)}]";
 
-    private static string Bool(bool value) => value ? "true" : "false";
+    internal static string Bool(bool value) => value ? "true" : "false";
 
     private static string Context(ReadOnlyMemory<byte> context) => context.IsEmpty ? "" : $" context:{Quoted(context)}";
 
@@ -202,7 +168,7 @@ public static class Describe
         _ => '?',
     };
 
-    private static string Quoted(ReadOnlyMemory<byte> data)
+    internal static string Quoted(ReadOnlyMemory<byte> data)
     {
         var text = new StringBuilder("\"");
         foreach (var b in data.Span)

@@ -1,6 +1,5 @@
 using EtcdNet.Core.Calls;
 using EtcdNet.Core.Consensus.Proposals;
-using EtcdNet.Core.Serving;
 using EtcdNet.Protocol.Etcdserverpb;
 
 namespace EtcdNet.Core.Tests;
@@ -20,18 +19,6 @@ internal static class Deadline
             await Task.Yield();
         }
     }
-}
-
-/// <summary>A member that has all acknowledged writes.</summary>
-internal sealed class CaughtUp : ICatchUpStatus
-{
-    public bool IsJoining => false;
-
-    public bool IsCurrent => true;
-
-    public bool MayBeOutdated => false;
-
-    public ValueTask CatchUpAsync(CancellationToken cancellation) => default;
 }
 
 internal sealed class FakeHeaders : IHeaderSource

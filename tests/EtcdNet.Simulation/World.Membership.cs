@@ -1,5 +1,5 @@
+using System.Text;
 using EtcdNet.Raft;
-using EtcdNet.StateMachine.Cluster;
 
 namespace EtcdNet.Simulation;
 
@@ -76,7 +76,8 @@ internal sealed partial class World
         {
             Transition = (ConfChangeTransition)Random.Next(3),
             Changes = [.. changes.Select(static single => new ConfChangeSingle(single.Type, single.NodeId))],
-            Context = MemberJson.WriteContexts(changes.Select(static single => single.Context.IsEmpty ? "null"u8.ToArray() : single.Context.ToArray())),
+            Context = Encoding.UTF8.GetBytes("[" + string.Join(',', changes.Select(static single =>
+                single.Context.IsEmpty ? "null" : Encoding.UTF8.GetString(single.Context.Span))) + "]"),
         };
         Propose(asked, change, $"change several members ({string.Join(", ", changes.Select(single => $"{single.Type} {NameOf(single.NodeId)}"))}; {change.Transition})");
     }

@@ -1,3 +1,4 @@
+using EtcdNet.AspNetCore.Configuration.Flags;
 using EtcdNet.Core;
 using EtcdNet.Core.Services;
 using EtcdNet.Operations.Diagnostics;
@@ -63,7 +64,7 @@ internal sealed class OverviewCollector(
         // A shutdown cancels the requests, which would make healthy members appear unreachable.
         if (stopping.IsCancellationRequested)
             throw EtcdError.Stopped.ToException();
-        var report = new ClusterReport(time.GetUtcNow(), member.Status.Current.ClusterId, members, new SettingNames())
+        var report = new ClusterReport(time.GetUtcNow(), member.Status.Current.ClusterId, members, new FlagMentions())
         {
             IsFromPeerPorts = true,
             Alarms = [.. member.Machine.Alarms.Get(AlarmType.None)],

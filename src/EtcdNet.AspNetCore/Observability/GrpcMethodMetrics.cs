@@ -10,7 +10,8 @@ public sealed class GrpcMethodMetrics
     private readonly Counter.Child[] handled;
     private readonly Histogram.Child? handlingSeconds;
 
-    internal GrpcMethodMetrics(Counter.Child started, Counter.Child received, Counter.Child sent, Counter.Child[] handled, Histogram.Child? handlingSeconds)
+    internal GrpcMethodMetrics(Counter.Child started, Counter.Child received, Counter.Child sent,
+        Counter.Child[] handled, Histogram.Child? handlingSeconds)
     {
         Started = started;
         MessagesReceived = received;
@@ -27,11 +28,6 @@ public sealed class GrpcMethodMetrics
 
     /// <summary>The number of messages sent.</summary>
     public Counter.Child MessagesSent { get; }
-
-    /// <summary>
-    /// Whether <see cref="Handled"/> uses its duration. If not, the caller can skip reading the clock.
-    /// </summary>
-    public bool WantsDuration => handlingSeconds is not null;
 
     /// <summary>Records a completed call.</summary>
     public void Handled(GrpcStatus code, TimeSpan duration = default)

@@ -1,7 +1,7 @@
 using System.Globalization;
 using EtcdNet.AspNetCore.Configuration;
+using EtcdNet.AspNetCore.Configuration.Flags;
 using EtcdNet.AspNetCore.Configuration.Options;
-using EtcdNet.AspNetCore.Inspection;
 using EtcdNet.Operations.Diagnostics;
 using EtcdNet.Protocol.Etcdserverpb;
 using Grpc.Core;
@@ -246,7 +246,7 @@ internal sealed class ClusterProbe : IDisposable
         MemberReport[] reports = [.. members.Select(member => ProbeOf(member)?.Report(member) ?? Unmatched(member))];
         List<EndpointProbe> unused = _probes.FindAll(
             probe => _options.Endpoints.Contains(probe.Url) && !probe.IsWaiting && !IsUsed(probe, members));
-        return new ClusterReport(_time, ClusterId, reports, new SettingNames())
+        return new ClusterReport(_time, ClusterId, reports, new FlagMentions())
         {
             Alarms =
             [

@@ -13,7 +13,7 @@ namespace EtcdNet.Core.Auth;
 /// Authenticates callers and checks their permissions. Reads are authorized here. Writes are only stamped with the
 /// caller's name, and every member authorizes them identically when it applies them.
 /// </summary>
-public sealed class AuthGuard(AuthStore store, LeaseStore leases, ITokenProvider tokens, ICatchUpStatus member)
+public sealed class AuthGuard(AuthStore store, LeaseStore leases, ITokenProvider tokens, MemberServing serving)
     : ILeaseGuard, IWatchGuard, IAdminAuthorizer
 {
     /// <summary>Maximum number of authorization attempts while the auth state keeps changing.</summary>
@@ -51,7 +51,7 @@ public sealed class AuthGuard(AuthStore store, LeaseStore leases, ITokenProvider
     public async ValueTask<Caller> RequireAdminAsync(CallContext call)
     {
         // Read in this order, because the entries that end the joining can also enable authentication.
-        bool isJoining = member.IsJoining;
+        bool isJoining = serving.IsJoining;
         if (!IsOn)
             return isJoining ? throw EtcdError.UserEmpty.ToException() : Caller.Anonymous;
         AuthorizationResult admission = await AdmitAsync(call).ConfigureAwait(false);
@@ -151,7 +151,7 @@ public sealed class AuthGuard(AuthStore store, LeaseStore leases, ITokenProvider
     public async ValueTask StampAsync(CallContext context, InternalRaftRequest request)
     {
         // As in etcd, members apply a grant, or the revocation of a lease without keys, for any caller.
-        if (!IsOn && member.MayBeOutdated)
+        if (!IsOn && serving.MayBeOutdated)
             await CatchUpAsync(context.Cancellation).ConfigureAwait(false);
         if (!IsOn)
             return;
@@ -220,7 +220,7 @@ public sealed class AuthGuard(AuthStore store, LeaseStore leases, ITokenProvider
 
     /// <summary>Catches up with the cluster, unless the member is known to have authentication enabled.</summary>
     private ValueTask CatchUpAsync(CancellationToken cancellation) =>
-        member.IsCurrent && IsOn ? default : member.CatchUpAsync(cancellation);
+        serving.IsCurrent && IsOn ? default : serving.CatchUpAsync(cancellation);
 
     private static void Check(AuthorizationResult admission, LeaseAccess access, IEnumerable<ReadOnlyMemory<byte>> keys)
     {

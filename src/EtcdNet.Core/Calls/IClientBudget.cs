@@ -14,9 +14,6 @@ public interface IClientBudget
     /// </summary>
     ValueTask<EtcdError?> AdmitWatchAsync(long bytes, CancellationToken cancellation);
 
-    /// <summary>Counts a watch until <see cref="RemoveWatch"/>. Returns null, or the error if it is rejected.</summary>
-    EtcdError? TryAddWatch();
-
     /// <summary>Stops counting a watch.</summary>
     void RemoveWatch();
 

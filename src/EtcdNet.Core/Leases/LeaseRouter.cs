@@ -17,11 +17,14 @@ namespace EtcdNet.Core.Leases;
 /// <param name="status">Identifies the leader.</param>
 /// <param name="client">Returns the peer client. If it returns null, forwarding fails with NotLeader.</param>
 /// <param name="time">Clock.</param>
-/// <param name="options">The timeouts.</param>
+/// <param name="requestTimeout">How long a call waits for a leader.</param>
+/// <param name="electionTimeout">How long after a confirmation no other member can be elected.</param>
 public sealed class LeaseRouter(
     LeaseExpirer expirer, IReadIndexGate readIndex, IConsensusStatus status, Func<IPeerClient?> client,
-    TimeProvider time, LeaseServiceOptions options)
+    TimeProvider time, TimeSpan requestTimeout, TimeSpan electionTimeout)
 {
+    internal static readonly TimeSpan LeaderPoll = TimeSpan.FromMilliseconds(50);
+
     /// <summary>Renews a lease.</summary>
     /// <param name="id">The lease ID.</param>
     /// <param name="batch">The renewals that arrived together with this one.</param>
@@ -36,7 +39,8 @@ public sealed class LeaseRouter(
     /// member's state is at least as recent as those keys.
     /// </summary>
     /// <exception cref="EtcdException">NoLeader, NotLeader, Timeout, or a linearizable read error.</exception>
-    public ValueTask<LeaseTimeToLiveResponse?> TimeToLiveAsync(LeaseTimeToLiveRequest request, CancellationToken cancellation) =>
+    public ValueTask<LeaseTimeToLiveResponse?> TimeToLiveAsync(
+        LeaseTimeToLiveRequest request, CancellationToken cancellation) =>
         RouteAsync<TimeToLiveRequest, LeaseTimeToLiveResponse?>(new TimeToLiveRequest(this, request), cancellation);
 
     /// <summary>
@@ -60,7 +64,8 @@ public sealed class LeaseRouter(
 
     /// <summary>Like <see cref="TimeToLiveAsync"/>, but never forwards the request.</summary>
     /// <exception cref="EtcdException">NotLeader, or a linearizable read error.</exception>
-    public async ValueTask<LeaseTimeToLiveResponse?> TimeToLiveHereAsync(LeaseTimeToLiveRequest request, CancellationToken cancellation)
+    public async ValueTask<LeaseTimeToLiveResponse?> TimeToLiveHereAsync(
+        LeaseTimeToLiveRequest request, CancellationToken cancellation)
     {
         await ConfirmAsync(cancellation);
         return ReadTimeToLive(request);
@@ -101,7 +106,7 @@ public sealed class LeaseRouter(
             throw EtcdError.NotLeader.ToException();
     }
 
-    private bool IsRecent(Confirmation confirmed) => time.GetElapsedTime(confirmed.AskedAt) < options.ElectionTimeout;
+    private bool IsRecent(Confirmation confirmed) => time.GetElapsedTime(confirmed.AskedAt) < electionTimeout;
 
     private IEnumerable<ReadOnlyMemory<byte>> KeysOf(long id) => expirer.Store.EnumerateKeys(id);
 
@@ -148,7 +153,8 @@ public sealed class LeaseRouter(
         {
             ConsensusStatus now = status.Current;
             EtcdException? failure = null;
-            IPeerClient? link = now.IsLeader || now.Leader == 0 ? null : client() ?? throw EtcdError.NotLeader.ToException();
+            IPeerClient? link =
+                now.IsLeader || now.Leader == 0 ? null : client() ?? throw EtcdError.NotLeader.ToException();
             try
             {
                 if (now.IsLeader)
@@ -162,18 +168,20 @@ public sealed class LeaseRouter(
                 // the lease.
                 failure = EtcdError.Timeout.ToException();
             }
-            catch (EtcdException error) when (error.Code == GrpcStatus.Unavailable && error.Message != EtcdError.Stopped.Message)
+            catch (EtcdException error)
+                when (error.Code == GrpcStatus.Unavailable && error.Message != EtcdError.Stopped.Message)
             {
                 // The leader is unreachable, so wait for a new one. Repeating a renewal is safe.
                 failure = error;
             }
-            if (time.GetElapsedTime(start) >= options.RequestTimeout)
+            if (time.GetElapsedTime(start) >= requestTimeout)
                 throw failure ?? EtcdError.NoLeader.ToException();
-            await Task.Delay(options.LeaderPoll, time, cancellation);
+            await Task.Delay(LeaderPoll, time, cancellation);
         }
     }
 
-    private static ValueTask<T> AskLeaderAsync<TQuestion, T>(TQuestion question, IPeerClient link, ConsensusStatus now, CancellationToken cancellation)
+    private static ValueTask<T> AskLeaderAsync<TQuestion, T>(
+        TQuestion question, IPeerClient link, ConsensusStatus now, CancellationToken cancellation)
         where TQuestion : struct, ILeaderRequest<T> =>
         LeaderForwarder.AskAsync(now, asking => question.AskLeaderAsync(link, now.Leader, asking), cancellation);
 
@@ -227,11 +235,14 @@ public sealed class LeaseRouter(
             Batch.Guard?.CheckAsync(Batch.Context, LeaseAccess.Write, Router.KeysOf(id)) ?? ValueTask.CompletedTask;
     }
 
-    private readonly record struct TimeToLiveRequest(LeaseRouter Router, LeaseTimeToLiveRequest Request) : ILeaderRequest<LeaseTimeToLiveResponse?>
+    private readonly record struct TimeToLiveRequest(LeaseRouter Router, LeaseTimeToLiveRequest Request)
+        : ILeaderRequest<LeaseTimeToLiveResponse?>
     {
-        public ValueTask<LeaseTimeToLiveResponse?> AskHereAsync(ulong term, CancellationToken cancellation) => Router.TimeToLiveHereAsync(Request, cancellation);
+        public ValueTask<LeaseTimeToLiveResponse?> AskHereAsync(ulong term, CancellationToken cancellation) =>
+            Router.TimeToLiveHereAsync(Request, cancellation);
 
-        public async ValueTask<LeaseTimeToLiveResponse?> AskLeaderAsync(IPeerClient link, ulong leader, CancellationToken cancellation)
+        public async ValueTask<LeaseTimeToLiveResponse?> AskLeaderAsync(
+            IPeerClient link, ulong leader, CancellationToken cancellation)
         {
             LeaseTimeToLiveResponse? answer = await link.LeaseTimeToLiveAsync(leader, Request, cancellation);
             // This member checks the caller's permission for the keys that the leader returned, so its state must be at

@@ -172,7 +172,7 @@ public sealed class ClientBudget : IClientBudget
         return TryAddWatch();
     }
 
-    /// <inheritdoc/>
+    /// <summary>Counts a watch until <see cref="RemoveWatch"/>. Returns null, or the error if it is rejected.</summary>
     public EtcdError? TryAddWatch()
     {
         lock (_gate)

@@ -22,15 +22,15 @@ public sealed class ClusterService
     private readonly HeaderSource _headers;
 
     private readonly AuthGuard _guard;
-    private readonly ICatchUpStatus _status;
+    private readonly MemberServing _serving;
     private readonly MembershipChanges _changes;
     private readonly AuditLog _audit;
 
     internal ClusterService(
-        MembershipStore members, IReadIndexGate reads, AuthGuard guard, ICatchUpStatus status, HeaderSource headers,
+        MembershipStore members, IReadIndexGate reads, AuthGuard guard, MemberServing serving, HeaderSource headers,
         MembershipChanges changes, AuditLog audit)
     {
-        _status = status;
+        _serving = serving;
         _audit = audit;
         _guard = guard;
         _changes = changes;
@@ -40,7 +40,7 @@ public sealed class ClusterService
     }
 
     // Without authentication, authorizing a change needs a quorum. Checking first keeps etcd's prompt errors.
-    private ReconfigurationCheck? PrecheckIfOpen => _guard.IsOn || !_status.IsCurrent ? null : _changes.Check;
+    private ReconfigurationCheck? PrecheckIfOpen => _guard.IsOn || !_serving.IsCurrent ? null : _changes.Check;
 
     private IEnumerable<Protocol.Etcdserverpb.Member> MemberMessages => _members.Members.Select(ToMessage);
 

@@ -24,7 +24,6 @@ public sealed class MaintenanceService
     private const long EmptyDatabaseBytes = 4096;
 
     private readonly StateMachine.StateMachine _machine;
-    private readonly IBackend _backend;
     private readonly ConsensusState _state;
     private readonly IProposer _proposer;
     private readonly IReadIndexGate _reads;
@@ -41,7 +40,7 @@ public sealed class MaintenanceService
     private readonly CancellationToken _stopped;
 
     internal MaintenanceService(
-        StateMachine.StateMachine machine, IBackend backend, ConsensusState state, IProposer proposer,
+        StateMachine.StateMachine machine, ConsensusState state, IProposer proposer,
         IReadIndexGate reads, AuthGuard guard, HeaderSource headers, QuotaGuard quota, Func<Action, bool> runOnApplier,
         Func<Task> defragment, Leadership leadership, HealthService health, DatabaseSnapshots snapshots, AuditLog audit,
         CancellationToken stopped)
@@ -50,7 +49,6 @@ public sealed class MaintenanceService
         _audit = audit;
         _leadership = leadership;
         _machine = machine;
-        _backend = backend;
         _state = state;
         _proposer = proposer;
         _reads = reads;
@@ -83,8 +81,8 @@ public sealed class MaintenanceService
             Header = _headers.Header(_machine.Store.CurrentRevision),
             Version = EtcdVersion.ServerIn(_machine.Members.ClusterVersion),
             StorageVersion = EtcdVersion.Storage(_machine.Members.ClusterVersion),
-            DbSize = Math.Max(_backend.SizeInBytes, EmptyDatabaseBytes),
-            DbSizeInUse = Math.Max(_backend.SizeInUseInBytes, EmptyDatabaseBytes),
+            DbSize = Math.Max(_machine.Backend.SizeInBytes, EmptyDatabaseBytes),
+            DbSizeInUse = Math.Max(_machine.Backend.SizeInUseInBytes, EmptyDatabaseBytes),
             DbSizeQuota = Math.Max(_quota.QuotaBytes, 0),
             Leader = status.Leader,
             RaftIndex = status.CommitIndex,
@@ -180,7 +178,7 @@ public sealed class MaintenanceService
     private ValueTask ReserveForHashAsync(CallContext call) => ResponseMemory.ReserveAsync(
         call,
         PinnedHistory.WindowBytesFor(_machine.Store.Footprint.Revisions)
-        + (2 * Math.Min(_backend.SizeInUseInBytes, ResponseMemory.OfRecord(_proposer.RequestBytesMax))));
+        + (2 * Math.Min(_machine.Backend.SizeInUseInBytes, ResponseMemory.OfRecord(_proposer.RequestBytesMax))));
 
     private Task<PinnedHash> PinHashAsync(CancellationToken cancellation) =>
         StageCall.RunAsync(_runOnApplier, _machine.PinHash, static hash => hash.Dispose(), _stopped, cancellation);

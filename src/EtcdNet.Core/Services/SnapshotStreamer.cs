@@ -13,7 +13,9 @@ namespace EtcdNet.Core.Services;
 /// sends its SHA-256. Compactions wait as long as the client averages <see cref="BytesPerSecondMin"/>. A compaction
 /// aborts the transfer to a slower client, so a snapshot is never inconsistent.
 /// </summary>
-internal sealed class SnapshotStreamer : IDisposable
+/// <remarks>It takes ownership of <paramref name="state"/>.</remarks>
+internal sealed class SnapshotStreamer(
+    PinnedState state, IResponseStream<SnapshotResponse> responses, TimeProvider time, ILogger log) : IDisposable
 {
     /// <summary>The minimum transfer rate for which compactions wait: 2 Mbit/s.</summary>
     public const int BytesPerSecondMin = 256 << 10;
@@ -29,27 +31,13 @@ internal sealed class SnapshotStreamer : IDisposable
     // A record takes more than 32 bytes in the file. The margin covers the records that are read ahead of a step.
     private const int StepRecordsMax = StepBytes / 24;
 
-    private readonly PinnedState _state;
-    private readonly BoltFile _file;
-    private readonly string _storageVersion;
-    private readonly IResponseStream<SnapshotResponse> _responses;
-    private readonly TimeProvider _time;
-    private readonly ILogger _log;
-    private readonly long _started;
+    private readonly BoltFile _file = EtcdDatabase.BackupOf(state);
+    private readonly string _storageVersion = EtcdDatabase.RecordedVersion(state);
+    private readonly long _started = time.GetTimestamp();
     private readonly IncrementalHash _hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
     private readonly List<SnapshotResponse> _batch = [];
     private ITimer? _watchdog;
     private long _sent;
-
-    /// <summary>Takes ownership of <paramref name="state"/>.</summary>
-    public SnapshotStreamer(
-        PinnedState state, IResponseStream<SnapshotResponse> responses, TimeProvider time, ILogger log)
-    {
-        (_state, _responses, _time, _log) = (state, responses, time, log);
-        _file = EtcdDatabase.BackupOf(state);
-        _storageVersion = EtcdDatabase.RecordedVersion(state);
-        _started = time.GetTimestamp();
-    }
 
     /// <summary>Sends the database and its checksum.</summary>
     /// <exception cref="OperationCanceledException">The call was cancelled.</exception>
@@ -59,18 +47,18 @@ internal sealed class SnapshotStreamer : IDisposable
     {
         await RunOnDedicatedThreadAsync(() => Measure(cancellation), cancellation).ConfigureAwait(false);
         string size = ByteSize.Text(_file.Size, MidpointRounding.AwayFromZero);
-        ILogger log = _log.ForContext("total-bytes", _file.Size);
-        log.ForContext("size", size).ForContext("storage-version", _storageVersion)
+        ILogger sized = log.ForContext("total-bytes", _file.Size);
+        sized.ForContext("size", size).ForContext("storage-version", _storageVersion)
             .Information("sending database snapshot to client");
         var usual = TimeSpan.FromSeconds(_file.Size / (double)UsualBytesPerSecond);
         TimeSpan warning = usual > s_warningMin ? usual : s_warningMin;
-        _watchdog = _time.CreateTimer(static self => ((SnapshotStreamer)self!).Warn(), this, warning, warning);
+        _watchdog = time.CreateTimer(static self => ((SnapshotStreamer)self!).Warn(), this, warning, warning);
 
         await SendFileAsync(cancellation).ConfigureAwait(false);
         byte[] sum = _hash.GetHashAndReset();
-        log.ForContext("checksum-size", sum.Length).Information("sending database sha256 checksum to client");
-        await _responses.WriteAsync(MessageOf(sum), cancellation).ConfigureAwait(false);
-        log.ForContext("size", size).ForContext("took", _time.GetElapsedTime(_started))
+        sized.ForContext("checksum-size", sum.Length).Information("sending database sha256 checksum to client");
+        await responses.WriteAsync(MessageOf(sum), cancellation).ConfigureAwait(false);
+        sized.ForContext("size", size).ForContext("took", time.GetElapsedTime(_started))
             .ForContext("storage-version", _storageVersion)
             .Information("successfully sent database snapshot to client");
     }
@@ -80,7 +68,7 @@ internal sealed class SnapshotStreamer : IDisposable
     {
         _watchdog?.Dispose();
         _file.Dispose();
-        _state.Dispose();
+        state.Dispose();
         _hash.Dispose();
     }
 
@@ -100,10 +88,10 @@ internal sealed class SnapshotStreamer : IDisposable
         void Generate() => step = _file.WriteNext(StepBytes);
 
         // The file rewinds the history only in the middle of a step, too late to predict the first scan.
-        _state.History.Rewind();
+        state.History.Rewind();
         while (true)
         {
-            if (_state.History.MayScanWithin(StepRecordsMax))
+            if (state.History.MayScanWithin(StepRecordsMax))
                 await RunOnDedicatedThreadAsync(Generate, cancellation).ConfigureAwait(false);
             else
                 Generate();
@@ -118,7 +106,7 @@ internal sealed class SnapshotStreamer : IDisposable
                 Interlocked.Add(ref _sent, chunk.Length);
                 _batch.Add(MessageOf(chunk));
             }
-            await _responses.WriteAsync(_batch, cancellation).ConfigureAwait(false);
+            await responses.WriteAsync(_batch, cancellation).ConfigureAwait(false);
         }
     }
 
@@ -132,11 +120,11 @@ internal sealed class SnapshotStreamer : IDisposable
 
     private void Warn()
     {
-        TimeSpan taking = _time.GetElapsedTime(_started);
-        _log.ForContext("taking", taking).ForContext("bytes", _file.Size)
+        TimeSpan taking = time.GetElapsedTime(_started);
+        log.ForContext("taking", taking).ForContext("bytes", _file.Size)
             .ForContext("size", ByteSize.Text(_file.Size, MidpointRounding.AwayFromZero))
             .Warning("snapshotting taking too long to transfer");
         if (Interlocked.Read(ref _sent) < taking.TotalSeconds * BytesPerSecondMin)
-            _state.History.Unpin();
+            state.History.Unpin();
     }
 }

@@ -8,7 +8,7 @@ using EtcdNet.StateMachine.Errors;
 namespace EtcdNet.Core.Serving;
 
 /// <summary>Decides whether a member may serve. Calls, routes and health checks all ask it. Thread-safe.</summary>
-public sealed class MemberServing : ICatchUpStatus
+public sealed class MemberServing
 {
     /// <summary>The error of a member that is <see cref="ServingState.KeptOut"/>.</summary>
     public static readonly EtcdError KeptOutError = new(
@@ -62,7 +62,10 @@ public sealed class MemberServing : ICatchUpStatus
         }
     }
 
-    /// <inheritdoc/>
+    /// <summary>
+    /// Whether the member may have missed entries, such as an auth change: it is impaired, or
+    /// <see cref="CatchUpAsync"/> has not completed since it started or last lost its leader.
+    /// </summary>
     public bool MayBeOutdated =>
         _progress.Impairment != Impairment.None || !ReferenceEquals(_caughtUpEpoch, _consensus.LeaderEpoch);
 
@@ -71,13 +74,12 @@ public sealed class MemberServing : ICatchUpStatus
 
     internal ElectionWait Election { get; }
 
-    /// <inheritdoc/>
-    public bool IsCurrent => _history.IsCurrent;
+    /// <summary>Whether the member has caught up with its cluster since it was opened.</summary>
+    internal bool IsCurrent => _history.IsCurrent;
 
     // A member's client URLs reach its state through the log, after every entry that preceded its first start. A
     // snapshot from the leader replaces the members before the auth state, so the order of the last check matters.
-    /// <inheritdoc/>
-    public bool IsJoining => !IsCurrent && !_isRestored
+    internal bool IsJoining => !IsCurrent && !_isRestored
         && (_machine.Members.Find(_consensus.MemberId) is not { ClientUrls.Count: > 0 }
             || _machine.Auth.IsBeingReplaced);
 
@@ -90,7 +92,11 @@ public sealed class MemberServing : ICatchUpStatus
     /// <inheritdoc cref="ElectionWait.WaitAsync"/>
     public Task WaitForElectionAsync(CancellationToken cancellation) => Election.WaitAsync(cancellation);
 
-    /// <inheritdoc/>
+    /// <summary>
+    /// Waits until the member has all acknowledged writes. Call it before authorizing a change that is not authorized
+    /// again when it is applied.
+    /// </summary>
+    /// <exception cref="EtcdException">The request timeout has passed, or the member stops.</exception>
     public async ValueTask CatchUpAsync(CancellationToken cancellation)
     {
         using var timeout = new CancellationTokenSource(_requestTimeout, _time);

@@ -21,11 +21,9 @@ public sealed class V2Service
     private readonly Func<long> _storeBytes;
     private long _reservedBytes;
 
-    internal V2Service(
-        StateMachine.StateMachine machine, MemberCore core, MemberServing serving, Func<long> storeBytes,
-        CancellationToken stopping)
+    internal V2Service(StateMachine.StateMachine machine, MemberCore core, MemberServing serving, Func<long> storeBytes)
     {
-        (_machine, _core, Serving, _storeBytes, Stopping) = (machine, core, serving, storeBytes, stopping);
+        (_machine, _core, Serving, _storeBytes) = (machine, core, serving, storeBytes);
         _readiness = new V2Readiness(
             core.State.MemberId, machine.V2, machine.Members, core.Proposer, core.Reads, () => core.Client);
     }
@@ -41,9 +39,6 @@ public sealed class V2Service
 
     /// <summary>The maximum size of a request in bytes (<c>--max-request-bytes</c>).</summary>
     public int RequestBytesMax => _core.Proposer.RequestBytesMax;
-
-    /// <summary>Cancelled when the member begins to shut down.</summary>
-    public CancellationToken Stopping { get; }
 
     /// <summary>Runs a request. A read is local unless it asks for a quorum.</summary>
     /// <exception cref="V2RejectedException">The request exceeds a limit, or the cluster is not ready.</exception>

@@ -14,9 +14,6 @@ internal sealed class IntervalTree<TValue>
     /// <summary>Number of ranges.</summary>
     public int Count { get; private set; }
 
-    /// <summary>Height of the tree; at most 1.44 log2(<see cref="Count"/>).</summary>
-    public int Height => HeightOf(_root);
-
     /// <summary>Returns the value of exactly this range, or null.</summary>
     public TValue? Find(WatchRange range)
     {

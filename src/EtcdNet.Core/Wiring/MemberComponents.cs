@@ -38,15 +38,14 @@ internal sealed class MemberComponents : IDisposable
         Keys = new KeyInspector(machine, core, Auth.Guard);
         Leases = new MemberLeases(context);
         Cluster = new MemberCluster(context);
-        Integrity = new MemberIntegrity(options, machine, core, time, log);
+        Integrity = new MemberIntegrity(context);
         Snapshots = new DatabaseSnapshots(machine, core.Applier.Run, time, log, core.Stopped);
 
         _serving = CancellationTokenSource.CreateLinkedTokenSource(context.Stopping, core.State.Divergence.Found);
-        Services = ServiceFactory.Create(this, _serving.Token);
+        Services = MemberServices.Create(this, _serving.Token);
         core.State.Divergence.Found.Register(Leases.Expirer.StopExpiring);
         V2 = new V2Service(
-            machine, core, Serving, () => V2Sizing.StoreBytes(options, Capacity.Quota.Memory.UsedBytes),
-            context.Stopping);
+            machine, core, Serving, () => V2Sizing.StoreBytes(options, Capacity.Quota.Memory.UsedBytes));
         Receiver = new PeerReceiver(
             core.Inbox, removed, Leases.Router, Services.Cluster.PromoteForwardedAsync, machine, Integrity.Hasher,
             core.Applier.Run, () => storage.Capture(core.Applier.Configuration), core.Stopped)

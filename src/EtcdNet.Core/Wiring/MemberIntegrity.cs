@@ -12,9 +12,10 @@ internal sealed class MemberIntegrity : IDisposable
     private readonly CorruptionMonitor _monitor;
     private readonly CancellationToken _diverged;
 
-    public MemberIntegrity(
-        MemberOptions options, StateMachine.StateMachine machine, MemberCore core, TimeProvider time, ILogger log)
+    public MemberIntegrity(MemberContext context)
     {
+        (MemberOptions options, _, MemberCore core, TimeProvider time, ILogger log, _) = context;
+        StateMachine.StateMachine machine = context.Machine;
         _options = options;
         _diverged = core.State.Divergence.Found;
         Hasher = new LocalKvHasher(machine, log);

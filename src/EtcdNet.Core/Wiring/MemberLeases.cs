@@ -19,12 +19,9 @@ internal sealed class MemberLeases
             Timestamps = core.Progress.GetLeaseTimestamp,
         };
         Expirer = new LeaseExpirer(context.Machine.Leases, proposer, core.Reads, core.State, time, expiry, log);
-        var timeouts = new LeaseServiceOptions
-        {
-            RequestTimeout = options.Proposals.RequestTimeout,
-            ElectionTimeout = options.ElectionTimeout,
-        };
-        Router = new LeaseRouter(Expirer, core.Reads, core.State, () => core.Client, time, timeouts);
+        Router = new LeaseRouter(
+            Expirer, core.Reads, core.State, () => core.Client, time, options.Proposals.RequestTimeout,
+            options.ElectionTimeout);
     }
 
     public LeaseExpirer Expirer { get; }

@@ -1,5 +1,8 @@
+using EtcdNet.Core.Auth;
+using EtcdNet.Core.Consensus;
 using EtcdNet.Core.Locks;
 using EtcdNet.Core.Services;
+using EtcdNet.StateMachine.Mvcc;
 
 namespace EtcdNet.Core.Wiring;
 
@@ -15,4 +18,56 @@ namespace EtcdNet.Core.Wiring;
 /// <param name="Health">grpc.health.v1.Health.</param>
 public sealed record MemberServices(
     KvService Kv, WatchService Watch, LeaseService Lease, ClusterService Cluster, MaintenanceService Maintenance,
-    AuthService Auth, LockService Lock, ElectionService Election, HealthService Health);
+    AuthService Auth, LockService Lock, ElectionService Election, HealthService Health)
+{
+    /// <summary>Creates the services from a member's other components.</summary>
+    /// <param name="parts">The components, which are complete except for the services.</param>
+    /// <param name="streamsEnd">Cancelled when the member stops or diverges.</param>
+    internal static MemberServices Create(MemberComponents parts, CancellationToken streamsEnd)
+    {
+        MemberContext context = parts.Context;
+        (StateMachine.StateMachine machine, MemberCore core) = (context.Machine, context.Core);
+        (MvccStore store, MemberCapacity capacity) = (machine.Store, parts.Capacity);
+        (AuthGuard guard, HeaderSource headers) = (parts.Auth.Guard, parts.Headers);
+        var audit = new AuditLog(context.Log);
+        var kv = new KvService(
+            machine, core.Proposer, core.Reads, guard, headers, capacity.Quota, capacity.Housekeeping.Compactions,
+            context.Options.TxnOpsMax, context.Time);
+        var watch = new WatchService(parts.WatchHub, store, headers, parts.Leader, context.Time, guard, streamsEnd)
+        {
+            Diverged = core.State.Divergence.Found,
+        };
+        var lease = new LeaseService(
+            core.Proposer, core.Reads, parts.Leases.Expirer, parts.Leases.Router, store, headers, parts.Leader, guard,
+            capacity.Quota.CheckLeaseGrantAsync, streamsEnd)
+        {
+            TtlMin = context.Options.LeaseTtlMin,
+        };
+        var cluster = new ClusterService(
+            machine.Members, core.Reads, guard, parts.Serving, headers, parts.Cluster.Changes, audit);
+        HealthService health = CreateHealth(context, parts);
+        var maintenance = new MaintenanceService(
+            machine, core.State, core.Proposer, core.Reads, guard, headers, capacity.Quota,
+            core.Applier.Run, capacity.Housekeeping.DefragmentAsync, parts.Cluster.Leadership, health, parts.Snapshots,
+            audit, core.Stopped)
+        {
+            FindStall = () => core.Progress.Stall,
+        };
+        var auth = new AuthService(
+            machine, core.Proposer, core.Reads, headers, guard, parts.Auth.Tokens, parts.Auth.Passwords, audit,
+            context.Log);
+        var queue = new LockQueue(kv, watch, lease, guard);
+        return new MemberServices(
+            kv, watch, lease, cluster, maintenance, auth, new LockService(kv, headers, queue),
+            new ElectionService(headers, queue), health);
+    }
+
+    private static HealthService CreateHealth(MemberContext context, MemberComponents parts)
+    {
+        var health = new HealthService(
+            context.Options.StopServingOnDefragmentation, () => parts.Serving.Problem is null, context.Log);
+        context.Core.State.Divergence.Found.Register(health.Refresh);
+        context.Core.Progress.Changed = health.Refresh;
+        return health;
+    }
+}

@@ -13,9 +13,7 @@ internal sealed class BackupSchedule
     private static readonly TimeSpan s_inspectionInterval = TimeSpan.FromHours(1);
     private static readonly Task s_never = new TaskCompletionSource().Task;
 
-    private readonly TimeSpan _interval;
-    private readonly bool _compress;
-    private readonly bool _isEmptyStartChosen;
+    private readonly BackupPlan _plan;
     private readonly BackupOwner _owner;
     private readonly TimeProvider _time;
     private readonly ILogger _log;
@@ -33,8 +31,7 @@ internal sealed class BackupSchedule
     public BackupSchedule(
         BackupPlan plan, BackupOwner owner, IBackupTarget target, LogArchive? archive, TimeProvider time, ILogger log)
     {
-        (_interval, _owner, Target, Archive, _time) = (plan.Interval, owner, target, archive, time);
-        (_compress, _isEmptyStartChosen) = (plan.Compress, plan.IsEmptyStartChosen);
+        (_plan, _owner, Target, Archive, _time) = (plan, owner, target, archive, time);
         _log = log.ForContext<BackupSchedule>().ForContext("target", target.Location);
         _catalog = new BackupCatalog(plan, owner, target, time, _log);
         _pruner = new BackupPruner(plan, owner, target, _catalog, archive, time, _log);
@@ -54,7 +51,7 @@ internal sealed class BackupSchedule
     public BackupMemory Memory { get; init; } = BackupMemory.Unlimited;
 
     /// <summary>The time between backups.</summary>
-    public TimeSpan Interval => _interval;
+    public TimeSpan Interval => _plan.Interval;
 
     /// <summary>The member whose backups these are.</summary>
     public BackupOwner Owner => _owner;
@@ -96,7 +93,7 @@ internal sealed class BackupSchedule
                 _retry.Reset();
                 LastError = null;
                 await Unrestored.SearchAsync(_catalog.Files, Memory, cancellation).ConfigureAwait(false);
-                if (Unrestored.HasFound && !_isEmptyStartChosen)
+                if (Unrestored.HasFound && !_plan.IsEmptyStartChosen)
                     pause = Backoff.Min(pause, UnrestoredBackups.RecheckInterval);
             }
             catch (Exception error) when (!cancellation.IsCancellationRequested)
@@ -127,12 +124,12 @@ internal sealed class BackupSchedule
     {
         await InspectAsync(cancellation).ConfigureAwait(false);
         TimeSpan? age = AgeOfLastBackup();
-        TimeSpan spacing = IsWantedEarly ? Backoff.Min(_early.Delay, _interval) : _interval;
+        TimeSpan spacing = IsWantedEarly ? Backoff.Min(_early.Delay, Interval) : Interval;
         if (age < spacing)
             return Backoff.Min(spacing - age.Value, s_inspectionInterval);
         BackupName saved = await SaveOrPruneAsync(snapshots, cancellation).ConfigureAwait(false);
         // If backups are needed ahead of schedule in quick succession, double the minimum delay between them.
-        if (age < Backoff.Min(_interval, 2 * Backoff.Limit))
+        if (age < Backoff.Min(Interval, 2 * Backoff.Limit))
             _early.Next(Backoff.Limit);
         else
             _early.Reset();
@@ -168,7 +165,7 @@ internal sealed class BackupSchedule
     private TimeSpan NextRetry()
     {
         bool leavesFiles = _catalog.Discarded is [var last, ..] && last.Sequence > (_catalog.Newest?.Sequence ?? 0);
-        return _retry.Next(Backoff.Min(_interval, leavesFiles ? TimeSpan.FromDays(1) : Backoff.Limit));
+        return _retry.Next(Backoff.Min(Interval, leavesFiles ? TimeSpan.FromDays(1) : Backoff.Limit));
     }
 
     /// <summary>
@@ -245,7 +242,7 @@ internal sealed class BackupSchedule
     {
         DateTimeOffset earliest = _time.GetUtcNow().AddSeconds(1) - BackupName.CaptureDelayMax;
         BackupName name = _owner.NewName(began > earliest ? began : earliest, revision, sequence);
-        return name with { IsCompressed = _compress };
+        return name with { IsCompressed = _plan.Compress };
     }
 
     private async Task CommitAsync(BackupName name, BackupWriter writer, CancellationToken cancellation)

@@ -14,7 +14,8 @@ public static class MemberJson
     private const string MembersPath = "/0/members/";
     private const string AttributesSuffix = "/attributes";
 
-    private static readonly JsonWriterOptions s_options = new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping };
+    private static readonly JsonWriterOptions s_options =
+        new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping };
 
     /// <summary>
     /// Parses the context field of a Raft configuration change: the member, and whether it is a learner being promoted.
@@ -24,7 +25,8 @@ public static class MemberJson
     {
         using JsonDocument document = JsonDocument.Parse(json);
         JsonElement root = document.RootElement;
-        return (Read(root), root.TryGetProperty("isPromote", out JsonElement promote) && promote.ValueKind == JsonValueKind.True);
+        return (Read(root),
+            root.TryGetProperty("isPromote", out JsonElement promote) && promote.ValueKind == JsonValueKind.True);
     }
 
     /// <summary>Parses a member from a JSON string.</summary>
@@ -40,7 +42,8 @@ public static class MemberJson
     {
         Id = json.TryGetProperty("id", out JsonElement id) ? id.GetUInt64() : 0,
         PeerUrls = Strings(json, "peerURLs"),
-        IsLearner = json.TryGetProperty("isLearner", out JsonElement learner) && learner.ValueKind == JsonValueKind.True,
+        IsLearner = json.TryGetProperty("isLearner", out JsonElement learner)
+            && learner.ValueKind == JsonValueKind.True,
         Name = json.TryGetProperty("name", out JsonElement name) ? name.GetString() ?? "" : "",
         ClientUrls = Strings(json, "clientURLs"),
     };
@@ -74,20 +77,6 @@ public static class MemberJson
         return [.. document.RootElement.EnumerateArray().Select(Bytes)];
     }
 
-    /// <summary>Combines the contexts of single changes into the context of a multi-member change.</summary>
-    public static byte[] WriteContexts(IEnumerable<byte[]> contexts)
-    {
-        var bytes = new ArrayBufferWriter<byte>();
-        using (var json = new Utf8JsonWriter(bytes, s_options))
-        {
-            json.WriteStartArray();
-            foreach (byte[] context in contexts)
-                json.WriteRawValue(context);
-            json.WriteEndArray();
-        }
-        return bytes.WrittenSpan.ToArray();
-    }
-
     /// <summary>Writes a member as a JSON object.</summary>
     public static void Write(Utf8JsonWriter json, Member member)
     {
@@ -97,13 +86,16 @@ public static class MemberJson
     }
 
     /// <summary>Returns the v2 store path that holds a member's name and client URLs.</summary>
-    public static string AttributesPath(ulong id) => string.Create(CultureInfo.InvariantCulture, $"{MembersPath}{id:x}{AttributesSuffix}");
+    public static string AttributesPath(ulong id) =>
+        string.Create(CultureInfo.InvariantCulture, $"{MembersPath}{id:x}{AttributesSuffix}");
 
     /// <summary>Returns the member ID in a v2 attributes path, or null for any other path.</summary>
     public static ulong? ReadAttributesPath(string path) =>
         path.Length > MembersPath.Length + AttributesSuffix.Length
-        && path.StartsWith(MembersPath, StringComparison.Ordinal) && path.EndsWith(AttributesSuffix, StringComparison.Ordinal)
-        && ulong.TryParse(path.AsSpan()[MembersPath.Length..^AttributesSuffix.Length], NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out ulong id)
+        && path.StartsWith(MembersPath, StringComparison.Ordinal)
+        && path.EndsWith(AttributesSuffix, StringComparison.Ordinal)
+        && ulong.TryParse(path.AsSpan()[MembersPath.Length..^AttributesSuffix.Length], NumberStyles.AllowHexSpecifier,
+            CultureInfo.InvariantCulture, out ulong id)
             ? id
             : null;
 

@@ -257,10 +257,10 @@ public sealed class AuthClusterTests
         await using ClusterWorld world = await StartAsync(1);
         StateMachine.StateMachine machine = world[1].Machine;
         ReadOnlyMemory<byte> key = Put("b1").Key.Memory;
-        var bob = new AuthGuard(machine.Auth, machine.Leases, new OldToken("bob"), new CaughtUp());
+        var bob = new AuthGuard(machine.Auth, machine.Leases, new OldToken("bob"), world[1].Serving);
         await bob.CheckAsync(As("old"), LeaseAccess.Write, []);
         await DeniedAsync(EtcdError.AuthOldRevision, async () => await bob.CheckAsync(As("old"), LeaseAccess.Write, [key]));
-        await new AuthGuard(machine.Auth, machine.Leases, new OldToken("root"), new CaughtUp())
+        await new AuthGuard(machine.Auth, machine.Leases, new OldToken("root"), world[1].Serving)
             .CheckAsync(As("old"), LeaseAccess.Read, [key]);
     }
 

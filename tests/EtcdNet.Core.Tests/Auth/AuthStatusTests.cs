@@ -23,9 +23,8 @@ public sealed class AuthStatusTests
         var passwords = new Passwords(4);
         var service = new AuthService(
             machine, new DenyingProposer(), reads, new HeaderSource(new ConsensusState(1, 7)),
-            new AuthGuard(machine.Auth, machine.Leases, tokens, new CaughtUp()), tokens, passwords,
-            new AuditLog(Logger.None),
-            Logger.None);
+            new AuthGuard(machine.Auth, machine.Leases, tokens, serving: null!), tokens, passwords,
+            new AuditLog(Logger.None), Logger.None);
         Assert.False((await service.AuthStatusAsync(new AuthStatusRequest(), new CallContext())).Enabled);
 
         reads.OnWait = () =>

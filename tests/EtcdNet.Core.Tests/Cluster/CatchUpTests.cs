@@ -171,7 +171,7 @@ public sealed class CatchUpTests : IAsyncLifetime
         await _world.UntilAsync(
             () =>
             {
-                _leader.TransferLeader(successor);
+                _leader.Consensus.Loop.TransferLeader(successor);
                 return _leader.Status.Current.Leader == successor;
             },
             "another leader");

@@ -204,7 +204,7 @@ public sealed class ClusterTests
             if (Environment.TickCount64 - asked > 2000)
             {
                 asked = Environment.TickCount64;
-                leader.TransferLeader(target);
+                leader.Consensus.Loop.TransferLeader(target);
             }
 
             return world.Running.All(member => member.Status.Current.Leader == target);

@@ -442,7 +442,7 @@ public sealed class LeaseServiceTests
     private static async Task EndPausesAsync(LeaseWorld world, int timers)
     {
         await Deadline.UntilAsync(() => world.Time.ActiveTimers == timers, "the pauses before the next try");
-        world.Seconds(new LeaseServiceOptions().LeaderPoll.TotalSeconds);
+        world.Seconds(LeaseRouter.LeaderPoll.TotalSeconds);
     }
 
     /// <summary>Delivers each array of lease IDs as one batch of renewals, then half-closes.</summary>

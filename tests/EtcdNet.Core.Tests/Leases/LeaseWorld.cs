@@ -6,7 +6,6 @@ using EtcdNet.Core.Services;
 using EtcdNet.Core.Tests.Watch;
 using EtcdNet.Core.Watch;
 using EtcdNet.Protocol.Etcdserverpb;
-using EtcdNet.StateMachine.Errors;
 using EtcdNet.StateMachine.Leases;
 using EtcdNet.Testing;
 using Google.Protobuf;
@@ -97,7 +96,8 @@ internal sealed class LeaseWorld : IDisposable
         Proposer = new FakeProposer(Leases);
         Expirer = new LeaseExpirer(Leases, Proposer, Consensus, Consensus, Time, options ?? new LeaseExpirerOptions(), Logger.None);
         Monitor = new LeaderMonitor(Consensus, Time, TimeSpan.FromSeconds(1));
-        Router = new LeaseRouter(Expirer, Consensus, Consensus, () => forwarder, Time, new LeaseServiceOptions());
+        Router = new LeaseRouter(
+            Expirer, Consensus, Consensus, () => forwarder, Time, TimeSpan.FromSeconds(7), TimeSpan.FromSeconds(1));
         Service = new LeaseService(
             Proposer, Consensus, Expirer, Router, History, Headers, Monitor, guard, static _ => default,
             Stopping.Token);

@@ -110,7 +110,7 @@ public sealed class MissingLeaseTests
             Assert.All(requests, request => Assert.Null(Apply(machine, request)));
         }
         Assert.Null(Apply(machine, new() { AuthEnable = new() }));
-        var guard = new AuthGuard(machine.Auth, machine.Leases, tokens: null!, new CaughtUp());
+        var guard = new AuthGuard(machine.Auth, machine.Leases, tokens: null!, serving: null!);
 
         Exception? error = await Record.ExceptionAsync(async () => await guard.StampAsync(
             new CallContext { CertificateUser = user }, new() { LeaseGrant = new() { ID = id, TTL = 60 } }));

@@ -1,4 +1,4 @@
-using EtcdNet.AspNetCore.Inspection;
+using EtcdNet.AspNetCore.Configuration.Flags;
 using EtcdNet.Operations.Diagnostics;
 using EtcdNet.Protocol.Etcdnetpb;
 using EtcdNet.Protocol.Etcdserverpb;
@@ -51,7 +51,7 @@ internal static class SampleCluster
         };
 
     public static ClusterReport Of(params MemberReport[] members) =>
-        new(DateTimeOffset.FromUnixTimeSeconds(Now), 7, members, new SettingNames()) { IsAuthEnabled = true };
+        new(DateTimeOffset.FromUnixTimeSeconds(Now), 7, members, new FlagMentions()) { IsAuthEnabled = true };
 
     /// <summary>Returns the most severe finding of a check.</summary>
     public static DoctorFinding Check(this ClusterReport report, string check) =>

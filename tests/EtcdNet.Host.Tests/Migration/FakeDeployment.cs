@@ -1,4 +1,4 @@
-using EtcdNet.AspNetCore.Inspection;
+using EtcdNet.AspNetCore.Configuration.Flags;
 using EtcdNet.Cli.Migration;
 using EtcdNet.Core.Versioning;
 using EtcdNet.Operations.Diagnostics;
@@ -201,8 +201,8 @@ internal sealed class FakeDeployment(string initial) : IMigrationHost, IMigratio
             members.Add(Report(4, "etcd"));
         Observed?.Invoke();
         if (Stranger is { } stranger)
-            return new(default, stranger.ClusterId, [Report(stranger.MemberId, Running)], new SettingNames());
-        return new ClusterReport(default, ClusterId, members, new SettingNames());
+            return new(default, stranger.ClusterId, [Report(stranger.MemberId, Running)], new FlagMentions());
+        return new ClusterReport(default, ClusterId, members, new FlagMentions());
     }));
 
     public Task<bool> HasV2DataAsync(ClusterReport report) => Task.FromResult(Do(static () => false));

@@ -1,5 +1,5 @@
 using System.Text.Json;
-using EtcdNet.AspNetCore.Inspection;
+using EtcdNet.AspNetCore.Configuration.Flags;
 using EtcdNet.Cli.Migration;
 using EtcdNet.Cli.Terminal;
 using EtcdNet.Operations.Diagnostics;
@@ -106,7 +106,7 @@ public sealed class MigrationPlanTests
 
     private static ClusterReport Report(string members) => new(
         default, 7, [.. members.Split(' ').Select(static (text, i) => Describe((ulong)i + 1, text))],
-        new SettingNames());
+        new FlagMentions());
 
     private static MemberReport Describe(ulong id, string text)
     {

@@ -165,7 +165,7 @@ internal sealed partial class InteractionTrace : ITrace
         var (first, last) = (node.Storage.FirstIndex, node.Storage.LastIndex);
         _output.Print(last < first
             ? $"log is empty: first index={first}, last index={last}"
-            : Describe.Entries(node.Storage.Entries(first, last + 1, ulong.MaxValue)));
+            : ReadyText.Entries(node.Storage.Entries(first, last + 1, ulong.MaxValue)));
     }
 
     private void PrintState()

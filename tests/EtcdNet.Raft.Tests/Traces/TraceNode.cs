@@ -34,7 +34,7 @@ internal sealed class TraceNode(RaftOptions options, MemoryStorage storage, Snap
     public List<Message> ProcessReady()
     {
         var ready = Raft.Ready();
-        output.Print(Describe.Ready(ready));
+        output.Print(ReadyText.Of(ready));
         var outgoing = new List<Message>();
         if (!Options.AsyncStorageWrites)
         {

@@ -80,7 +80,7 @@ public sealed class MemberTests
     public void Contexts_of_several_changes_come_back_as_they_were()
     {
         byte[] first = MemberJson.WriteContext(new Member { Id = 7, PeerUrls = ["http://a"] });
-        IReadOnlyList<byte[]> read = MemberJson.ReadContexts(MemberJson.WriteContexts([first, "null"u8.ToArray()]));
+        IReadOnlyList<byte[]> read = MemberJson.ReadContexts((byte[])[.. "["u8, .. first, .. ",null]"u8]);
         Assert.Equal(2, read.Count);
         Assert.Equal(7UL, MemberJson.ReadContext(read[0]).Member.Id);
         Assert.Throws<System.Text.Json.JsonException>(() => MemberJson.ReadContexts("{}"u8.ToArray()));

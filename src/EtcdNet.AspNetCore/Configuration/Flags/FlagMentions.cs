@@ -1,4 +1,5 @@
 using System.Text.RegularExpressions;
+using EtcdNet.Operations.Diagnostics;
 
 namespace EtcdNet.AspNetCore.Configuration.Flags;
 
@@ -6,7 +7,7 @@ namespace EtcdNet.AspNetCore.Configuration.Flags;
 /// Finds the server's flags in a message. Messages name settings as flags, which a member with a configuration file
 /// ignores.
 /// </summary>
-internal static partial class FlagMentions
+internal sealed partial class FlagMentions : ISettingNames
 {
     /// <summary>Returns the flags that a text names and that a configuration file can set.</summary>
     public static IEnumerable<Flag> Find(string text) => Mention().Matches(text).Select(FlagOf).OfType<Flag>();
@@ -21,6 +22,12 @@ internal static partial class FlagMentions
             is [_, ..] keys
             ? $"in {file}, {string.Join(", and ", keys)}"
             : null;
+
+    string ISettingNames.AsKeys(string text) => Replace(text, static flag => flag.YamlPath!);
+
+    string ISettingNames.AsVariables(string text) => Replace(text, static flag => flag.EnvironmentName);
+
+    string? ISettingNames.KeysHint(string text, string file) => KeysHint(text, file);
 
     // Nobody should be invited to put --force-new-cluster into a file, where it would apply at every start.
     private static Flag? FlagOf(Match found) => FlagTable.ByName.GetValueOrDefault(found.Value[2..])

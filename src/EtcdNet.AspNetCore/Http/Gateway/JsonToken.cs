@@ -19,7 +19,4 @@ internal enum JsonTokenKind
 /// <param name="Position">The offset of its first byte.</param>
 /// <param name="Length">Its length in bytes, including quotes.</param>
 /// <param name="Text">The value of a string or name; otherwise null.</param>
-internal readonly record struct JsonToken(JsonTokenKind Kind, int Position, int Length, string? Text)
-{
-    public static JsonToken Mark(JsonTokenKind kind, int position) => new(kind, position, 1, null);
-}
+internal readonly record struct JsonToken(JsonTokenKind Kind, int Position, int Length, string? Text);
