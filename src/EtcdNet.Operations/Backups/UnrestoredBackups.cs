@@ -78,13 +78,12 @@ internal sealed class UnrestoredBackups(BackupOwner owner, IBackupTarget target,
             // A later history was abandoned in favor of this one, as when the right volumes are mounted again.
             if (!HasStartedEmpty && history.Last().Time.ToUnixTimeSeconds() >= BeganEmptyAt)
                 continue;
-            // The history with more writes is the likelier one to be missed.
-            if (history.First().Revision < found?.Revision)
-                continue;
             if (!history.Any(static backup => backup.Revision > 1)
                 && !await HasLoggedWriteAsync(history.First(), memory, cancellation).ConfigureAwait(false))
                 continue;
-            found = history.First();
+            // The history with more writes is the likelier one to be missed.
+            if (found is null || history.First().Revision >= found.Revision)
+                found = history.First();
             // If that history began empty too, an earlier one may have the lost data.
             if (history.Last() is not { Sequence: 1, Revision: <= 1 })
                 break;

@@ -19,6 +19,7 @@ public sealed class UnrestoredBackupsTests
     [InlineData("m:1:2:5:7:10 m:1:3:1:7:20", 3)] // History 3 is a restore of history 2.
     [InlineData("m:1:2:5:7:10 m:1:3:1:1:20 m:1:3:2:2:30", 2)] // History 3 was an empty start too.
     [InlineData("m:1:2:5:7:10 m:1:3:1:1:20 m:1:3:2:900:30", 3)] // History 3 began empty, but then was in use.
+    [InlineData("m:1:2:5:200:10 m:1:3:1:40:20 m:1:4:1:1:30 m:1:4:2:100:40", 4)] // History 2 was rolled back.
     [InlineData("m:7:2:5:7:40", 2)] // A moved member has changed the cluster ID.
     [InlineData("m:7:2:5:7:40 m:7:2:6:7:60", 0)] // That cluster still runs.
     [InlineData("other:7:2:5:7:40", 0)]
