@@ -36,7 +36,8 @@ public sealed class HttpEndpoints
     /// Registers the promhttp_* metrics, so create only one instance per <paramref name="registry"/>.
     /// </summary>
     public HttpEndpoints(
-        AccessControl access, CollectorRegistry registry, ServerMetrics metrics, IHealthProbe probe, Func<ClusterVersions> versions, ILogger log)
+        AccessControl access, CollectorRegistry registry, ServerMetrics metrics, IHealthProbe probe,
+        Func<ClusterVersions> versions, ILogger log)
     {
         this.access = access;
         this.versions = versions;
@@ -147,7 +148,8 @@ public sealed class HttpEndpoints
 
     private Task RejectV2Async(HttpContext context)
     {
-        if (!Interlocked.Exchange(ref hasLoggedV2Hint, true))
+        // Doctor reads this key to learn whether the v2 API is open.
+        if (context.Request.Path != "/v2/keys/health" && !Interlocked.Exchange(ref hasLoggedV2Hint, true))
             log.Warning("a client requested the v2 API, which is disabled; to serve it, set --enable-v2");
         HttpResponseWriter.NotFound(context);
         return Task.CompletedTask;

@@ -11,11 +11,23 @@ using Serilog.Events;
 
 namespace EtcdNet.Host.Tests.Http;
 
-public sealed class HttpEndpointsTests
+public sealed class HttpEndpointsTests : IDisposable
 {
     private readonly Probe probe = new();
+    private readonly StringWriter log = new();
     private readonly CollectorRegistry registry = new();
     private ClusterVersions versions = new("3.6.0", "3.6.0");
+
+    public void Dispose() => log.Dispose();
+
+    [Fact]
+    public async Task The_hint_about_the_v2_api_is_for_clients_and_not_for_the_doctor()
+    {
+        Assert.Equal(404, (await GetAsync("/v2/keys/health")).Status);
+        Assert.DoesNotContain("--enable-v2", log.ToString());
+        Assert.Equal(404, (await GetAsync("/v2/keys/k")).Status);
+        Assert.Contains("--enable-v2", log.ToString());
+    }
 
     [Fact]
     public async Task Version_has_etcds_fields_first()
@@ -205,7 +217,7 @@ public sealed class HttpEndpointsTests
         HashSet<string>? origins = null, HashSet<string>? hosts = null, Action<HttpContext>? prepare = null)
     {
         shared ??= new HttpEndpoints(new AccessControl(origins ?? ["*"], hosts ?? ["*"]), registry, new ServerMetrics(registry.Factory()), probe,
-            () => versions, ServerLog.ToWriter(TextWriter.Null, LogEventLevel.Debug).Logger);
+            () => versions, ServerLog.ToWriter(log, LogEventLevel.Debug).Logger);
         var context = new DefaultHttpContext();
         var body = new MemoryStream();
         context.Features.Set<IHttpResponseBodyFeature>(new StreamResponseBodyFeature(body));
