@@ -50,6 +50,11 @@ internal sealed class Bootstrap(
                 () => AskAsync(BootstrapQueryTimeout, NoResponseLogLevel.Debug, cancellation)).ConfigureAwait(false);
         if (isFirstStart)
         {
+            if (options is { IsReplica: true, IsNewCluster: true })
+            {
+                throw Fatal("a replica cannot bootstrap a cluster; add it with 'etcdnet member add NAME --learner "
+                    + "--peer-urls URL', and start it with the settings that the command prints");
+            }
             // Check that the local source address is usable, because bootstrapping needs it to contact peers. A member
             // with data skips the check, since it can wait for the address to appear.
             if (options.PeerLocalAddress is { } local)
@@ -183,6 +188,7 @@ internal sealed class Bootstrap(
         (RunningCluster running, Member self) = await FindSelfAsync(clusters, cancellation).ConfigureAwait(false);
         CheckVersions(running);
         ThrowIfStarted(self.Id, clusters);
+        CheckReplica(running, self);
         _log.ForContext("cluster-id", $"{running.ClusterId:x}").ForContext("local-member-id", $"{self.Id:x}")
             .Information("joining an existing cluster");
         return new WalMetadata(self.Id, running.ClusterId);
@@ -219,6 +225,17 @@ internal sealed class Bootstrap(
                     + $"{found}{_comparison.Findings}";
         }
         return null;
+    }
+
+    private void CheckReplica(RunningCluster running, Member self)
+    {
+        int learners = running.Members.Count(static member => member.IsLearner);
+        // An addition that etcd or EtcdNet 0.3.0 proposed is applied with this member's limit.
+        if (options.IsReplica && self.IsLearner && learners > options.Member.MaxLearners)
+        {
+            throw Fatal($"the cluster has {learners} learners, but --max-learners is {options.Member.MaxLearners}; "
+                + "give this replica the same value as the other members");
+        }
     }
 
     private static void CheckVersions(RunningCluster running)

@@ -34,6 +34,7 @@ public static class MemberMetrics
         BudgetMetrics.Bind(registry, member.Memory);
         HistoryMetrics.Bind(registry, member.History);
         ProgressMetrics.Bind(registry, member.Progress, context.Core.Handover);
+        RoleMetrics.Bind(registry, context.Core.State);
         BindStateCheck(registry, member);
         BindStorage(registry, metrics, parts);
         registry.AddBeforeCollectCallback(() =>

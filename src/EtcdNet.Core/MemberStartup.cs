@@ -52,6 +52,8 @@ internal sealed class MemberStartup(
         await new AttributePublisher(options, core.State, core.Proposer, versions.Releases, time, log)
             .PublishAsync(cancellation).ConfigureAwait(false);
         storage.History.MarkCurrent();
+        if (core.State is { Role: MemberRole.Replica, ActsAsReplica: false })
+            log.Warning("--etcdnet-role=replica has no effect, because this member is a voter; remove the flag");
         // Compare hashes with the peers again now that the log is applied. The first check covered only the last
         // checkpoint.
         await parts.Integrity.BeforeServingAsync(cancellation).ConfigureAwait(false);

@@ -23,8 +23,15 @@ public sealed partial class RaftNode
     private void TickElection()
     {
         _electionElapsed++;
-        if (!IsPromotable || _electionElapsed < _randomizedElectionTimeout)
+        if (_electionElapsed < _randomizedElectionTimeout)
             return;
+        if (!IsPromotable)
+        {
+            if (_options.LearnerForgetsLeader)
+                HandleForgetLeader();
+            return;
+        }
+
         _electionElapsed = 0;
         ResetElectionTimeout();
         Campaign();

@@ -94,6 +94,11 @@ public sealed class RaftOptions
     /// <summary>If true, a leader steps down immediately when it is removed or demoted to a learner.</summary>
     public bool StepDownOnRemoval { get; init; }
 
+    /// <summary>
+    /// If true, a learner forgets a leader that is silent for an election timeout, as a voter does by campaigning.
+    /// </summary>
+    public bool LearnerForgetsLeader { get; init; }
+
     /// <summary>The source of randomized election timeouts. The caller seeds it to make runs reproducible.</summary>
     public required Random Random { get; init; }
 

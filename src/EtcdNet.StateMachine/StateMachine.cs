@@ -31,7 +31,7 @@ public sealed partial class StateMachine
     /// <param name="minLeaseTtl">
     /// The minimum lease TTL in seconds (1.5 election timeouts, rounded up). It must be the same on every member.
     /// </param>
-    /// <param name="maxLearners">The maximum number of learners. It must be the same on every member.</param>
+    /// <param name="maxLearners">The learner limit for additions whose entry contains none.</param>
     public StateMachine(IBackend backend, long minLeaseTtl, int maxLearners = MembershipStore.DefaultMaxLearners)
     {
         Backend = new SwappableBackend(backend);

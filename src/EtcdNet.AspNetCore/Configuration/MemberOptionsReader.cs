@@ -2,6 +2,7 @@ using EtcdNet.AspNetCore.Common;
 using EtcdNet.AspNetCore.Configuration.Flags;
 using EtcdNet.AspNetCore.Configuration.Options;
 using EtcdNet.Core.Auth;
+using EtcdNet.Core.Consensus;
 using EtcdNet.Core.Options;
 
 namespace EtcdNet.AspNetCore.Configuration;
@@ -38,6 +39,7 @@ internal static class MemberOptionsReader
             ElectionTickAdvance = values.Bool("initial-election-tick-advance"),
             Consensus = new()
             {
+                Role = Role(values),
                 PreVote = values.Bool("pre-vote"),
                 LeaderPriority = (sbyte)values.Integer("etcdnet-leader-priority"),
                 RedirectsEarly = values.Bool("etcdnet-early-redirect"),
@@ -78,6 +80,16 @@ internal static class MemberOptionsReader
 
     /// <summary>Converts URLs to the form that <see cref="MemberOptions"/> holds.</summary>
     public static IReadOnlyList<string> Texts(IEnumerable<EtcdUrl> urls) => [.. urls.Select(static url => url.Text)];
+
+    // A misspelled role is an error, because the member would otherwise be promoted or lead.
+    private static MemberRole Role(FlagValues values) => values.Text("etcdnet-role").Trim().ToLowerInvariant() switch
+    {
+        "" or "member" => MemberRole.Member,
+        "replica" => MemberRole.Replica,
+        "arbiter" => MemberRole.Arbiter,
+        _ => throw new ConfigurationException(
+            $"invalid value \"{values.Text("etcdnet-role")}\" for --etcdnet-role: use member, replica or arbiter"),
+    };
 
     private static FeatureGates Gates(FlagValues values) => FeatureGates.Parse(
         values.Text("feature-gates"),

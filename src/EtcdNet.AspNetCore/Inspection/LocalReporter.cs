@@ -38,6 +38,7 @@ internal sealed class LocalReporter(
         {
             SpaceShortage = member.View.DescribeSpaceShortage(),
             Settings = files,
+            IsReplica = options.IsReplica && member.Status.IsLearner,
             ServesV2 = options.Member.EnableV2,
             IsAuthEnabled = member.Administration.IsAuthEnabled,
         };

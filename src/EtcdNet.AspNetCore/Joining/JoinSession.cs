@@ -52,6 +52,7 @@ internal sealed class JoinSession : IDisposable
         PeerUrls = { Options.InitialAdvertisePeerUrls.Select(static url => url.Text) },
         ListedUrls = { Settings.Urls.Select(static url => url.Text) },
         ClusterToken = Options.Member.ClusterToken,
+        IsReplica = Options.IsReplica,
     };
 
     public void Dispose() => Channel.Dispose();

@@ -54,6 +54,8 @@ internal sealed class Housekeeping : IHousekeeping
     private ulong _appliedAtSlice;
     private int _pausesLeft;
     private bool _isShrinking;
+    private bool _isCheckpointRequested;
+    private volatile bool _isCompactionUrgent;
 
     /// <param name="storage">The storage to maintain.</param>
     /// <param name="options">The checkpoint and collection settings.</param>
@@ -114,6 +116,12 @@ internal sealed class Housekeeping : IHousekeeping
     public TimeSpan Interval => HasSlices ? _pace.Rest : AwaitsRelease ? s_releaseCheck : _options.HousekeepingInterval;
 
     /// <inheritdoc/>
+    public bool IsCompactionUrgent => _isCompactionUrgent;
+
+    /// <inheritdoc/>
+    public void RequestCheckpoint() => _isCheckpointRequested = true;
+
+    /// <inheritdoc/>
     public bool Step()
     {
         _entries.Trim(_core.Applier.IsLightlyLoaded);
@@ -127,13 +135,14 @@ internal sealed class Housekeeping : IHousekeeping
         ReportGrowth();
         // When space is low, writes will soon depend on the space that the checkpoint releases.
         _storage.Checkpointer.IsUrgent = !_collector.HasEnoughFreeSpace;
+        _isCompactionUrgent = _storage.Machine.Compactor.IsPending && (IsNearQuota || !_collector.HasEnoughFreeSpace);
         // A snapshot that is being sent to a peer pins its records.
         bool isPinned = _storage.IsPinned;
         if (isPinned || _defragmentation is not null)
             _collector.Pause();
         bool worked = !isPinned && (IsBehind || _pace.Rest == TimeSpan.Zero) && WorkASlice();
-        if (!_checkpoints.IsRunning && IsCheckpointDue)
-            _checkpoints.TryBegin();
+        if (!_checkpoints.IsRunning && (_isCheckpointRequested || IsCheckpointDue) && _checkpoints.TryBegin())
+            _isCheckpointRequested = false;
         return worked;
     }
 

@@ -3,6 +3,9 @@ namespace EtcdNet.Core.Consensus;
 /// <summary>The flags that decide how a member takes part in elections and reacts to stalls.</summary>
 public sealed record ConsensusOptions
 {
+    /// <summary>The role (<c>--etcdnet-role</c>).</summary>
+    public MemberRole Role { get; init; }
+
     /// <summary>Whether to use Raft's pre-vote phase (<c>--pre-vote</c>).</summary>
     public bool PreVote { get; init; } = true;
 

@@ -19,10 +19,19 @@ internal sealed class ConsensusState(ulong memberId, ulong clusterId) : IConsens
     private volatile ConfState _appliedConfiguration = new();
     private ulong _appliedTerm;
     private ulong _reported;
+    private volatile ulong[] _replicas = [];
 
     public ulong MemberId => memberId;
 
     public ulong ClusterId => clusterId;
+
+    public MemberRole Role { get; init; }
+
+    /// <summary>Whether this member has the replica role and does not vote.</summary>
+    public bool ActsAsReplica => Role == MemberRole.Replica && !_configuration.Voters.Contains(memberId);
+
+    /// <summary>The learners that were replicas when this member last heard from them as the leader.</summary>
+    public IEnumerable<ulong> Replicas => _replicas.Where(IsReplica);
 
     public Divergence Divergence { get; } = new();
 
@@ -80,6 +89,17 @@ internal sealed class ConsensusState(ulong memberId, ulong clusterId) : IConsens
                 Replaced = leadership.Replaced.Token,
             };
         }
+    }
+
+    /// <inheritdoc/>
+    public bool IsReplica(ulong member) =>
+        Array.IndexOf(_replicas, member) >= 0 && _configuration.Learners.Contains(member);
+
+    /// <summary>Records whether a follower says that it is a replica. Raft loop only.</summary>
+    public void PublishRole(ulong follower, bool isReplica)
+    {
+        if (isReplica != Array.IndexOf(_replicas, follower) >= 0)
+            _replicas = isReplica ? [.. Replicas, follower] : [.. Replicas.Where(id => id != follower)];
     }
 
     /// <summary>

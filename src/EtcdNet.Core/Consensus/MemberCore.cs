@@ -47,13 +47,18 @@ internal sealed class MemberCore : IDisposable
         _requestTimeout = settings.Proposals.RequestTimeout;
         StateMachine.StateMachine machine = parts.Machine;
         WalMetadata identity = parts.Wal.Metadata;
-        State = new ConsensusState(identity.MemberId, identity.ClusterId);
+        State = new ConsensusState(identity.MemberId, identity.ClusterId) { Role = settings.Options.Role };
         State.PublishConfiguration(parts.Configuration);
         State.PublishAppliedConfiguration(parts.Configuration);
         State.PublishApplied(machine.AppliedIndex, machine.ConsistentTerm);
         Ids = new RequestIdGenerator(settings.FirstRequestId);
         Stopped = _stopped.Token;
-        CatchUps = new FollowerCatchUps(parts.Wal, parts.Entries, State, work => Loop!.Post(work), settings, time, log);
+        CatchUps = new FollowerCatchUps(parts.Wal, parts.Entries, State, work => Loop!.Post(work), settings, time, log)
+        {
+            // Beyond the size of the store, another snapshot costs less than the entries.
+            ReplicaBytesMax = () => Math.Max(settings.ReplicaWalBytes, machine.Backend.SizeInUseInBytes),
+        };
+        ReplicaSnapshots = new ReplicaSnapshots(() => router.Housekeeping.IsCompactionUrgent, log);
         var node = new RaftNode(settings.ForRaft(identity.MemberId, machine.AppliedIndex, CatchUps), parts.Entries);
         EntryLimits limits = settings.Entries;
         Loop = new RaftLoop(node, State, Pending, router, settings.TickInterval, limits, time, log)
@@ -106,6 +111,8 @@ internal sealed class MemberCore : IDisposable
 
     /// <summary>The followers that are catching up after a snapshot from this member.</summary>
     public FollowerCatchUps CatchUps { get; }
+
+    public ReplicaSnapshots ReplicaSnapshots { get; }
 
     /// <summary>Cancelled when the member has stopped or failed, and queued work may never run.</summary>
     public CancellationToken Stopped { get; }
@@ -180,6 +187,7 @@ internal sealed class MemberCore : IDisposable
             State.AppliedIndex);
         Reads.Tick();
         CatchUps.Tick(Loop.Node);
+        ReplicaSnapshots.Tick(Loop.Node);
         Monitor.Tick(new ProgressSample(
             Writer.Requested, Writer.Completed, Loop.Node.LastIndex, _entries.LastIndex, CountLinks(),
             Client?.AppendActivity(State.Leader) ?? 0));
@@ -308,6 +316,9 @@ internal sealed record CoreSettings
     /// <summary>How long the WAL is retained for a follower that acknowledges nothing after a snapshot.</summary>
     public required TimeSpan CatchUpStallLimit { get; init; }
 
+    /// <summary>How much WAL may be retained for a replica, or as much as the store's size if that is more.</summary>
+    public long ReplicaWalBytes { get; init; } = long.MaxValue;
+
     /// <summary>
     /// Starts blocking disk work on its own thread. Blocking the thread pool could delay heartbeats, which it sends.
     /// </summary>
@@ -326,6 +337,7 @@ internal sealed record CoreSettings
         AcknowledgesCommits = false,
         CheckQuorum = CheckQuorum,
         PreVote = Options.PreVote,
+        LearnerForgetsLeader = Options.Role == MemberRole.Replica,
         MaxSizePerMessage = MessageBytesMax,
         MaxInflightMessages = InflightMessagesMax,
         MaxUncommittedEntriesSize = Math.Min(UncommittedBytesMax, (ulong)Entries.Bytes),

@@ -31,8 +31,13 @@ internal class StageRouter(MemberCore core, ICoreOwner owner) : IRaftLoopOutput,
     /// <inheritdoc/>
     public void SendSnapshot(Message message, Snapshot snapshot)
     {
+        IOutgoingSnapshot taken = core.Outgoing.Take(snapshot);
+        IOutgoingSnapshot? state =
+            core.State.IsReplica(message.To) ? core.ReplicaSnapshots.Admit(message.To, taken) : taken;
+        if (state is null)
+            return;
         core.CatchUps.Begin(message.To, snapshot.Metadata);
-        core.Transport.SendSnapshot(message, core.Outgoing.Take(snapshot));
+        core.Transport.SendSnapshot(message, state);
     }
 
     /// <inheritdoc/>

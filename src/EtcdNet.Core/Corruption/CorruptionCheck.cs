@@ -110,6 +110,9 @@ internal sealed class CorruptionCheck(
         foreach (KvHashResult here in machine.Store.Hashes.NewestFirst().Where(hash => hash.Revision > _compactionChecked))
         {
             PeerHash[] others = await AskOthersAsync(here.Revision, cancellation).ConfigureAwait(false);
+            foreach (PeerHash replica in others.Where(other => status.IsReplica(other.Member) && Differs(other, here)))
+                await RaiseAsync(replica.Member, cancellation).ConfigureAwait(false);
+            others = Array.FindAll(others, other => !status.IsReplica(other.Member));
             if (others.Length > 0 && await CompareCompactionAsync(here, others, cancellation).ConfigureAwait(false))
                 return;
         }
@@ -167,7 +170,17 @@ internal sealed class CorruptionCheck(
         // The member may have been removed since it was queried.
         if (member != 0 && machine.Members.Find(member) is null)
             return;
-        var alarm = new AlarmRequest { Action = AlarmRequest.Types.AlarmAction.Activate, MemberID = member, Alarm = AlarmType.Corrupt };
+        if (status.IsReplica(member))
+        {
+            _log.Error(
+                "the data of replica {RemotePeerId:x} differs from the leader's; no alarm is raised, because that "
+                + "would stop the voters. Run 'etcdnet doctor', and replace the replica", member);
+            return;
+        }
+        var alarm = new AlarmRequest
+        {
+            Action = AlarmRequest.Types.AlarmAction.Activate, MemberID = member, Alarm = AlarmType.Corrupt,
+        };
         await proposer.ProposeAsync(new InternalRaftRequest { Alarm = alarm }, cancellation).ConfigureAwait(false);
         _log.Error("alarm CORRUPT raised for member {MemberId:x}: writes are rejected until it is disarmed", member);
     }

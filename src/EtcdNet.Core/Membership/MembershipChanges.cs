@@ -2,6 +2,8 @@ using EtcdNet.Core.Consensus;
 using EtcdNet.Core.Consensus.Entries;
 using EtcdNet.Core.Consensus.Peers;
 using EtcdNet.Core.Consensus.Proposals;
+using EtcdNet.Core.Options;
+using EtcdNet.Core.Versioning;
 using EtcdNet.Raft;
 using EtcdNet.StateMachine.Cluster;
 using EtcdNet.StateMachine.Errors;
@@ -13,10 +15,12 @@ namespace EtcdNet.Core.Membership;
 /// <param name="members">The current membership.</param>
 /// <param name="check">The quorum check; null with <c>--strict-reconfig-check=false</c>.</param>
 /// <param name="client">Returns the client for reaching the leader, or null if there is no client.</param>
-/// <param name="limits">Provides the timeout of a forwarded promotion.</param>
+/// <param name="catchUp">Waits until this member has applied all acknowledged changes.</param>
+/// <param name="options">Provides the learner limit, and the timeout of a forwarded promotion.</param>
 /// <param name="time">The clock, on which new member IDs depend.</param>
 internal sealed class MembershipChanges(
-    MemberCore core, MembershipStore members, ReconfigurationCheck? check, Func<IPeerClient?> client, ProposerLimits limits, TimeProvider time)
+    MemberCore core, MembershipStore members, ReconfigurationCheck? check, Func<IPeerClient?> client,
+    Func<CancellationToken, ValueTask> catchUp, MemberOptions options, TimeProvider time)
 {
     /// <summary>As in etcd, a learner can be promoted when it has this fraction of the leader's log.</summary>
     private const double ReadyShare = 0.9;
@@ -25,6 +29,11 @@ internal sealed class MembershipChanges(
 
     /// <summary>The safety checks for changes; null if they are disabled.</summary>
     public ReconfigurationCheck? Check => check;
+
+    /// <summary>The most learners that this member adds. etcd 3.5 has no flag for it, and accepts only one.</summary>
+    public int LearnerLimit => EtcdVersion.Minor(members.ClusterVersion) is { Major: 3, Minor: 5 }
+        ? Math.Min(1, options.MaxLearners)
+        : options.MaxLearners;
 
     /// <summary>Adds a member that has not been started yet, and returns it with its new ID.</summary>
     /// <exception cref="EtcdException">
@@ -40,8 +49,18 @@ internal sealed class MembershipChanges(
         {
             Id = MemberIds.OfMember(urls, "", time.GetUtcNow().ToUnixTimeSeconds()), PeerUrls = urls, IsLearner = asLearner,
         };
+        int? limit = null;
+        // A rejected entry stays in the log, and etcd would add the learner if it replayed that with a higher limit.
+        if (asLearner)
+        {
+            await catchUp(cancellation).ConfigureAwait(false);
+            limit = LearnerLimit;
+            if (members.ValidateLearner(member, limit.Value) is { } error)
+                throw error.ToException();
+        }
         ConfChangeType type = asLearner ? ConfChangeType.AddLearnerNode : ConfChangeType.AddNode;
-        await ProposeAsync(type, member.Id, MemberJson.WriteContext(member), cancellation).ConfigureAwait(false);
+        byte[] context = MemberJson.WriteContext(member, learnerLimit: limit);
+        await ProposeAsync(type, member.Id, context, cancellation).ConfigureAwait(false);
         return member;
     }
 
@@ -109,7 +128,7 @@ internal sealed class MembershipChanges(
             {
                 return members.Members;
             }
-            if (time.GetElapsedTime(started) >= limits.RequestTimeout)
+            if (time.GetElapsedTime(started) >= options.Proposals.RequestTimeout)
                 throw failure;
             await Task.Delay(LeaderPoll, time, cancellation).ConfigureAwait(false);
         }

@@ -67,7 +67,7 @@ public sealed record MemberOptions
     /// <summary>Whether the v2 API is served (<c>--enable-v2</c>). Importing v2 data from etcd requires it.</summary>
     public bool EnableV2 { get; init; }
 
-    /// <summary>The maximum number of learners (<c>--max-learners</c>). Must be the same on every member.</summary>
+    /// <summary>The maximum number of learners (<c>--max-learners</c>).</summary>
     public int MaxLearners { get; init; } = MembershipStore.DefaultMaxLearners;
 
     /// <summary>
@@ -312,6 +312,7 @@ public sealed record MemberOptions
         ProposalDropped = ProposalDropped,
         Entries = Entries ?? EntryLimits.None,
         SlowApply = SlowApply,
+        ReplicaWalBytes = 4L * LogSegmentBytes,
         // This limit counts all entries in memory, including up to CatchUpBytes of applied entries that are kept for
         // lagging followers.
         ApplyBacklogBytesMax = 2 * CatchUpBytes,

@@ -42,7 +42,7 @@ public sealed class MemberServing
         ?? (_consensus.Divergence.IsFound ? ServingState.Diverged : 0)
         | (_history.LacksKnownData ? ServingState.KeptOut : 0)
         | (IsJoining ? ServingState.Joining : 0)
-        | (_consensus.IsLearner ? ServingState.Learner : 0)
+        | (_consensus.IsLearner && !_consensus.ActsAsReplica ? ServingState.Learner : 0)
         | (_consensus.Leader == 0 ? ServingState.Leaderless : 0)
         | (_progress.Impairment != Impairment.None ? ServingState.Impaired : 0)
         | (_progress.IsRedirecting ? ServingState.Redirecting : 0);

@@ -18,7 +18,7 @@ public enum ServingState
     /// </summary>
     Joining = 4,
 
-    /// <summary>The member does not vote.</summary>
+    /// <summary>The member does not vote, and is not a replica.</summary>
     Learner = 8,
 
     /// <summary>The member knows no leader.</summary>

@@ -36,7 +36,7 @@ internal sealed class MemberCapacity : IDisposable
         machine.Store.ResponseBytesMax = options.ResponseBytesMax;
 
         var size = new StoreQuota(machine, options.QuotaBytes);
-        var alarm = new NoSpaceAlarm(storage.MemberId, machine.Alarms, core.Proposer, log, context.Stopping);
+        var alarm = new NoSpaceAlarm(core.State, machine.Alarms, core.Proposer, time, log, context.Stopping);
         Headroom = new Headroom(size, memory, storage.Space);
         Quota = new QuotaGuard(size, memory, storage.Space, () => core.Pending.Bytes, alarm.Raise, time)
         {

@@ -1,6 +1,7 @@
 using EtcdNet.Core.Consensus;
 using EtcdNet.Core.Membership;
 using EtcdNet.Core.Options;
+using EtcdNet.Core.Serving;
 using EtcdNet.StateMachine.Cluster;
 using Serilog;
 
@@ -9,14 +10,14 @@ namespace EtcdNet.Core.Wiring;
 /// <summary>Wires up the changes of the cluster's members, leader and version.</summary>
 internal sealed class MemberCluster
 {
-    public MemberCluster(MemberContext context)
+    public MemberCluster(MemberContext context, MemberServing serving)
     {
         (MemberOptions options, _, MemberCore core, TimeProvider time, ILogger log, _) = context;
         MembershipStore members = context.Machine.Members;
         ReconfigurationCheck? check = options.StrictReconfigurationCheck
             ? new(context.Storage.MemberId, members, () => core.Client, time)
             : null;
-        Changes = new MembershipChanges(core, members, check, () => core.Client, options.Proposals, time);
+        Changes = new MembershipChanges(core, members, check, () => core.Client, serving.CatchUpAsync, options, time);
         Leadership = new Leadership(core, members, options, time, log);
         Versions = new ClusterVersionMonitor(members, core.State, core.Proposer, () => core.Client, time, log)
         {

@@ -37,7 +37,7 @@ internal sealed class MemberComponents : IDisposable
         Auth = new MemberAuth(context, Serving);
         Keys = new KeyInspector(machine, core, Auth.Guard);
         Leases = new MemberLeases(context);
-        Cluster = new MemberCluster(context);
+        Cluster = new MemberCluster(context, Serving);
         Integrity = new MemberIntegrity(context);
         Snapshots = new DatabaseSnapshots(machine, core.Applier.Run, time, log, core.Stopped);
 

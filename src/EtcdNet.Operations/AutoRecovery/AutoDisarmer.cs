@@ -5,12 +5,14 @@ using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.StateMachine.Errors;
 using Prometheus;
 using Serilog;
+using Member = EtcdNet.StateMachine.Cluster.Member;
 
 namespace EtcdNet.Operations.AutoRecovery;
 
 /// <summary>
 /// Clears all NOSPACE alarms once every current member has had enough free space for a period, while this member leads.
-/// It does not matter which member raised an alarm, so the alarm of a removed member is cleared too.
+/// It does not matter which member raised an alarm, so the alarm of a removed member is cleared too. Replicas and
+/// unreachable learners do not count, because the voters must not depend on them.
 /// </summary>
 internal sealed class AutoDisarmer(IRecoveryCluster cluster, TimeSpan period, TimeProvider time, ILogger log)
     : RecoveryJob(period, time)
@@ -60,9 +62,8 @@ internal sealed class AutoDisarmer(IRecoveryCluster cluster, TimeSpan period, Ti
         }
 
         string state = DescribeState();
-        Blocker?[] found = await Task
-            .WhenAll(cluster.Members.Select(member => FindBlockerAsync(member.Id, goal, cancellation)))
-            .ConfigureAwait(false);
+        Blocker?[] found = await Task.WhenAll(cluster.Members.Where(member => !cluster.IsReplica(member.Id))
+            .Select(member => FindBlockerAsync(member, goal, cancellation))).ConfigureAwait(false);
         cancellation.ThrowIfCancellationRequested();
         Blockers = [.. found.OfType<Blocker>()];
         // A new member has not been observed for the whole period, and a new alarm shows that space was short between
@@ -86,11 +87,16 @@ internal sealed class AutoDisarmer(IRecoveryCluster cluster, TimeSpan period, Ti
         return $"{members} {alarms} {cluster.NoSpaceClearCount}";
     }
 
-    private async Task<Blocker?> FindBlockerAsync(ulong id, ulong goal, CancellationToken cancellation)
+    private async Task<Blocker?> FindBlockerAsync(Member member, ulong goal, CancellationToken cancellation)
     {
+        ulong id = member.Id;
         MemberCondition condition = await cluster.AskConditionAsync(id, cancellation).ConfigureAwait(false);
         if (!condition.IsReachable)
-            return new Blocker(id, Blocker.Unreachable, $"it is unreachable: {condition.Error}");
+        {
+            return member.IsLearner
+                ? null
+                : new Blocker(id, Blocker.Unreachable, $"it is unreachable: {condition.Error}");
+        }
         if (condition is not { SpaceShortage: { } shortage, AppliedIndex: { } applied })
         {
             return new Blocker(id, Blocker.Unknown,

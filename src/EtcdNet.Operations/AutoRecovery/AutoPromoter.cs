@@ -62,7 +62,8 @@ internal sealed class AutoPromoter(
             Blockers = [];
             return;
         }
-        _candidates = [.. cluster.Members.Where(static member => member.IsLearner).Select(Track)];
+        _candidates =
+            [.. cluster.Members.Where(member => member.IsLearner && !cluster.IsReplica(member.Id)).Select(Track)];
         try
         {
             await Task.WhenAll(_candidates.Select(candidate => ObserveAsync(candidate, goal, cancellation)))
@@ -131,6 +132,9 @@ internal sealed class AutoPromoter(
         MemberCondition condition = await cluster.AskConditionAsync(id, cancellation).ConfigureAwait(false);
         if (!condition.IsReachable)
             return new Blocker(id, Blocker.Unreachable, $"it is unreachable: {condition.Error}");
+        // Its heartbeat responses say so too, but they may not have arrived.
+        if (condition.IsReplica)
+            return new Blocker(id, Blocker.Excluded, "it is a replica");
         candidate.ReportsProgress = condition.AppliedIndex is not null;
         return condition.AppliedIndex < goal
             ? new Blocker(id, Blocker.Behind, $"it has applied index {condition.AppliedIndex} of {goal}")

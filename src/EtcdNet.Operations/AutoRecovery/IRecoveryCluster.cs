@@ -23,6 +23,9 @@ internal interface IRecoveryCluster
     /// <summary>Returns the active alarms of a type, or all alarms for <see cref="AlarmType.None"/>.</summary>
     AlarmMember[] Alarms(AlarmType type);
 
+    /// <inheritdoc cref="IConsensusStatus.IsReplica"/>
+    bool IsReplica(ulong member);
+
     /// <inheritdoc cref="IPeerClient.ActiveSince"/>
     DateTimeOffset? ActiveSince(ulong member);
 

@@ -25,6 +25,9 @@ internal sealed class RecoveryCluster(MemberView view) : IRecoveryCluster
     public AlarmMember[] Alarms(AlarmType type) => view.Machine.Alarms.Get(type);
 
     /// <inheritdoc/>
+    public bool IsReplica(ulong member) => view.Status.IsReplica(member);
+
+    /// <inheritdoc/>
     public DateTimeOffset? ActiveSince(ulong member) => view.Peers?.ActiveSince(member);
 
     /// <inheritdoc/>

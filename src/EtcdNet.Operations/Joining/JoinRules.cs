@@ -172,6 +172,11 @@ public sealed class JoinRules
         }
         if (!own.PeerUrls.Any(own.ListedUrls.Contains))
             return new JoinStep.Wait("peers", "this member is not listed, and the listed ones have not bootstrapped");
+        if (members.Find(static card => card.IsReplica) is { } replica)
+        {
+            return Misconfigured($"{replica.Name} is a replica, which cannot bootstrap a cluster; restart all members "
+                + "with only the voters in --etcdnet-join");
+        }
         if (members.Find(card => !card.ListedUrls.Equals(own.ListedUrls) || card.ClusterToken != own.ClusterToken)
             is { } other)
         {

@@ -49,7 +49,8 @@ public sealed class JoinSponsor(MemberView view, AutoRecoveryOptions? recovery)
             if (authorize() is { } rejection)
                 return rejection;
             while (SponsorRules.Decide(
-                candidate, view.Machine.Members.Members, view.Options.MaxLearners, IsActive, IsAbandoned) is { } step)
+                candidate, view.Machine.Members.Members, view.LearnerLimit, IsActive, IsAbandoned,
+                learner => view.Status.IsReplica(learner.Id)) is { } step)
             {
                 if ((step as JoinStep.Wait ?? unverified) is { } wait)
                     return wait;
@@ -71,14 +72,17 @@ public sealed class JoinSponsor(MemberView view, AutoRecoveryOptions? recovery)
     private async Task ChangeAsync(JoinStep step, JoinCard candidate, ulong term, CancellationToken cancellation)
     {
         var learner = new Member { Id = candidate.CandidateId, PeerUrls = [.. candidate.PeerUrls], IsLearner = true };
-        ReadOnlyMemory<byte> context = MemberJson.WriteContext(learner);
+        ReadOnlyMemory<byte> context = MemberJson.WriteContext(learner, learnerLimit: view.LearnerLimit);
         ConfChange change = step is JoinStep.Remove(var old)
             ? new() { Type = ConfChangeType.RemoveNode, NodeId = old }
             : new() { Type = ConfChangeType.AddLearnerNode, NodeId = learner.Id, Context = context };
+        bool isReplica = view.Status.IsReplica(change.NodeId);
         await view.ChangeMemberAsync(change, term, cancellation).ConfigureAwait(false);
         _absences.Clear();
         ILogger line = _log.ForContext("joining-name", candidate.Name).ForContext("peer-urls", learner.PeerUrls);
-        if (step is JoinStep.Remove)
+        if (isReplica)
+            line.Warning("removed replica {RemotePeerId:x}, whose place an empty member takes", change.NodeId);
+        else if (step is JoinStep.Remove)
             line.Warning("removed inactive member {RemotePeerId:x}, whose place an empty member takes", change.NodeId);
         else
             line.Information("added learner {RemotePeerId:x} at its request", change.NodeId);

@@ -15,9 +15,10 @@ internal static class SponsorRules
     /// <param name="learnersMax">The value of --max-learners.</param>
     /// <param name="isActive">Whether a member is the leader or is connected to it.</param>
     /// <param name="isAbandoned">Whether a learner has been away for so long that it loses its turn.</param>
+    /// <param name="isReplica">Whether a learner is known to be a replica.</param>
     public static JoinStep? Decide(
         JoinCard candidate, IReadOnlyList<Member> members, int learnersMax, Func<Member, bool> isActive,
-        Func<Member, bool> isAbandoned)
+        Func<Member, bool> isAbandoned, Func<Member, bool> isReplica)
     {
         if (members.Any(member => member.Id == candidate.CandidateId))
             return null;
@@ -36,10 +37,19 @@ internal static class SponsorRules
                 + $"that member is gone, run 'etcdnet member remove {namesake.Id:x}'");
         }
         Member[] learners = [.. members.Where(static member => member.IsLearner)];
+        if (candidate.IsReplica)
+        {
+            return learners.Length + 1 < learnersMax ? new JoinStep.Add() : new JoinStep.Wait("turn",
+                $"a replica must leave room for the learner that replaces a voter, and the limit is {learnersMax}; "
+                + $"restart the members, one at a time, with --max-learners={learners.Length + 2} or more");
+        }
         if (learners.Length < learnersMax)
             return new JoinStep.Add();
-        return learners.FirstOrDefault(isAbandoned) is { } abandoned
-            ? new JoinStep.Remove(abandoned.Id)
+        // Replicas that were added by hand may fill the limit. They are never promoted, so one must make room.
+        Member? leaving = learners.FirstOrDefault(isAbandoned)
+            ?? (learners.All(isReplica) ? learners.MinBy(isActive) : null);
+        return leaving is not null
+            ? new JoinStep.Remove(leaving.Id)
             : new JoinStep.Wait("turn", $"--max-learners={learnersMax} leaves no room until a learner is promoted: "
                 + string.Join(", ", learners.Select(static learner => learner.PeerUrls[0])));
     }

@@ -77,11 +77,14 @@ internal sealed class StoppedMember : IDisposable
     }
 
     /// <summary>
-    /// Returns options for offline use. The learner limit is disabled, because the proposing member has already
-    /// enforced its own limit, which is unknown here.
+    /// Returns options for offline use. The member's learner limit is unknown here. It matters only for an addition
+    /// that etcd or an older member proposed, and a checkpoint follows the rejection of one.
     /// </summary>
-    public static MemberOptions OptionsOf(string dataDirectory, string? logDirectory) =>
-        new() { Name = "", DataDirectory = dataDirectory, LogDirectory = logDirectory, PeerUrls = [], ClientUrls = [], MaxLearners = int.MaxValue };
+    public static MemberOptions OptionsOf(string dataDirectory, string? logDirectory) => new()
+    {
+        Name = "", DataDirectory = dataDirectory, LogDirectory = logDirectory, PeerUrls = [], ClientUrls = [],
+        MaxLearners = int.MaxValue,
+    };
 
     /// <summary>Applies the WAL up to an index.</summary>
     /// <exception cref="DataDirectoryException">

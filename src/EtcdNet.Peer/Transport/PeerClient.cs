@@ -77,6 +77,7 @@ public sealed class PeerClient(PeerTransport transport, long? heapLimit = null) 
         {
             AppliedIndex = seen.Report?.Status.RaftAppliedIndex,
             SpaceShortage = seen.Report?.SpaceShortage,
+            IsReplica = seen.Report is { IsReplica: true },
         };
     }
 

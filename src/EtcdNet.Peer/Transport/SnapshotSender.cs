@@ -59,7 +59,8 @@ internal sealed class SnapshotSender(PeerLink link, PeerMetrics metrics)
         var ok = false;
         try
         {
-            using var either = CancellationTokenSource.CreateLinkedTokenSource(cancellation, link.Receiver.Diverged);
+            using var either =
+                CancellationTokenSource.CreateLinkedTokenSource(cancellation, link.Receiver.Diverged, state.Revoked);
             using (state)
                 await SendInItsFormAsync(message, state, either.Token).ConfigureAwait(false);
             ok = true;

@@ -18,6 +18,8 @@ public sealed record PeerReport(StatusResponse Status, string Metrics, string Ve
     /// <summary>The route on the peer port.</summary>
     internal const string Path = "/etcdnet/report";
 
+    private const string ReplicaIndexName = "replicaAppliedIndex";
+
     /// <inheritdoc cref="Core.Consensus.Peers.MemberCondition.SpaceShortage"/>
     public string? SpaceShortage { get; init; }
 
@@ -30,6 +32,9 @@ public sealed record PeerReport(StatusResponse Status, string Metrics, string Ve
     /// <summary>The member's settings and files; null if its version does not report them.</summary>
     public SettingsResponse? Settings { get; init; }
 
+    /// <summary>Whether the member is a replica.</summary>
+    public bool IsReplica { get; init; }
+
     /// <summary>Parses a report. Returns null if it is malformed. Unknown fields are ignored.</summary>
     internal static PeerReport? Parse(byte[] body)
     {
@@ -38,10 +43,14 @@ public sealed record PeerReport(StatusResponse Status, string Metrics, string Ve
             using var document = JsonDocument.Parse(body);
             JsonElement json = document.RootElement;
             StatusResponse status = StatusResponse.Parser.ParseFrom(json.GetProperty("status").GetBytesFromBase64());
+            bool isReplica = json.TryGetProperty(ReplicaIndexName, out JsonElement applied);
+            if (isReplica)
+                status.RaftAppliedIndex = applied.GetUInt64();
             return status.Header is null ? null : new PeerReport(
                 status, json.GetProperty("metrics").GetString() ?? "", json.GetProperty("etcdnet").GetString() ?? "",
                 json.GetProperty("requiresClientCertificate").GetBoolean())
             {
+                IsReplica = isReplica,
                 SpaceShortage = json.TryGetProperty("spaceShortage", out JsonElement space) ? space.GetString() : null,
                 ServesV2 = json.TryGetProperty("servesV2", out JsonElement v2) ? v2.GetBoolean() : null,
                 IsAuthEnabled = json.TryGetProperty("authEnabled", out JsonElement auth) && auth.GetBoolean(),
@@ -60,7 +69,14 @@ public sealed record PeerReport(StatusResponse Status, string Metrics, string Ve
     internal void WriteTo(Utf8JsonWriter json)
     {
         json.WriteStartObject();
-        json.WriteBase64String("status", Status.ToByteArray());
+        StatusResponse status = Status;
+        if (IsReplica)
+        {
+            // A leader of version 0.3.0 or older knows no replicas, but never promotes a learner that is behind.
+            json.WriteNumber(ReplicaIndexName, status.RaftAppliedIndex);
+            status = new StatusResponse(status) { RaftAppliedIndex = 0 };
+        }
+        json.WriteBase64String("status", status.ToByteArray());
         json.WriteString("metrics", Metrics);
         json.WriteString("etcdnet", Version);
         json.WriteBoolean("requiresClientCertificate", RequiresClientCertificate);

@@ -13,20 +13,20 @@ public static class MemberJson
 {
     private const string MembersPath = "/0/members/";
     private const string AttributesSuffix = "/attributes";
+    private const string LearnerLimitName = "etcdnetMaxLearners";
 
     private static readonly JsonWriterOptions s_options =
         new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping };
 
-    /// <summary>
-    /// Parses the context field of a Raft configuration change: the member, and whether it is a learner being promoted.
-    /// </summary>
+    /// <summary>Parses the context field of a Raft configuration change. See <see cref="WriteContext"/>.</summary>
     /// <exception cref="JsonException">The context is not valid JSON.</exception>
-    public static (Member Member, bool IsPromote) ReadContext(ReadOnlyMemory<byte> json)
+    public static (Member Member, bool IsPromote, int? LearnerLimit) ReadContext(ReadOnlyMemory<byte> json)
     {
         using JsonDocument document = JsonDocument.Parse(json);
         JsonElement root = document.RootElement;
         return (Read(root),
-            root.TryGetProperty("isPromote", out JsonElement promote) && promote.ValueKind == JsonValueKind.True);
+            root.TryGetProperty("isPromote", out JsonElement promote) && promote.ValueKind == JsonValueKind.True,
+            root.TryGetProperty(LearnerLimitName, out JsonElement limit) ? limit.GetInt32() : null);
     }
 
     /// <summary>Parses a member from a JSON string.</summary>
@@ -48,10 +48,14 @@ public static class MemberJson
         ClientUrls = Strings(json, "clientURLs"),
     };
 
-    /// <summary>
-    /// Serializes a member and the promotion flag for the context field of a Raft configuration change.
-    /// </summary>
-    public static byte[] WriteContext(Member member, bool isPromote = false)
+    /// <summary>Serializes the context field of a Raft configuration change.</summary>
+    /// <param name="member">The member that the change is about.</param>
+    /// <param name="isPromote">Whether the member is a learner that becomes a voter.</param>
+    /// <param name="learnerLimit">
+    /// The limit that decides whether a learner is added, so that the outcome does not depend on the flags of whoever
+    /// applies the entry. etcd and EtcdNet 0.3.0 ignore it, and use their own limit.
+    /// </param>
+    public static byte[] WriteContext(Member member, bool isPromote = false, int? learnerLimit = null)
     {
         var bytes = new ArrayBufferWriter<byte>();
         using (var json = new Utf8JsonWriter(bytes, s_options))
@@ -59,6 +63,8 @@ public static class MemberJson
             json.WriteStartObject();
             WriteFields(json, member);
             json.WriteBoolean("isPromote", isPromote);
+            if (learnerLimit is { } limit)
+                json.WriteNumber(LearnerLimitName, limit);
             json.WriteEndObject();
         }
         return bytes.WrittenSpan.ToArray();

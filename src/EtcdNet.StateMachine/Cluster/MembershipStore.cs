@@ -8,6 +8,7 @@ namespace EtcdNet.StateMachine.Cluster;
 /// Holds the current and removed members and the cluster version. Only the applier thread modifies it. Every property
 /// returns an immutable value that any thread may read.
 /// </summary>
+/// <param name="maxLearners">The limit for additions whose entry contains none.</param>
 public sealed class MembershipStore(int maxLearners = MembershipStore.DefaultMaxLearners)
 {
     /// <summary>Default of <c>--max-learners</c>.</summary>
@@ -72,6 +73,10 @@ public sealed class MembershipStore(int maxLearners = MembershipStore.DefaultMax
         return null;
     }
 
+    /// <summary>Returns why a new learner's URLs or the learner limit prevent its addition, or null.</summary>
+    public EtcdError? ValidateLearner(Member learner, int limit) => ValidateUrls(learner, except: 0)
+        ?? (Members.Count(static member => member.IsLearner) >= limit ? EtcdError.TooManyLearners : null);
+
     /// <summary>Returns a copy to which the valid ones of several groups of changes are applied.</summary>
     public MembershipStore After(IEnumerable<IReadOnlyList<ConfChange>> groups)
     {
@@ -94,7 +99,7 @@ public sealed class MembershipStore(int maxLearners = MembershipStore.DefaultMax
             Volatile.Write(ref _removed, [.. _removed.Append(change.NodeId).Order()]);
             return;
         }
-        (Member member, bool isPromote) = ReadContext(change)!.Value;
+        (Member member, bool isPromote, _) = ReadContext(change)!.Value;
         Member? known = Find(change.NodeId);
         if (change.Type == ConfChangeType.ConfChangeUpdateNode)
             Replace(change.NodeId, known! with { PeerUrls = member.PeerUrls });
@@ -140,16 +145,18 @@ public sealed class MembershipStore(int maxLearners = MembershipStore.DefaultMax
             return known is null ? EtcdError.MemberNotFound : known.IsLearner ? null : EtcdError.MemberNotLearner;
         if (known is not null)
             return EtcdError.MemberExist;
-        if (ValidateUrls(context.Member, except: 0) is { } error)
-            return error;
         bool isLearner = context.Member.IsLearner && change.Type == ConfChangeType.ConfChangeAddLearnerNode;
-        return isLearner && _members.Count(static member => member.IsLearner) >= maxLearners ? EtcdError.TooManyLearners : null;
+        return isLearner
+            ? ValidateLearner(context.Member, context.LearnerLimit ?? maxLearners)
+            : ValidateUrls(context.Member, except: 0);
     }
 
     private EtcdError? ValidateUrls(Member wanted, ulong except) =>
-        _members.Any(member => member.Id != except && member.PeerUrls.Intersect(wanted.PeerUrls).Any()) ? EtcdError.PeerURLExist : null;
+        Members.Any(member => member.Id != except && member.PeerUrls.Intersect(wanted.PeerUrls).Any())
+            ? EtcdError.PeerURLExist
+            : null;
 
-    private static (Member Member, bool IsPromote)? ReadContext(ConfChange change)
+    private static (Member Member, bool IsPromote, int? LearnerLimit)? ReadContext(ConfChange change)
     {
         try
         {

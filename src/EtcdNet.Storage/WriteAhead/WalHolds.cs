@@ -67,6 +67,12 @@ public sealed class WalHolds
         }
     }
 
+    internal long BytesRetainedBy(WalHold hold)
+    {
+        lock (_gate)
+            return Math.Max(0, _retainedBytes - BytesOfOldest(CountBefore(hold.From)));
+    }
+
     internal void Move(WalHold hold, ulong from)
     {
         lock (_gate)
@@ -132,6 +138,9 @@ public sealed class WalHold : IDisposable
 
     /// <summary>True if the hold was dropped to free disk space. A dropped hold never keeps anything again.</summary>
     public bool IsDropped => _isDropped;
+
+    /// <summary>The size of the segments that this hold keeps although no checkpoint needs them.</summary>
+    public long RetainedBytes => _owner.BytesRetainedBy(this);
 
     internal ulong From { get; set; }
 

@@ -40,6 +40,8 @@ internal sealed class FakeRecoveryCluster : IRecoveryCluster
 
     public EtcdError? Failure { get; set; }
 
+    public HashSet<ulong> Replicas { get; } = [];
+
     public List<ulong> Promoted { get; } = [];
 
     public ConsensusStatus Status => new(1, 7, Leader, Term, _commitIndex, _commitIndex, false);
@@ -83,6 +85,8 @@ internal sealed class FakeRecoveryCluster : IRecoveryCluster
 
     public AlarmMember[] Alarms(AlarmType type) =>
         [.. Active.Where(alarm => type == AlarmType.None || alarm.Alarm == type)];
+
+    public bool IsReplica(ulong member) => Replicas.Contains(member);
 
     public DateTimeOffset? ActiveSince(ulong member) => ConnectedSince;
 

@@ -98,8 +98,9 @@ internal sealed class JoinedLoop(Process process, RaftMember member)
         ulong term = member.Node.Term;
         if (!member.IsLeader || !await member.ReadAsync())
             return failure;
-        while (SponsorRules.Decide(candidate, member.Data.Members, _cluster.LearnersMax, member.IsActive, IsAbandoned)
-            is { } step)
+        while (SponsorRules.Decide(
+            candidate, member.Data.Members, _cluster.LearnersMax, member.IsActive, IsAbandoned,
+            static _ => false) is { } step)
         {
             if ((step as JoinStep.Wait ?? unverified) is { } wait)
                 return wait;

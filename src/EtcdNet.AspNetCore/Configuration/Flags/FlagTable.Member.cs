@@ -39,7 +39,8 @@ public static partial class FlagTable
         new("max-concurrent-streams", FlagKind.UInt32, "4294967295", FlagGroup.Member, FlagStatus.Built,
             "Maximum number of concurrent streams per client connection (0: the default). Memory can lower it."),
         new("max-learners", FlagKind.Int, "1", FlagGroup.Member, FlagStatus.Built,
-            "Maximum number of learners in the cluster. Must be the same on all members; do not lower it while there are learners.") { Versions = "3.6–3.8" },
+            "Maximum number of learners, including replicas. Use the same value on all members, and leave room for one "
+            + "learner that replaces a voter.") { Versions = "3.6–3.8" },
         new("grpc-keepalive-min-time", FlagKind.Duration, "5s", FlagGroup.Member, FlagStatus.Built,
             "Minimum interval between client pings; connections that ping more often are closed. As in etcd, it does "
             + "not apply to TLS ports that also serve HTTP."),

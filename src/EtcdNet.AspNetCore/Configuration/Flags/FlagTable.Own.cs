@@ -66,6 +66,9 @@ public static partial class FlagTable
         new("etcdnet-state-check-interval", FlagKind.Duration, "5s", FlagGroup.Clustering, FlagStatus.Built,
             "How often to compare a summary of the data with the other members. A member that differs from a majority "
             + "stops serving clients (0: never compare).") { Versions = "EtcdNet" },
+        new("etcdnet-role", FlagKind.Text, "member", FlagGroup.Clustering, FlagStatus.Built,
+            "member, replica (a learner that serves clients and is never promoted automatically) or arbiter (a voter "
+            + "that leads only when it must).") { Versions = "EtcdNet" },
         new("etcdnet-leader-priority", FlagKind.Int, "0", FlagGroup.Clustering, FlagStatus.Built,
             "Preference for this member as the leader, from -100 to 100. The leader hands over to a member with a "
             + "higher value that has been healthy for ten election timeouts.") { Versions = "EtcdNet" },

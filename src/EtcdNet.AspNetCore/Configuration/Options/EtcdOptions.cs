@@ -1,6 +1,7 @@
 using System.Net;
 using System.Security.Authentication;
 using EtcdNet.AspNetCore.Logging;
+using EtcdNet.Core.Consensus;
 using EtcdNet.Core.Options;
 using EtcdNet.Grpc;
 using EtcdNet.Operations.AutoRecovery;
@@ -85,6 +86,9 @@ public sealed record EtcdOptions
 
     /// <summary>False when the member joins an existing cluster.</summary>
     public required bool IsNewCluster { get; init; }
+
+    /// <summary>Whether the member runs with <c>--etcdnet-role=replica</c>.</summary>
+    public bool IsReplica => Member.Consensus.Role == MemberRole.Replica;
 
     /// <summary>The election timeout in ticks, rounded down as in etcd; at least 5.</summary>
     public int ElectionTicks => (int)(Member.ElectionTimeout / Member.HeartbeatInterval);

@@ -266,6 +266,9 @@ internal sealed class Applier
         MembershipEntry change = MembershipEntry.Read(entry, _machine.Members, _configuration);
         if (change.Refusal is { } refusal)
             _log.Warning("rejected the configuration change at index {Index}: {Reason}", entry.Index, refusal.Message);
+        // Entries of etcd and older members contain no learner limit, so a replay with other flags might accept this.
+        if (change.Refusal == EtcdError.TooManyLearners)
+            _output.Housekeeping.RequestCheckpoint();
         Switch(change.After);
         change.Apply(_machine);
         _loop.ConfChangeApplied(change.ForRaft);

@@ -9,6 +9,14 @@ internal interface IHousekeeping
     /// <summary>The longest time that an idle applier may wait before calling <see cref="Step"/> again.</summary>
     TimeSpan Interval { get; }
 
+    /// <summary>Whether a compaction must soon free space, so that writes are not rejected. Thread-safe.</summary>
+    bool IsCompactionUrgent => false;
+
+    /// <summary>Asks for a checkpoint that includes the entry being applied, so that it is not replayed.</summary>
+    void RequestCheckpoint()
+    {
+    }
+
     /// <summary>Runs one slice of at most a few milliseconds. Returns false if there was nothing to do.</summary>
     bool Step();
 

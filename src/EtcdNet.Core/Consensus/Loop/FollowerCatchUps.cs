@@ -12,9 +12,9 @@ namespace EtcdNet.Core.Consensus.Loop;
 /// </summary>
 /// <remarks>
 /// A catch-up ends when the follower keeps up or is removed, or when this member is no longer the leader. It is
-/// abandoned when the follower stalls, the WAL cannot be read, or <see cref="WalRetentionGuard"/> drops its hold. The
-/// follower then gets another snapshot. A follower that the limit on in-flight bytes has held back catches up in the
-/// same way, but without a snapshot.
+/// abandoned when the follower stalls, the WAL cannot be read, <see cref="WalRetentionGuard"/> drops its hold, or a
+/// replica is too far behind. The follower then gets another snapshot. A follower that the limit on in-flight bytes has
+/// held back catches up in the same way, but without a snapshot.
 /// </remarks>
 /// <param name="wal">The WAL to hold and read.</param>
 /// <param name="memory">The entries that Raft can send without this class.</param>
@@ -34,6 +34,9 @@ internal sealed class FollowerCatchUps(
     private readonly Dictionary<ulong, CatchUp> _byFollower = [];
     private long _abandoned;
     private long _entriesRead;
+
+    /// <summary>Returns how many bytes of the WAL may be retained for a replica.</summary>
+    public required Func<long> ReplicaBytesMax { get; init; }
 
     /// <summary>The number of followers for which the WAL is held. Thread-safe.</summary>
     public int Count => _byFollower.Count;
@@ -98,6 +101,8 @@ internal sealed class FollowerCatchUps(
                 End(catchUp);
             else if (catchUp.Hold.IsDropped)
                 Abandon(catchUp, "disk space is low");
+            else if (state.IsReplica(catchUp.Follower) && catchUp.Hold.RetainedBytes > ReplicaBytesMax())
+                Abandon(catchUp, "it is a replica that does not keep up with the writes");
             else
                 Track(catchUp, progress, node.CommitIndex);
         }

@@ -13,4 +13,7 @@ public sealed record MemberCondition(bool IsReachable, string? Error)
     /// if that is unknown.
     /// </summary>
     public string? SpaceShortage { get; init; }
+
+    /// <summary>Whether the member reports that it is a replica.</summary>
+    public bool IsReplica { get; init; }
 }

@@ -94,4 +94,7 @@ public interface IConsensusStatus
 
     /// <summary>Whether this member is a non-voting learner.</summary>
     bool IsLearner => Current.IsLearner;
+
+    /// <summary>Whether another member was a replica when this one last heard from it as the leader.</summary>
+    bool IsReplica(ulong member) => false;
 }

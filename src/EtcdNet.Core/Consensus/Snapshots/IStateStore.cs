@@ -29,6 +29,9 @@ public interface IOutgoingSnapshot : IDisposable
     /// <summary>The snapshot's log position and configuration.</summary>
     SnapshotMetadata Metadata { get; }
 
+    /// <summary>Cancelled when the transfer must end early, because the sender needs the pinned space.</summary>
+    CancellationToken Revoked => CancellationToken.None;
+
     /// <summary>
     /// Writes the state in the format that <see cref="IPeerReceiver.ReceiveSnapshot"/> reads. Blocks on the
     /// stream. Any single thread may call it.

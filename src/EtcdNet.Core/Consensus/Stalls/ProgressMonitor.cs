@@ -107,7 +107,9 @@ internal sealed class ProgressMonitor
     public void OnHeartbeat(Message message)
     {
         ProgressReport? report = ProgressReport.Of(message);
-        _ahead = Math.Max(_ahead, report?.Applied ?? 0);
+        // A replica that is faster than all voters must not make them turn their clients away.
+        if (report is { IsReplica: false, Applied: var applied })
+            _ahead = Math.Max(_ahead, applied);
         if (message.Type == MessageType.Heartbeat)
         {
             _clusterPace = report?.Pace;
@@ -117,6 +119,7 @@ internal sealed class ProgressMonitor
         else if (_followers.TryGetValue(message.From, out FollowerProgress? follower))
         {
             (follower.HeardAt, follower.Report) = (Now, report);
+            _state.PublishRole(message.From, report is { IsReplica: true });
         }
     }
 
@@ -137,6 +140,7 @@ internal sealed class ProgressMonitor
             IsUnfit = Now < UnfitUntil || _state.Divergence.IsFound,
             IsUnheard = Now - to?.HeardAt > Unit / 2,
             IsStarved = IsStarved,
+            IsReplica = _state.ActsAsReplica,
         }.AddTo(message);
     }
 

@@ -9,7 +9,7 @@ namespace EtcdNet.Core.Consensus.Stalls;
 internal readonly record struct ProgressReport
 {
     // Bit 4 is reserved, because it makes a member of version 0.2.0 reject clients.
-    private const ulong Present = 1, Unfit = 2, Unheard = 4, Starved = 8, Behind = 32, Receiving = 64;
+    private const ulong Present = 1, Unfit = 2, Unheard = 4, Starved = 8, Behind = 32, Receiving = 64, Replica = 128;
     private const int PriorityShift = 8, LinksShift = 16, PaceShift = 24;
     private const ulong PaceMax = 0xFFFFFF;
 
@@ -46,6 +46,9 @@ internal readonly record struct ProgressReport
     /// <summary>Whether the sender's Raft loop has recently missed ticks.</summary>
     public bool IsStarved { get; init; }
 
+    /// <summary>Whether the sender is a replica.</summary>
+    public bool IsReplica { get; init; }
+
     /// <summary>Returns the report in a heartbeat or its response, or null if the sender added none.</summary>
     public static ProgressReport? Of(Message message)
     {
@@ -62,6 +65,7 @@ internal readonly record struct ProgressReport
             IsStarved = (bits & Starved) != 0,
             IsBehind = (bits & Behind) != 0,
             IsReceiving = (bits & Receiving) != 0,
+            IsReplica = (bits & Replica) != 0,
         };
     }
 
@@ -70,7 +74,7 @@ internal readonly record struct ProgressReport
     {
         Type = message.Type, To = message.To, From = message.From, Term = message.Term, Commit = message.Commit,
         Context = message.Context, Index = Applied, LogTerm = Received,
-        RejectHint = Present | (IsUnfit ? Unfit : 0) | (IsUnheard ? Unheard : 0)
+        RejectHint = Present | (IsUnfit ? Unfit : 0) | (IsUnheard ? Unheard : 0) | (IsReplica ? Replica : 0)
             | (IsStarved ? Starved : 0) | (IsBehind ? Behind : 0) | (IsReceiving ? Receiving : 0)
             | ((ulong)unchecked((byte)Priority) << PriorityShift) | ((ulong)Links << LinksShift)
             | (Math.Min((ulong)Pace.TotalMilliseconds, PaceMax) << PaceShift),
