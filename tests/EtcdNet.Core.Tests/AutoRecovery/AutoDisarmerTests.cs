@@ -32,6 +32,22 @@ public sealed class AutoDisarmerTests
         Assert.Equal(requests, _cluster.Requests);
     }
 
+    [Fact]
+    public async Task A_full_replica_and_an_unreachable_learner_do_not_keep_the_alarm_but_a_full_learner_does()
+    {
+        MemberCondition full = _cluster.Healthy with { SpaceShortage = "it uses 95% of its quota" };
+        foreach (ulong id in (ulong[])[4, 5, 6])
+            _cluster.AddLearner(id, $"m{id}");
+        _cluster.Replicas.Add(4);
+        (_cluster.Conditions[4], _cluster.Conditions[5], _cluster.Conditions[6]) = (full, new(false, "down"), full);
+        await _cluster.RunAsync(_disarmer, 2 * Period);
+        Assert.Equal(6UL, Assert.Single(_disarmer.Blockers).Member);
+
+        _cluster.Conditions.Remove(6);
+
+        Assert.Equal(Period + 1, await _cluster.SecondsUntilActionAsync(_disarmer));
+    }
+
     [Theory]
     [InlineData("unreachable")]
     [InlineData("unknown")]

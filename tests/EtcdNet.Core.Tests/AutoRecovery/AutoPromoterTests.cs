@@ -30,6 +30,24 @@ public sealed class AutoPromoterTests
         Assert.Equal([4UL, 5UL], _cluster.Promoted);
     }
 
+    [Fact]
+    public async Task A_replica_is_neither_promoted_nor_reported_as_blocked()
+    {
+        _cluster.AddLearner(4, "m4");
+        _cluster.Replicas.Add(4);
+        await _cluster.RunAsync(_promoter, 3 * Period);
+        Assert.Empty(_cluster.Promoted);
+        Assert.Empty(_promoter.Blockers);
+    }
+
+    [Fact]
+    public async Task A_replica_is_not_promoted_if_only_its_report_shows_the_role()
+    {
+        _cluster.AddLearner(4, "m4");
+        _cluster.Conditions[4] = _cluster.Healthy with { AppliedIndex = ulong.MaxValue, IsReplica = true };
+        await AssertBlockedAsync("excluded");
+    }
+
     [Theory]
     [InlineData("", "unstarted")]
     [InlineData("standby", "excluded")]

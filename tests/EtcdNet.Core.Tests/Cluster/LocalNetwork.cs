@@ -84,15 +84,19 @@ internal sealed class LocalNetwork
             {
                 (message, byte[] bytes) = Form(message, state);
                 Interlocked.Exchange(ref network._damageOnce, null)?.Invoke(bytes);
-                await network.SnapshotTransfer;
                 try
                 {
+                    await network.SnapshotTransfer.WaitAsync(state.Revoked);
                     ok = network.Find(self.MemberId, message.To)?.ReceiveSnapshot(self.MemberId, message, new MemoryStream(bytes)) == ReceiveResult.Taken;
                 }
                 catch (Exception refused) when (refused is InvalidDataException or IOException)
                 {
                     // The receiver rejected the snapshot. The leader sends it again.
                     Interlocked.Increment(ref network._rejectedSnapshots);
+                }
+                catch (OperationCanceledException)
+                {
+                    // The leader ended the transfer.
                 }
             }
 

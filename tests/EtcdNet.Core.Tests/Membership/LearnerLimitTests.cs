@@ -1,9 +1,12 @@
 using EtcdNet.Core.Calls;
 using EtcdNet.Core.Tests.Auth;
 using EtcdNet.Core.Tests.Cluster;
+using EtcdNet.Operations.Migration;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Raft;
+using EtcdNet.StateMachine.Cluster;
 using EtcdNet.StateMachine.Errors;
+using Member = EtcdNet.StateMachine.Cluster.Member;
 
 namespace EtcdNet.Core.Tests.Membership;
 
@@ -15,9 +18,11 @@ public sealed class LearnerLimitTests
         await using var world = new ClusterWorld(1);
         await world.StartAllAsync();
         await AddAsync(world[1], "http://m8:2380", new CallContext());
+        ulong applied = world[1].Machine.AppliedIndex;
         EtcdException error =
             await Assert.ThrowsAsync<EtcdException>(() => AddAsync(world[1], "http://m9:2380", new CallContext()));
         Assert.Equal(EtcdError.TooManyLearners.Message, error.Message);
+        Assert.Equal(applied, world[1].Machine.AppliedIndex);
 
         Assert.True(await world.AbandonAsync(1));
         world.Adjust = static options => options with { MaxLearners = 2 };
@@ -25,6 +30,79 @@ public sealed class LearnerLimitTests
 
         Assert.Equal(2, world[1].Machine.Members.Members.Count);
         Assert.Equal(3, (await AddAsync(world[1], "http://m9:2380", new CallContext())).Members.Count);
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task A_rejected_entry_adds_no_learner_offline_or_after_a_restart(bool isLimitInEntry)
+    {
+        await using var world = new ClusterWorld(1);
+        await world.StartAllAsync();
+        await AddAsync(world[1], "http://m8:2380", new CallContext());
+        var checkpointed = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        world[1].Parts.Capacity.Housekeeping.Checkpointed = _ => checkpointed.TrySetResult();
+        // Two members can pass the check at the same time. etcd has no check, and puts no limit into its entries.
+        Member learner = new() { Id = 9, PeerUrls = ["http://m9:2380"], IsLearner = true };
+        ConfChange change = new()
+        {
+            Type = ConfChangeType.AddLearnerNode, NodeId = learner.Id,
+            Context = MemberJson.WriteContext(learner, learnerLimit: isLimitInEntry ? 1 : null),
+        };
+        Exception? error =
+            await Record.ExceptionAsync(async () => await world[1].ChangeMemberAsync(change, CancellationToken.None));
+        Assert.Equal(EtcdError.TooManyLearners.Message, error?.Message);
+        if (!isLimitInEntry)
+            await checkpointed.Task.WaitAsync(Deadline.Limit);
+
+        Assert.True(await world.AbandonAsync(1));
+        using (StoppedMember stopped = StoppedMember.Open("/data", null, world.DiskOf(1)))
+        {
+            stopped.ApplyUpTo(stopped.Committed);
+            Assert.Equal(2, stopped.Machine.Members.Members.Count);
+        }
+        world.Adjust = static options => options with { MaxLearners = 2 };
+        await world.StartAsync(1);
+
+        Assert.Equal(2, world[1].Machine.Members.Members.Count);
+    }
+
+    [Fact]
+    public async Task An_accepted_learner_remains_when_the_log_is_replayed_with_a_lower_limit()
+    {
+        await using var world = new ClusterWorld(1) { Adjust = static options => options with { MaxLearners = 2 } };
+        await world.StartAllAsync();
+        await AddAsync(world[1], "http://m8:2380", new CallContext());
+        await AddAsync(world[1], "http://m9:2380", new CallContext());
+
+        Assert.True(await world.AbandonAsync(1));
+        world.Adjust = static options => options;
+        await world.StartAsync(1);
+
+        Assert.Equal(3, world[1].Machine.Members.Members.Count);
+    }
+
+    [Theory]
+    [InlineData(1, 4)]
+    [InlineData(4, 1)]
+    public async Task Members_with_different_limits_list_the_same_learners(int proposer, int others)
+    {
+        await using var world = new ClusterWorld(3)
+        {
+            Adjust = options => options with { MaxLearners = options.Name == "m1" ? proposer : others },
+        };
+        await world.StartAllAsync();
+        foreach (int number in (int[])[8, 9])
+        {
+            ConfChange change = ClusterWorld.Adding(number, learner: true);
+            Member learner = MemberJson.ReadContext(change.Context).Member;
+            change = change with { Context = MemberJson.WriteContext(learner, learnerLimit: proposer) };
+            await Record.ExceptionAsync(() => ClusterWorld.ChangeAsync(world[1], change));
+        }
+        await world.AgreeAsync();
+
+        int expected = 3 + Math.Min(2, proposer);
+        Assert.All(world.Running, member => Assert.Equal(expected, member.Machine.Members.Members.Count));
     }
 
     /// <summary>Without authentication, every membership change catches up before it is authorized.</summary>

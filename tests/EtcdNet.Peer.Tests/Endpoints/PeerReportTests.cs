@@ -1,5 +1,6 @@
 using System.Net;
 using System.Text;
+using System.Text.Json;
 using EtcdNet.Peer.Tests.Support;
 using EtcdNet.Peer.Transport;
 using EtcdNet.Peer.Wire;
@@ -26,6 +27,20 @@ public sealed class PeerReportTests
         Assert.Null(seen.Error);
         Assert.Equal(s_report, seen.Report);
         Assert.NotNull(seen.ClockOffset);
+    }
+
+    [Fact]
+    public void A_replica_hides_its_applied_index_only_from_older_leaders()
+    {
+        PeerReport replica = s_report with { IsReplica = true, Status = new(s_report.Status) { RaftAppliedIndex = 9 } };
+        using var bytes = new MemoryStream();
+        using (var writer = new Utf8JsonWriter(bytes))
+            replica.WriteTo(writer);
+
+        Assert.Equal(replica, PeerReport.Parse(bytes.ToArray()));
+        using var json = JsonDocument.Parse(bytes.ToArray());
+        byte[] status = json.RootElement.GetProperty("status").GetBytesFromBase64();
+        Assert.Equal(0UL, StatusResponse.Parser.ParseFrom(status).RaftAppliedIndex);
     }
 
     [Fact]

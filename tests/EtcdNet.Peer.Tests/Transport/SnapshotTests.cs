@@ -56,6 +56,24 @@ public sealed class SnapshotTests
     }
 
     [Fact]
+    public async Task A_revoked_snapshot_is_released_although_the_peer_does_not_read()
+    {
+        await using var peer = await TestPeer.StartAsync(Self);
+        using var fake = new FakeMember();
+        using var revocation = new CancellationTokenSource();
+        peer.Knows((FakeMember.Id, fake.Url));
+        var state = new FakeState(static stream => stream.Write(new byte[32 << 20])) { Revoked = revocation.Token };
+        peer.Transport.SendSnapshot(Snap, state);
+        using var request = await fake.AcceptAsync("POST /raft/snapshot ");
+
+        await revocation.CancelAsync();
+
+        await Wait.UntilAsync(() => peer.Receiver.SnapshotReports.Count == 1);
+        Assert.Equal((FakeMember.Id, false), peer.Receiver.SnapshotReports.Single());
+        Assert.Equal(1, state.Disposals);
+    }
+
+    [Fact]
     public async Task A_state_that_cannot_be_read_is_a_failed_snapshot()
     {
         await using var peer = await TestPeer.StartAsync(Self);
@@ -285,6 +303,8 @@ public sealed class SnapshotTests
         public int Disposals => Volatile.Read(ref _disposals);
 
         public SnapshotMetadata Metadata => Snap.Snapshot!.Metadata;
+
+        public CancellationToken Revoked { get; init; }
 
         public void WriteTo(Stream stream) => write(stream);
 
