@@ -27,6 +27,9 @@ public sealed class ClusterMember
     /// <summary>The zero-based member number, which is also its number in the network.</summary>
     public int Number { get; }
 
+    /// <summary>Whether the member was created as a replica.</summary>
+    public bool IsReplica { get; internal set; }
+
     public ServerTarget Target { get; set; }
 
     public ServerPlace Place { get; set; }

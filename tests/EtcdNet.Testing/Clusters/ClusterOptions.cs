@@ -24,8 +24,14 @@ public sealed class ClusterOptions([CallerFilePath] string file = "", [CallerMem
     /// <summary>The name of the directory that receives the logs.</summary>
     public string Name { get; } = $"{Path.GetFileNameWithoutExtension(file)}.{test}";
 
-    /// <summary>The number of members.</summary>
+    /// <summary>The number of members, without replicas.</summary>
     public int Size { get => Targets?.Count ?? field; init; } = 3;
+
+    /// <summary>
+    /// The number of replicas that <see cref="ProcessCluster.StartAsync(ClusterOptions)"/> adds after the voters.
+    /// Unless <see cref="Flags"/> sets <c>--max-learners</c>, that of EtcdNet members is one higher.
+    /// </summary>
+    public int Replicas { get; init; }
 
     /// <summary>The program of all members. The default is <see cref="ServerTarget.UnderTest"/>.</summary>
     public ServerTarget? Target { get; init; }

@@ -8,14 +8,15 @@ namespace EtcdNet.Testing.Clusters;
 /// <summary>Finds and moves the leader of a running cluster, and waits for its members.</summary>
 public static class ClusterQueries
 {
-    /// <summary>Returns the leader that a majority agrees on, or null.</summary>
+    /// <summary>Returns the leader that a majority of the voters agrees on, or null.</summary>
     public static async Task<ClusterMember?> FindLeaderAsync(this ProcessCluster cluster)
     {
-        StatusResponse?[] statuses = await StatusesAsync(cluster);
+        IReadOnlyList<ClusterMember> voters = cluster.Voters;
+        StatusResponse?[] statuses = await StatusesAsync(voters);
         int leader = Array.FindIndex(statuses, own => own is not null && own.Leader == own.Header.MemberId
             && statuses.Count(other => other?.Leader == own.Leader && other.RaftTerm == own.RaftTerm)
             > statuses.Length / 2);
-        return leader < 0 ? null : cluster.Members[leader];
+        return leader < 0 ? null : voters[leader];
     }
 
     /// <summary>Waits for a leader and returns it.</summary>
@@ -62,7 +63,7 @@ public static class ClusterQueries
     public static async Task<ClusterMember> FollowerAsync(this ProcessCluster cluster, Random random)
     {
         ClusterMember leader = await cluster.LeaderAsync();
-        ClusterMember[] others = [.. cluster.Members.Where(member => member != leader)];
+        ClusterMember[] others = [.. cluster.Voters.Where(member => member != leader)];
         return others[random.Next(others.Length)];
     }
 
@@ -75,7 +76,7 @@ public static class ClusterQueries
             async () =>
             {
                 served = await Task.WhenAll(cluster.Members.Select(static member => member.ServesAsync()));
-                statuses = await StatusesAsync(cluster);
+                statuses = await StatusesAsync(cluster.Members);
                 return !served.Contains(false)
                     && statuses.All(status => status is { Leader: not 0 } && status.Leader == statuses[0]!.Leader);
             },
@@ -116,6 +117,6 @@ public static class ClusterQueries
         }
     }
 
-    private static Task<StatusResponse?[]> StatusesAsync(ProcessCluster cluster) =>
-        Task.WhenAll(cluster.Members.Select(static member => member.StatusAsync()));
+    private static Task<StatusResponse?[]> StatusesAsync(IEnumerable<ClusterMember> members) =>
+        Task.WhenAll(members.Select(static member => member.StatusAsync()));
 }

@@ -1,5 +1,7 @@
 using System.Collections;
 using System.Diagnostics.CodeAnalysis;
+using EtcdNet.Protocol;
+using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Testing.Certificates;
 using EtcdNet.Testing.Load;
 using EtcdNet.Testing.Processes;
@@ -14,6 +16,9 @@ namespace EtcdNet.Testing.Clusters;
 [SuppressMessage("Naming", "CA1710", Justification = "Being a list is a convenience, not the purpose of the type.")]
 public sealed class ProcessCluster : IReadOnlyList<ServerProcess>, IAsyncDisposable
 {
+    /// <summary>The flag that makes a learner a replica.</summary>
+    public const string ReplicaFlag = "--etcdnet-role=replica";
+
     private const int DiskMebibytes = 1024;
     private static readonly Lock s_logsGate = new();
     private readonly List<ClusterMember> _members = [];
@@ -52,6 +57,12 @@ public sealed class ProcessCluster : IReadOnlyList<ServerProcess>, IAsyncDisposa
 
     /// <summary>The members, in the order in which they joined.</summary>
     public IReadOnlyList<ClusterMember> Members => _members;
+
+    /// <summary>The members that were not created as replicas.</summary>
+    public IReadOnlyList<ClusterMember> Voters => _members.FindAll(static member => !member.IsReplica);
+
+    /// <summary>The members that were created as replicas.</summary>
+    public IReadOnlyList<ClusterMember> Replicas => _members.FindAll(static member => member.IsReplica);
 
     /// <summary>The names and addresses of the members.</summary>
     public IReadOnlyList<ServerPlace> Places => [.. _members.Select(static member => member.Place)];
@@ -95,6 +106,8 @@ public sealed class ProcessCluster : IReadOnlyList<ServerProcess>, IAsyncDisposa
     {
         await cluster.StartAllAsync(cluster.JoinFlags);
         await cluster.HealthyAsync();
+        for (int i = 0; i < options.Replicas; i++)
+            await cluster.AddReplicaAsync();
         if (options.HasAuthentication)
             await cluster.EnableAuthenticationAsync();
     });
@@ -124,13 +137,60 @@ public sealed class ProcessCluster : IReadOnlyList<ServerProcess>, IAsyncDisposa
     /// </summary>
     public ClusterMember Join(ServerPlace place, string initialCluster, ServerTarget? target = null)
     {
-        int number = _members.Concat(_dropped).Max(static known => known.Number) + 1;
+        int number = NextNumber();
         ClusterMember member = Add(number, target, place with { InitialCluster = initialCluster });
         // A dropped member may have had the same name.
         member.DataDirectory = At($"{place.Name}.{number}");
         Options.Configure?.Invoke(member);
         member.Prepare("--initial-cluster-state", "existing");
         return member;
+    }
+
+    /// <summary>
+    /// Creates a replica of the EtcdNet under test, which is neither started nor known to the other members. In
+    /// namespaces, only those that <see cref="ClusterOptions.Replicas"/> counts have a place.
+    /// </summary>
+    public async Task<ClusterMember> CreateReplicaAsync(params string[] flags)
+    {
+        int number = NextNumber();
+        ClusterMember replica = Add(number, ServerTarget.EtcdNet, PlaceOf(number) with { InitialCluster = "" });
+        replica.IsReplica = true;
+        replica.Flags.AddRange([ReplicaFlag, .. flags]);
+        await AttachDisksAsync(replica);
+        Options.Configure?.Invoke(replica);
+        replica.Prepare();
+        return replica;
+    }
+
+    /// <summary>Creates a replica, adds it with MemberAdd, starts it, and waits until it serves clients.</summary>
+    public async Task<ClusterMember> AddReplicaAsync(params string[] flags)
+    {
+        ClusterMember replica = await CreateReplicaAsync(flags);
+        await AddLearnerAsync(replica);
+        await replica.StartAsync();
+        return replica;
+    }
+
+    /// <summary>Adds a created member with MemberAdd, and gives it the settings to join. Does not start it.</summary>
+    public async Task AddLearnerAsync(ClusterMember learner)
+    {
+        var request = new MemberAddRequest { IsLearner = true, PeerURLs = { learner.Place.PeerUrl } };
+        string last = "";
+        await Deadline.UntilAsync(
+            async () =>
+            {
+                ClusterMember leader = await this.LeaderAsync();
+                var reply = await leader.TryCallAsync<MemberAddResponse>("Cluster/MemberAdd", request);
+                // The error shows that an earlier attempt has succeeded.
+                return reply.Status == GrpcStatus.OK || (last = reply.Message).EndsWith("already exists");
+            },
+            Limit,
+            () => $"the addition of {learner}, which last returned: {last}");
+        // The learner may ask any voter for the members.
+        foreach (ClusterMember voter in Voters.Where(voter => voter != learner && voter.IsRunning))
+            await voter.ServesAsync();
+        learner.Place = learner.Place with { InitialCluster = ListOf(Places) };
+        learner.Flags.Add("--initial-cluster-state=existing");
     }
 
     /// <summary>Deletes a member's data and prepares it to join again with the same name and addresses.</summary>
@@ -221,17 +281,21 @@ public sealed class ProcessCluster : IReadOnlyList<ServerProcess>, IAsyncDisposa
 
     private static InvalidOperationException Lacks(string option) => new($"the cluster was created without {option}");
 
+    private int NextNumber() => _members.Concat(_dropped).Max(static known => known.Number) + 1;
+
     private async Task PrepareAsync()
     {
+        int count = Options.Size + Options.Replicas;
         if (Options.HasNamespaces)
-            _network = await NamespaceNetwork.CreateAsync(Options.Size);
+            _network = await NamespaceNetwork.CreateAsync(count);
         if (Options.HasSlowSyncs)
             await (_syncs = new SlowSyncs()).BuildAsync();
         ServerPlace[] places = [.. Enumerable.Range(0, Options.Size).Select(PlaceOf)];
         if (Options.HasTls)
         {
             _security = new ClusterSecurity();
-            _tlsFlags = _security.ServerFlags([.. places.Select(static p => p.Endpoint.Split(':')[0]).Distinct()]);
+            _tlsFlags = _security.ServerFlags(
+                _network is null ? ["127.0.0.1"] : [.. Enumerable.Range(0, count).Select(_network.AddressOf)]);
             // The certificate names no user of the cluster, so the tools depend on the password.
             ToolFlags = [.. _security.ToolFlags("operator"), "--user", $"root:{ClusterSecurity.Password}"];
         }
@@ -269,6 +333,8 @@ public sealed class ProcessCluster : IReadOnlyList<ServerProcess>, IAsyncDisposa
     {
         var member = new ClusterMember(this, number, target ?? Options.Target ?? ServerTarget.UnderTest, place);
         _members.Add(member);
+        if (Options.Replicas > 0 && member.Target.IsEtcdNet)
+            member.Flags.Add($"--max-learners={Options.Replicas + 1}");
         member.Flags.AddRange([.. _tlsFlags, .. Options.Flags]);
         if (Options is { HasAuthentication: true, HasTls: false })
             member.Flags.Add("--bcrypt-cost=4");
