@@ -25,18 +25,24 @@ internal static partial class SetupCommands
             HOST is an IP address or a DNS name. NAME=HOST,OTHER adds further hosts to the member's certificates.
             The command overwrites nothing, contacts no host, and prints the remaining steps.
             """, Init, s_days,
+            Command.Flag("arbiter", FlagKind.List, "",
+                "Comma-separated members that vote, but lead only when they must and get no clients."),
             Command.Flag("install-dir", FlagKind.Text, "",
                 "Directory that will hold the member's folder on each host. If empty: the Debian package's paths."),
             Command.Flag("client-port", FlagKind.UInt, "2379", "Client port of all members."),
             Command.Flag("peer-port", FlagKind.UInt, "2380", "Peer port of all members.")),
         Define("cert client", "NAME", "Issues a certificate and a browser bundle for a user.", AddClient, s_days),
         Define("cert member", "NAME=HOST",
-            "Writes the certificates and the configuration file of a new or revoked member.", AddMember, s_days),
+            "Writes the certificates and the configuration file of a new or revoked member.", AddMember, s_days,
+            Command.Flag("role", FlagKind.Choice, "member",
+                "member, replica or arbiter. A revoked member keeps its role unless this is set.")
+                with { Choices = ["member", "replica", "arbiter"] }),
         Define("cert move", "NAME=HOST",
             "Changes the hosts in a member's certificates and configuration file.", Move, s_days),
         Define("cert sync", "", """
             Writes the list of members to each member's initial-cluster and to the targets of Prometheus.
             The list has the members whose folders are not revoked. Run it after you have added or removed a member.
+            The voters' list omits the replicas, because a restore makes every listed member a voter.
             """, Sync),
         Define("cert renew", "[NAME...]", "Renews the certificates of some or all members and clients.", Renew, s_days),
         Define("cert revoke", "NAME", "Revokes all certificates of a member or client.", Revoke),
@@ -90,7 +96,10 @@ internal static partial class SetupCommands
         string install = Path.TrimEndingDirectorySeparator(call.Flags.Text("install-dir"));
         var plan = new ClusterPlan(
             members, UpTo(call, "client-port", IPEndPoint.MaxPort), UpTo(call, "peer-port", IPEndPoint.MaxPort),
-            install.Length == 0 ? null : Path.IsPathRooted(install) ? install : Path.GetFullPath(install));
+            install.Length == 0 ? null : Path.IsPathRooted(install) ? install : Path.GetFullPath(install))
+        {
+            Arbiters = ReadArbiters(call, members),
+        };
         if (plan.ClientPort == plan.PeerPort)
             throw CommandArguments.Wrong("--client-port and --peer-port must differ");
         int days = Days(call);
@@ -116,7 +125,7 @@ internal static partial class SetupCommands
                 etcdnet user add root
                 etcdnet auth enable
 
-            3. For the web console at {plan.ClientUrl(members[0])}, import ca.crt and client.p12 into your browser.
+            3. For the web console at {plan.Endpoints[0]}, import ca.crt and client.p12 into your browser.
                They are in {folder.OfClient("root")}, with the bundle's password in client.p12.password.
 
             4. Before {DateTime.UtcNow.AddDays(days):yyyy-MM-dd}, renew the certificates.
@@ -181,7 +190,9 @@ internal static partial class SetupCommands
         Print(call, $"Wrote the certificates and keys in {folder.OfMember(member.Name)}.");
         try
         {
-            if (folder.ConfigurationOf(member.Name) is { } kept && kept.For(member).PeerUrls == kept.PeerUrls)
+            MemberConfiguration? kept = folder.ConfigurationOf(member.Name);
+            string role = call.Flags.IsGiven("role") ? call.Flags.Text("role") : kept?.Role ?? "member";
+            if (kept?.Role == role && kept.For(member).PeerUrls == kept.PeerUrls)
             {
                 Print(call, """
                     Its etcdnet.yml is unchanged. If the member joins again without its data, set initial-cluster and
@@ -189,19 +200,10 @@ internal static partial class SetupCommands
                     """);
                 return;
             }
-            string members = folder.WriteJoiningConfiguration(member);
-            string urls = NextStep.Quote(folder.ConfigurationOf(member.Name)!.PeerUrls);
-            Print(call, $"""
-                Wrote its etcdnet.yml, with initial-cluster: {members}
-
-                1. Register the member. If this prints other members, correct initial-cluster.
-                    etcdnet member add {member.Name} --learner --peer-urls {urls}
-                2. Install the folder on {member.Hosts[0]} as for the other members, and start the member.
-                3. Run 'etcdnet member promote' with the ID from step 1.
-                4. Update the other members' initial-cluster, because a restore reads it, and copy their etcdnet.yml.
-                    etcdnet cert sync --output {NextStep.Quote(call.Flags.Text(s_output.Name))}
-                5. Add the member's client URL to ca/endpoints in this folder, and to each client.env.
-                """);
+            string members = folder.WriteJoiningConfiguration(member, role);
+            Print(call, $"Wrote its etcdnet.yml, with initial-cluster: {members}\n");
+            foreach ((int index, string step) in JoinSteps(call, folder, member).Index())
+                Print(call, $"{index + 1}. {step}");
         }
         catch (Exception error) when (error is ConfigurationException or FileNotFoundException)
         {
@@ -210,10 +212,38 @@ internal static partial class SetupCommands
         }
     }
 
+    private static IEnumerable<string> JoinSteps(CommandCall call, ClusterFolder folder, MemberAddress member)
+    {
+        string[] raised = [.. folder.MakeRoomForReplicas().Except([member.Name])];
+        MemberConfiguration own = folder.RequireConfiguration(member.Name);
+        if (raised.Length > 0)
+        {
+            yield return $"max-learners is now {own.MaxLearners}, to leave room for the replacement of a voter. Copy "
+                + $"the etcdnet.yml of {string.Join(", ", raised)}\n   to their hosts, and restart them one at a time.";
+        }
+        yield return "Register the member. If this prints other members, correct initial-cluster.\n"
+            + $"    etcdnet member add {member.Name} --learner --peer-urls {NextStep.Quote(own.PeerUrls)}";
+        yield return $"Install the folder on {member.Hosts[0]} as for the other members, and start the member.";
+        string sync = $"\n    etcdnet cert sync --output {NextStep.Quote(call.Flags.Text(s_output.Name))}";
+        if (own.IsReplica)
+        {
+            yield return "Add it to the targets of Prometheus. Do not promote it: a replica stays a learner." + sync;
+            yield return $"Give the endpoint {own.ClientUrl} to the clients that should use the replica.";
+            yield break;
+        }
+        yield return $"Run 'etcdnet member promote' with the ID from step {(raised.Length > 0 ? 2 : 1)}.";
+        yield return
+            "Update the other members' initial-cluster, because a restore reads it, and copy their etcdnet.yml." + sync;
+        if (own.Role != "arbiter")
+            yield return "Add the member's client URL to ca/endpoints in this folder, and to each client.env.";
+    }
+
     private static void Move(CommandCall call, ClusterFolder folder)
     {
         MemberAddress member = ReadMembers(call)[0];
         MemberConfiguration moved = folder.Move(member, Days(call));
+        string clients =
+            moved.Role == "arbiter" ? "Clients need no change" : $"Give the clients the endpoint {moved.ClientUrl}";
         Print(call, $"""
             Updated {folder.OfMember(member.Name)} for {string.Join(", ", member.Hosts)}.
             If the member keeps its address, only copy the *.crt files to it. Otherwise:
@@ -223,7 +253,7 @@ internal static partial class SetupCommands
             2. Install the folder on {member.Hosts[0]}, and restart the member there with its data.
             3. Copy each other member's etcdnet.yml to its host. Its initial-cluster now has the new address, which a
                restore needs. They need no restart.
-            4. Give the clients the endpoint {moved.ClientUrl}.
+            4. {clients}.
             """);
         if (UpdateTargets(call, folder))
             Print(call, $"5. Copy {ScrapeFiles.TargetsOf(folder)} to Prometheus.");
@@ -233,7 +263,7 @@ internal static partial class SetupCommands
     {
         Print(call, $"""
             Set initial-cluster: {folder.WriteInitialCluster()}
-            This must match 'etcdnet member list'. If a member was removed, revoke it and repeat this command.
+            This must match the voters in 'etcdnet member list'. If one was removed, revoke it and repeat this command.
             Copy each member's etcdnet.yml to its host, because a restore reads it. Members need no restart.
             """);
         if (UpdateTargets(call, folder))
@@ -317,6 +347,15 @@ internal static partial class SetupCommands
         return Array.Find(members, member => !names.Add(member.Name)) is { } taken
             ? throw CommandArguments.Wrong($"the member name \"{taken.Name}\" is repeated or reserved")
             : members;
+    }
+
+    private static string[] ReadArbiters(CommandCall call, MemberAddress[] members)
+    {
+        string[] arbiters = [.. call.Flags.List("arbiter").Distinct()], names = [.. members.Select(static m => m.Name)];
+        if (arbiters.Except(names).FirstOrDefault() is { } unknown)
+            throw CommandArguments.Wrong($"--arbiter: \"{unknown}\" is not one of {string.Join(", ", names)}");
+        return arbiters.Length * 2 < members.Length ? arbiters : throw CommandArguments.Wrong(
+            "--arbiter must name fewer than half of the members, as in: a=HOST b=HOST c=HOST --arbiter c");
     }
 
     private static int Days(CommandCall call) => UpTo(call, s_days.Name, CertificateAuthority.DaysMax);

@@ -60,7 +60,7 @@ internal sealed class ClusterFolder(string root, DateTimeOffset now)
             RequireUnused(name, "Use another --output, or 'etcdnet cert' to add and renew certificates");
         ClientCa.Create($"client CA {plan.Token}");
         PeerCa.Create($"peer CA {plan.Token}");
-        PrivateFile.Write(EndpointsFile, string.Join('\n', plan.Members.Select(plan.ClientUrl)));
+        PrivateFile.Write(EndpointsFile, string.Join('\n', plan.Endpoints));
     }
 
     /// <summary>Rebuilds the list of endpoints for new clients, if it was lost with the CAs.</summary>
@@ -68,7 +68,8 @@ internal sealed class ClusterFolder(string root, DateTimeOffset now)
     {
         if (Exists)
             return;
-        var urls = ActiveMembers.Select(name => ConfigurationOf(name)?.ClientUrl);
+        var urls = ActiveMembers.Select(ConfigurationOf).Where(static member => member?.Role == "member")
+            .Select(static member => member!.ClientUrl);
         PrivateFile.Write(EndpointsFile, string.Join('\n', urls));
     }
 
@@ -88,19 +89,35 @@ internal sealed class ClusterFolder(string root, DateTimeOffset now)
     /// <summary>
     /// Writes the configuration file with which a member joins, based on its previous one or another member's.
     /// </summary>
-    /// <returns>The members that the file lists.</returns>
-    public string WriteJoiningConfiguration(MemberAddress member)
+    /// <returns>The members that the file lists. Joining requires all of them, including the replicas.</returns>
+    public string WriteJoiningConfiguration(MemberAddress member, string role)
     {
         MemberConfiguration[] others =
             [.. ActiveMembers.Except([member.Name]).Select(ConfigurationOf).OfType<MemberConfiguration>()];
-        MemberConfiguration model = ConfigurationOf(member.Name) ?? others.FirstOrDefault()
+        MemberConfiguration model = ConfigurationOf(member.Name) ?? others.MinBy(static other => other.Role != "member")
             ?? throw new FileNotFoundException($"no member's folder has an {MemberConfiguration.FileName}");
-        MemberConfiguration joining = model.For(member).Joining(others);
+        MemberConfiguration joining = model.For(member).WithRole(role).Joining(others);
         PrivateFile.Write(OfMember(member.Name, MemberConfiguration.FileName), joining.Text);
         return joining.InitialCluster;
     }
 
-    /// <summary>Lists the active members in each of their files that sets initial-cluster. Returns the list.</summary>
+    /// <summary>
+    /// Raises max-learners in all files if the replicas leave no room for the learner that replaces a voter.
+    /// </summary>
+    /// <returns>The members whose files have changed.</returns>
+    public string[] MakeRoomForReplicas()
+    {
+        string[] names = Array.FindAll(ActiveMembers, name => ConfigurationOf(name) is not null);
+        MemberConfiguration[] all = Array.ConvertAll(names, RequireConfiguration);
+        int replicas = all.Count(static member => member.IsReplica);
+        if (replicas == 0 || all.All(member => member.MaxLearners > replicas))
+            return [];
+        long limit = Math.Max(Math.Max(replicas + 1, ClusterPlan.MaxLearners), all.Max(static m => m.MaxLearners));
+        Write(names, Array.ConvertAll(all, member => member.WithMaxLearners(limit)));
+        return [.. names.Where((_, index) => all[index].MaxLearners != limit)];
+    }
+
+    /// <summary>Lists the active members in each file that sets initial-cluster. Returns the voters' list.</summary>
     public string WriteInitialCluster()
     {
         string[] names = ActiveMembers;
@@ -110,11 +127,11 @@ internal sealed class ClusterFolder(string root, DateTimeOffset now)
             throw new IOException($"several {MemberConfiguration.FileName} files have the name \"{twice.Key}\"; "
                 + "copy each member's own file from its host into its folder");
         }
-        string list = MemberConfiguration.ListOf(all);
+        // A restore makes every listed member a voter. A replica needs the whole list to join.
+        string list = MemberConfiguration.ListOf(all.Where(static member => !member.IsReplica));
+        string whole = MemberConfiguration.ListOf(all);
         // No file is written unless all can be changed.
-        MemberConfiguration[] changed = Array.ConvertAll(all, member => member.Listing(list));
-        foreach ((string name, MemberConfiguration member) in names.Zip(changed))
-            PrivateFile.Write(OfMember(name, MemberConfiguration.FileName), member.Text);
+        Write(names, Array.ConvertAll(all, member => member.Listing(member.IsReplica ? whole : list)));
         return list;
     }
 
@@ -207,6 +224,12 @@ internal sealed class ClusterFolder(string root, DateTimeOffset now)
             .Where(folder => File.Exists(Path.Combine(folder, file)))
             .Select(static folder => Path.GetFileName(folder)).Order(StringComparer.Ordinal),
     ];
+
+    private void Write(string[] names, MemberConfiguration[] files)
+    {
+        foreach ((string name, MemberConfiguration member) in names.Zip(files))
+            PrivateFile.Write(OfMember(name, MemberConfiguration.FileName), member.Text);
+    }
 
     private void RequireUnused(string name, string advice =
         "Use 'etcdnet cert renew', or 'cert move' for another host. To replace a key, first use 'etcdnet cert revoke'")

@@ -7,11 +7,17 @@ namespace EtcdNet.Cli.Setup;
 internal sealed record ClusterPlan(
     IReadOnlyList<MemberAddress> Members, int ClientPort, int PeerPort, string? InstallDirectory)
 {
+    /// <summary>The value of max-learners: three replicas, and the learner that replaces a voter.</summary>
+    public const int MaxLearners = 4;
+
+    /// <summary>The names of the arbiters.</summary>
+    public IReadOnlyList<string> Arbiters { get; init; } = [];
+
+    /// <summary>The URLs that clients use, which omit the arbiters.</summary>
+    public string[] Endpoints => [.. Members.Where(member => !Arbiters.Contains(member.Name)).Select(ClientUrl)];
+
     /// <summary>Distinguishes the cluster and its CAs from others with the same members.</summary>
     public string Token { get; } = RandomNumberGenerator.GetHexString(12, lowercase: true);
-
-    /// <summary>Returns the advertised client URL.</summary>
-    public string ClientUrl(MemberAddress member) => $"https://{member.UrlHost}:{ClientPort}";
 
     /// <summary>Returns the path of a file on the member's host.</summary>
     public string PathOf(MemberAddress member, string file, string? inPackage = null) =>
@@ -21,9 +27,10 @@ internal sealed record ClusterPlan(
     public string ConfigurationOf(MemberAddress member)
     {
         string Quoted(string file, string? inPackage = null) => JsonText.Quote(PathOf(member, file, inPackage));
+        string role = Arbiters.Contains(member.Name) ? "\netcdnet-role: arbiter" : "";
         // The package's own single member already has data in /var/lib/etcdnet, which must be neither used nor deleted.
         return $"""
-            name: "{member.Name}"
+            name: "{member.Name}"{role}
             data-dir: {Quoted("data", $"/var/lib/etcdnet/{member.Name}.etcdnet")}
 
             listen-client-urls: https://{member.ListenHost}:{ClientPort}
@@ -33,6 +40,7 @@ internal sealed record ClusterPlan(
             initial-cluster: {string.Join(',', Members.Select(other => $"{other.Name}={PeerUrl(other)}"))}
             initial-cluster-token: "{Token}"
             initial-cluster-state: new
+            max-learners: {MaxLearners}
 
             client-transport-security:
               cert-file: {Quoted("server.crt")}
@@ -58,6 +66,8 @@ internal sealed record ClusterPlan(
             backup-log: true
             """;
     }
+
+    private string ClientUrl(MemberAddress member) => $"https://{member.UrlHost}:{ClientPort}";
 
     private string PeerUrl(MemberAddress member) => $"https://{member.UrlHost}:{PeerPort}";
 }

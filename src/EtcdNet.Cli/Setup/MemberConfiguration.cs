@@ -42,6 +42,15 @@ internal sealed class MemberConfiguration
     /// <summary>The member's name.</summary>
     public string Name => _values.Text("name");
 
+    /// <summary>The value of etcdnet-role.</summary>
+    public string Role => _values.Text("etcdnet-role").Trim().ToLowerInvariant() is [_, ..] role ? role : "member";
+
+    /// <summary>Whether the role is replica.</summary>
+    public bool IsReplica => Role == "replica";
+
+    /// <summary>The value of max-learners.</summary>
+    public long MaxLearners => _values.Integer("max-learners");
+
     private MemberAddress Address => UrlsOf(PeerKey) is [var first, ..]
         ? new MemberAddress(Name, [first.Host.Trim('[', ']')])
         : throw new ConfigurationException($"{_path} does not set {PeerKey}");
@@ -67,6 +76,12 @@ internal sealed class MemberConfiguration
     public MemberConfiguration Joining(IEnumerable<MemberConfiguration> others) =>
         With("initial-cluster", ListOf(others.Append(this))).With("initial-cluster-state", "existing")
             .With("force-new-cluster", "false");
+
+    /// <summary>Returns the settings with another role.</summary>
+    public MemberConfiguration WithRole(string role) => With("etcdnet-role", role);
+
+    /// <summary>Returns the settings with another max-learners.</summary>
+    public MemberConfiguration WithMaxLearners(long limit) => With("max-learners", $"{limit}");
 
     /// <summary>Returns the settings with another initial-cluster, unless the member finds its peers without.</summary>
     public MemberConfiguration Listing(string members) => PeerUrls.Length == 0
