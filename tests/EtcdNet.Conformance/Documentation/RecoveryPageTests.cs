@@ -3,24 +3,27 @@ using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Conformance.Documentation;
 
-/// <summary>Runs the manual's recovery procedures as root on three hosts that <c>etcdnet init</c> has set up.</summary>
+/// <summary>Runs the manual's procedures as root on hosts that <c>etcdnet init</c> has set up.</summary>
 [Trait("needs", "tools")]
 public sealed class RecoveryPageTests
 {
     [Fact]
-    public async Task Each_procedure_keeps_the_keys_the_owner_of_the_files_and_authentication()
+    public Task Each_procedure_keeps_the_keys_the_owner_of_the_files_and_authentication() => FollowAsync(
+        "recover-hosts",
+        "operations/backup-restore", "operations/recovery", "operations/migration", "reference/backups");
+
+    [Fact]
+    public Task An_arbiter_and_a_replica_are_set_up_and_the_replica_becomes_the_cluster() =>
+        FollowAsync("topology-hosts", "operations/topologies", "operations/secure-maintenance");
+
+    private static async Task FollowAsync(string script, params string[] pages)
     {
         Require.Root();
         Require.Mounts();
         Require.Probe("needs network and PID namespaces", "unshare --net --pid --fork --mount-proc ip link set lo up");
         Require.Program("curl");
         using var directory = new TempDirectory();
-        string[] pages =
-        [
-            "operations/secure-cluster", "operations/backup-restore", "operations/recovery", "operations/migration",
-            "reference/backups",
-        ];
-        foreach (string page in pages)
+        foreach (string page in pages.Prepend("operations/secure-cluster"))
         {
             string[] lines = await File.ReadAllLinesAsync($"{PackageScript.Repository}/docs/{page}.md");
             foreach (var section in CodeBlock.Read(lines).GroupBy(static block => block.Section.TrimStart('#', ' ')))
@@ -34,7 +37,7 @@ public sealed class RecoveryPageTests
             "unshare",
             [
                 "--net", "--pid", "--fork", "--kill-child", "--mount-proc",
-                $"{PackageScript.Repository}/tests/EtcdNet.Conformance/Documentation/recover-hosts",
+                $"{PackageScript.Repository}/tests/EtcdNet.Conformance/Documentation/{script}",
                 directory.Path, ServerTarget.EtcdNet.Binary, ServerTarget.Oracle.Binary,
             ],
             limit: TimeSpan.FromMinutes(5));
