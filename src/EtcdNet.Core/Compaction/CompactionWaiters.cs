@@ -10,6 +10,16 @@ internal sealed class CompactionWaiters(CancellationToken stopped)
     private readonly List<(long Revision, TaskCompletionSource Done)> _waits = [];
     private long _finished;
 
+    /// <summary>Whether a call has asked for a compaction that has not finished.</summary>
+    public bool HasWaiters
+    {
+        get
+        {
+            lock (_gate)
+                return _waits.Count > 0;
+        }
+    }
+
     /// <summary>Completes when the compaction at <paramref name="revision"/> has finished on this member.</summary>
     public Task WaitAsync(long revision, CancellationToken cancellation)
     {

@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using System.Diagnostics.CodeAnalysis;
 using EtcdNet.Core.Capacity;
 using EtcdNet.Core.Consensus;
 using EtcdNet.Core.Consensus.Apply;
@@ -15,6 +16,7 @@ namespace EtcdNet.Core.Compaction;
 /// Runs maintenance on the applier's thread between batches, a few milliseconds at a time. It removes compacted
 /// revisions, reclaims their space, starts checkpoints, and trims the in-memory log.
 /// </summary>
+[SuppressMessage("Design", "CA1001", Justification = "A token source without a timer holds no resources.")]
 internal sealed class Housekeeping : IHousekeeping
 {
     // Caps the minimum dead space for a collection at 1/16 of the quota, which matters if the quota is small.
@@ -55,7 +57,7 @@ internal sealed class Housekeeping : IHousekeeping
     private int _pausesLeft;
     private bool _isShrinking;
     private bool _isCheckpointRequested;
-    private volatile bool _isCompactionUrgent;
+    private volatile CancellationTokenSource _urgent = new();
 
     /// <param name="storage">The storage to maintain.</param>
     /// <param name="options">The checkpoint and collection settings.</param>
@@ -116,7 +118,7 @@ internal sealed class Housekeeping : IHousekeeping
     public TimeSpan Interval => HasSlices ? _pace.Rest : AwaitsRelease ? s_releaseCheck : _options.HousekeepingInterval;
 
     /// <inheritdoc/>
-    public bool IsCompactionUrgent => _isCompactionUrgent;
+    public CancellationToken Urgent => _urgent.Token;
 
     /// <inheritdoc/>
     public void RequestCheckpoint() => _isCheckpointRequested = true;
@@ -135,7 +137,7 @@ internal sealed class Housekeeping : IHousekeeping
         ReportGrowth();
         // When space is low, writes will soon depend on the space that the checkpoint releases.
         _storage.Checkpointer.IsUrgent = !_collector.HasEnoughFreeSpace;
-        _isCompactionUrgent = _storage.Machine.Compactor.IsPending && (IsNearQuota || !_collector.HasEnoughFreeSpace);
+        PublishUrgency();
         // A snapshot that is being sent to a peer pins its records.
         bool isPinned = _storage.IsPinned;
         if (isPinned || _defragmentation is not null)
@@ -178,6 +180,16 @@ internal sealed class Housekeeping : IHousekeeping
 
     // Near a quota, compaction must keep pace with writes.
     private bool IsNearQuota => _usedQuota() >= NearQuotaFraction;
+
+    private void PublishUrgency()
+    {
+        bool isUrgent = _defragmentation is not null || _collector.IsUrgent || (_storage.Machine.Compactor.IsPending
+            && (IsNearQuota || !_collector.HasEnoughFreeSpace || Compactions.HasWaiters));
+        if (isUrgent && !_urgent.IsCancellationRequested)
+            _ = _urgent.CancelAsync();
+        else if (!isUrgent && _urgent.IsCancellationRequested)
+            _urgent = new CancellationTokenSource();
+    }
 
     private bool WorkASlice()
     {

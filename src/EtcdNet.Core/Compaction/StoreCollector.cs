@@ -57,6 +57,9 @@ internal sealed class StoreCollector
     /// <summary>Writes are outpacing collection.</summary>
     public bool IsBehind => _policy.IsBehind;
 
+    /// <summary>The disk will soon be low on space, and collection can free some.</summary>
+    public bool IsUrgent => !HasEnoughFreeSpace && _damage is null && _policy.IsWorthwhile(Usage);
+
     /// <summary>The number of checkpoints still needed to release all collected space to the file system.</summary>
     public int CheckpointsDue { get; private set; }
 

@@ -58,7 +58,7 @@ internal sealed class MemberCore : IDisposable
             // Beyond the size of the store, another snapshot costs less than the entries.
             ReplicaBytesMax = () => Math.Max(settings.ReplicaWalBytes, machine.Backend.SizeInUseInBytes),
         };
-        ReplicaSnapshots = new ReplicaSnapshots(() => router.Housekeeping.IsCompactionUrgent, log);
+        ReplicaSnapshots = new ReplicaSnapshots(State, () => router.Housekeeping.Urgent.IsCancellationRequested, log);
         var node = new RaftNode(settings.ForRaft(identity.MemberId, machine.AppliedIndex, CatchUps), parts.Entries);
         EntryLimits limits = settings.Entries;
         Loop = new RaftLoop(node, State, Pending, router, settings.TickInterval, limits, time, log)

@@ -31,10 +31,7 @@ internal class StageRouter(MemberCore core, ICoreOwner owner) : IRaftLoopOutput,
     /// <inheritdoc/>
     public void SendSnapshot(Message message, Snapshot snapshot)
     {
-        IOutgoingSnapshot taken = core.Outgoing.Take(snapshot);
-        IOutgoingSnapshot? state =
-            core.State.IsReplica(message.To) ? core.ReplicaSnapshots.Admit(message.To, taken) : taken;
-        if (state is null)
+        if (core.ReplicaSnapshots.Admit(message.To, core.Outgoing.Take(snapshot)) is not { } state)
             return;
         core.CatchUps.Begin(message.To, snapshot.Metadata);
         core.Transport.SendSnapshot(message, state);

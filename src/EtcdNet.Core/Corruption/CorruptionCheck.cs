@@ -44,7 +44,8 @@ internal sealed class CorruptionCheck(
             throw new DataDirectoryException(
                 $"the data of this member is damaged (the log says which record). {RecoveryHints.Text}");
         }
-        PeerHash[] others = await AskOthersAsync(here.Revision, cancellation).ConfigureAwait(false);
+        // A learner, which may be a replica, must not delay or prevent the start.
+        PeerHash[] others = await AskOthersAsync(here.Revision, cancellation, onlyVoters: true).ConfigureAwait(false);
         foreach (PeerHash other in others.Where(other => other.Hash is not { IsDamaged: false } hash || hash.CompactRevision != here.CompactRevision))
             _log.Warning(
                 "skipped member {RemotePeerId:x} in the startup comparison: it did not respond, is at a different "
@@ -185,10 +186,12 @@ internal sealed class CorruptionCheck(
         _log.Error("alarm CORRUPT raised for member {MemberId:x}: writes are rejected until it is disarmed", member);
     }
 
-    private async Task<PeerHash[]> AskOthersAsync(long revision, CancellationToken cancellation)
+    private async Task<PeerHash[]> AskOthersAsync(
+        long revision, CancellationToken cancellation, bool onlyVoters = false)
     {
         IPeerClient? link = client();
-        return await Task.WhenAll(machine.Members.Members.Where(member => member.Id != self)
+        return await Task.WhenAll(machine.Members.Members
+            .Where(member => member.Id != self && !(onlyVoters && member.IsLearner))
             .Select(async member => new PeerHash(member.Id, link is null ? null : await link.AskHashAsync(member.Id, revision, cancellation).ConfigureAwait(false)))).ConfigureAwait(false);
     }
 

@@ -51,6 +51,7 @@ internal sealed class MemberComponents : IDisposable
             core.Applier.Run, () => storage.Capture(core.Applier.Configuration), core.Stopped)
         {
             Diverged = core.State.Divergence.Found,
+            Urgent = () => Capacity.Housekeeping.Urgent,
         };
     }
 

@@ -35,6 +35,13 @@ internal sealed class PeerReceiver(
     /// <inheritdoc/>
     public required CancellationToken Diverged { get; init; }
 
+    /// <summary>Returns <see cref="IHousekeeping.Urgent"/>.</summary>
+    public required Func<CancellationToken> Urgent { get; init; }
+
+    /// <inheritdoc/>
+    public CancellationToken RevocationFor(ulong peer) =>
+        machine.Members.Find(peer) is { IsLearner: true } ? Urgent() : CancellationToken.None;
+
     /// <inheritdoc/>
     public ReceiveResult Receive(ulong peer, Message message, Action<IThreadPoolWorkItem>? post = null) =>
         inbox.Receive(peer, message, post);

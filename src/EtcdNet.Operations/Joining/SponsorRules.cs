@@ -22,7 +22,15 @@ internal static class SponsorRules
     {
         if (members.Any(member => member.Id == candidate.CandidateId))
             return null;
-        if (members.FirstOrDefault(member => member.PeerUrls.Any(candidate.PeerUrls.Contains)) is { } old)
+        Member? old = members.FirstOrDefault(member => member.PeerUrls.Any(candidate.PeerUrls.Contains));
+        Member[] learners = [.. members.Where(member => member.IsLearner && member.Id != old?.Id)];
+        if (candidate.IsReplica && learners.Length + 1 >= learnersMax)
+        {
+            return new JoinStep.Wait("turn", "a replica must leave room for the learner that replaces a voter, but the "
+                + $"limit is {learnersMax}; restart the members, one at a time, with "
+                + $"--max-learners={learners.Length + 2} or more. With etcd 3.5 members, the limit is always 1");
+        }
+        if (old is not null)
         {
             return isActive(old)
                 ? new JoinStep.Wait("old-member", $"member {old.Id:x} has the same peer URL and is still connected to "
@@ -36,18 +44,12 @@ internal static class SponsorRules
                 + $"{string.Join(',', namesake.PeerUrls)}; correct --name or --initial-advertise-peer-urls, or, if "
                 + $"that member is gone, run 'etcdnet member remove {namesake.Id:x}'");
         }
-        Member[] learners = [.. members.Where(static member => member.IsLearner)];
-        if (candidate.IsReplica)
-        {
-            return learners.Length + 1 < learnersMax ? new JoinStep.Add() : new JoinStep.Wait("turn",
-                $"a replica must leave room for the learner that replaces a voter, and the limit is {learnersMax}; "
-                + $"restart the members, one at a time, with --max-learners={learners.Length + 2} or more");
-        }
         if (learners.Length < learnersMax)
             return new JoinStep.Add();
-        // Replicas that were added by hand may fill the limit. They are never promoted, so one must make room.
+        // Replicas that were added by hand may fill the limit. They are never promoted, so one must make room. If
+        // they exceed it, this leader has the wrong limit.
         Member? leaving = learners.FirstOrDefault(isAbandoned)
-            ?? (learners.All(isReplica) ? learners.MinBy(isActive) : null);
+            ?? (learners.Length == learnersMax && learners.All(isReplica) ? learners.MinBy(isActive) : null);
         return leaving is not null
             ? new JoinStep.Remove(leaving.Id)
             : new JoinStep.Wait("turn", $"--max-learners={learnersMax} leaves no room until a learner is promoted: "

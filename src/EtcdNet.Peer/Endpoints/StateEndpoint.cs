@@ -39,7 +39,7 @@ internal sealed class StateEndpoint(PeerTransport transport, SenderVerifier send
             return;
         }
         transport.Log.Information("sending the state at index {Index} to member {RemotePeerId:x}, whose state is corrupted", state.Metadata.Index, from);
-        await SendAsync(context, state, transport.Metrics.LabelOf(from)).ConfigureAwait(false);
+        await SendAsync(context, state, from).ConfigureAwait(false);
     }
 
     private async Task<VerificationFailure?> VerifyAsync(HttpContext context)
@@ -59,14 +59,15 @@ internal sealed class StateEndpoint(PeerTransport transport, SenderVerifier send
         return await senders.VerifyAsync(context).ConfigureAwait(false);
     }
 
-    private async Task SendAsync(HttpContext context, IOutgoingSnapshot state, string label)
+    private async Task SendAsync(HttpContext context, IOutgoingSnapshot state, ulong peer)
     {
+        string label = transport.Metrics.LabelOf(peer);
         context.Features.Get<IHttpResponseBodyFeature>()?.DisableBuffering();
         context.Response.ContentType = "application/octet-stream";
         context.Response.Headers[PeerHeaders.ServerVersion] = transport.Options.ServerVersion;
         context.Response.Headers[PeerHeaders.MinClusterVersion] = PeerHeaders.OldestCluster;
-        using var either =
-            CancellationTokenSource.CreateLinkedTokenSource(context.RequestAborted, transport.Receiver.Diverged);
+        using var either = CancellationTokenSource.CreateLinkedTokenSource(
+            context.RequestAborted, transport.Receiver.Diverged, transport.Receiver.RevocationFor(peer));
         using var watch = new IdleWatchdog(transport.Options, either.Token);
         await BlockingThread.RunAsync("state-send", () =>
         {

@@ -144,6 +144,44 @@ public sealed class ReplicaTests : IAsyncLifetime
         await ClusterWorld.PutAsync(Replica, "key", "value");
     }
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Maintenance_does_not_wait_for_a_snapshot_that_began_before_the_role_was_known(bool defragments)
+    {
+        await StartLeaderAsync();
+        Task asLearner = await BeginSnapshotAsync(MemberRole.Member);
+        await _world.StopAsync(2);
+        await Assert.ThrowsAnyAsync<Exception>(() => asLearner);
+        _world.Adjust = static options => options with { Consensus = new() { Role = MemberRole.Replica } };
+        Task joining = _world.StartAsync(2, joins: true);
+
+        var compaction = new CompactionRequest { Revision = Leader.Machine.Store.CurrentRevision, Physical = true };
+        Task call = defragments
+            ? Leader.Services.Maintenance.DefragmentAsync(new(), new()).AsTask()
+            : Leader.Services.Kv.CompactAsync(compaction, new()).AsTask();
+        await call.WaitAsync(Deadline.Limit);
+
+        _transfer.SetResult();
+        await joining;
+    }
+
+    [Fact]
+    public async Task A_voter_starts_although_the_hash_of_a_replica_differs()
+    {
+        await StartLeaderAsync();
+        await AddReplicaAsync();
+        await WriteAsync(1);
+        await _world.AgreeAsync();
+        await _world.StopAsync(1);
+        _world.Network.Liar = s_replica;
+
+        _world.Adjust = static options => options with { InitialCorruptCheck = true };
+        await _world.StartAsync(1);
+
+        Assert.NotNull(await ClusterWorld.GetAsync(Leader, "k0"));
+    }
+
     private async Task StartLeaderAsync(Func<MemberOptions, MemberOptions>? adjust = null)
     {
         _world.Adjust = adjust ?? _world.Adjust;
@@ -152,19 +190,24 @@ public sealed class ReplicaTests : IAsyncLifetime
 
     private async Task AddReplicaAsync(Func<MemberOptions, MemberOptions>? adjust = null)
     {
-        await ClusterWorld.ChangeAsync(Leader, ClusterWorld.Adding(2, learner: true));
-        _world.Adjust = options =>
-            (adjust?.Invoke(options) ?? options) with { Consensus = new() { Role = MemberRole.Replica } };
-        await _world.StartAsync(2, joins: true);
+        await await BeginJoiningAsync(MemberRole.Replica, adjust);
         await _world.UntilAsync(() => Leader.Status.IsReplica(s_replica), "the role");
     }
 
-    /// <summary>Adds a replica whose snapshot stays in flight, and returns the task of its startup.</summary>
-    private async Task<Task> BeginSnapshotAsync()
+    /// <summary>Adds a learner, and returns the task of its startup.</summary>
+    private async Task<Task> BeginJoiningAsync(MemberRole role, Func<MemberOptions, MemberOptions>? adjust = null)
+    {
+        await ClusterWorld.ChangeAsync(Leader, ClusterWorld.Adding(2, learner: true));
+        _world.Adjust = options => (adjust?.Invoke(options) ?? options) with { Consensus = new() { Role = role } };
+        return _world.StartAsync(2, joins: true);
+    }
+
+    /// <summary>Adds a learner whose snapshot stays in flight, and returns the task of its startup.</summary>
+    private async Task<Task> BeginSnapshotAsync(MemberRole role = MemberRole.Replica)
     {
         _world.Network.SnapshotTransfer = _transfer.Task;
         await WriteAsync(30);
-        Task joining = AddReplicaAsync();
+        Task joining = await BeginJoiningAsync(role);
         await _world.UntilAsync(() => Leader.CatchUps.Count == 1, "the start of the transfer");
         return joining;
     }

@@ -95,6 +95,7 @@ internal sealed class CorruptionWorld : StubProposer
                 static _ => false, static () => null, CancellationToken.None)
             {
                 Diverged = default,
+                Urgent = static () => CancellationToken.None,
             };
             HashKVResponse hash = await receiver.HashKvAsync(revision, CancellationToken.None);
             return new MemberHash(hash.Hash, hash.CompactRevision, hash.Header.Revision);

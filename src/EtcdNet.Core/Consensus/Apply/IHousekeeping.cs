@@ -9,8 +9,11 @@ internal interface IHousekeeping
     /// <summary>The longest time that an idle applier may wait before calling <see cref="Step"/> again.</summary>
     TimeSpan Interval { get; }
 
-    /// <summary>Whether a compaction must soon free space, so that writes are not rejected. Thread-safe.</summary>
-    bool IsCompactionUrgent => false;
+    /// <summary>
+    /// A token that is cancelled while a pinned snapshot would hold back work that calls depend on. It is replaced
+    /// afterwards. Thread-safe.
+    /// </summary>
+    CancellationToken Urgent => CancellationToken.None;
 
     /// <summary>Asks for a checkpoint that includes the entry being applied, so that it is not replayed.</summary>
     void RequestCheckpoint()

@@ -45,6 +45,12 @@ public interface IPeerReceiver
     /// </summary>
     ValueTask<IOutgoingSnapshot?> CaptureAsync(CancellationToken cancellation);
 
+    /// <summary>
+    /// Returns a token that ends the transfer of a captured state. A learner's download must not keep this member from
+    /// freeing space, and is repeated.
+    /// </summary>
+    CancellationToken RevocationFor(ulong peer) => CancellationToken.None;
+
     /// <summary>Reports that a message to a peer was dropped or could not be delivered.</summary>
     void ReportUnreachable(ulong peer);
 

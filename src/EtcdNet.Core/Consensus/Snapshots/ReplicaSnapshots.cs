@@ -5,37 +5,41 @@ using Serilog;
 namespace EtcdNet.Core.Consensus.Snapshots;
 
 /// <summary>
-/// Keeps slow replicas from filling the leader. No compaction frees space while a snapshot is being sent, so a snapshot
-/// for a replica ends when a compaction becomes urgent, and is sent again afterwards. Raft loop only.
+/// Keeps slow replicas from filling the leader. No space is freed while a snapshot is being sent, so a snapshot for a
+/// replica ends when that becomes urgent, and is sent again afterwards. Raft loop only.
 /// </summary>
-[SuppressMessage("Design", "CA1001", Justification = "A token source without a timer holds no resources.")]
-internal sealed class ReplicaSnapshots(Func<bool> isCompactionUrgent, ILogger log)
+internal sealed class ReplicaSnapshots(ConsensusState state, Func<bool> isUrgent, ILogger log)
 {
     private readonly ILogger _log = log.ForContext<ReplicaSnapshots>();
     private readonly HashSet<ulong> _postponed = [];
-    private CancellationTokenSource? _revocation;
 
-    /// <summary>Returns the snapshot to send to a replica, or disposes it and returns null if it must wait.</summary>
-    public IOutgoingSnapshot? Admit(ulong replica, IOutgoingSnapshot snapshot)
+    // The transfers to all members, because a new leader may learn the role only after a transfer has begun.
+    private readonly List<Transfer> _transfers = [];
+
+    /// <summary>Returns the snapshot to send to a member, or disposes it and returns null if it must wait.</summary>
+    public IOutgoingSnapshot? Admit(ulong member, IOutgoingSnapshot snapshot)
     {
-        if (!isCompactionUrgent())
-            return new Revocable(snapshot, (_revocation ??= new CancellationTokenSource()).Token);
+        if (!state.IsReplica(member) || !isUrgent())
+        {
+            _transfers.Add(new Transfer(member, snapshot));
+            return _transfers[^1];
+        }
         snapshot.Dispose();
-        _postponed.Add(replica);
-        _log.Warning(
-            "postponing the snapshot for replica {RemotePeerId:x} until a compaction has freed space", replica);
+        _postponed.Add(member);
+        _log.Warning("postponing the snapshot for replica {RemotePeerId:x} until this member has freed space", member);
         return null;
     }
 
-    /// <summary>Ends the transfers, or lets the postponed ones begin.</summary>
+    /// <summary>Ends the transfers to replicas, or lets the postponed ones begin.</summary>
     public void Tick(RaftNode node)
     {
-        if (_revocation is null && _postponed.Count == 0)
+        _transfers.RemoveAll(static transfer => transfer.HasEnded);
+        if (_transfers.Count == 0 && _postponed.Count == 0)
             return;
-        if (isCompactionUrgent())
+        if (isUrgent())
         {
-            _ = _revocation?.CancelAsync();
-            _revocation = null;
+            foreach (Transfer transfer in _transfers.Where(transfer => state.IsReplica(transfer.Member)))
+                transfer.Revoke();
             return;
         }
         // Raft asks for no other snapshot, and so pins nothing, until it learns that this one has failed.
@@ -44,16 +48,30 @@ internal sealed class ReplicaSnapshots(Func<bool> isCompactionUrgent, ILogger lo
         _postponed.Clear();
     }
 
-    private sealed class Revocable(IOutgoingSnapshot snapshot, CancellationToken revoked) : IOutgoingSnapshot
+    private sealed class Transfer(ulong member, IOutgoingSnapshot snapshot) : IOutgoingSnapshot
     {
+        [SuppressMessage("Usage", "CA2213", Justification = "The loop may still cancel it, and it has no timer.")]
+        private readonly CancellationTokenSource _revocation = new();
+        private volatile bool _hasEnded;
+
+        public ulong Member => member;
+
+        public bool HasEnded => _hasEnded;
+
         public SnapshotMetadata Metadata => snapshot.Metadata;
 
-        public CancellationToken Revoked => revoked;
+        public CancellationToken Revoked => _revocation.Token;
+
+        public void Revoke() => _ = _revocation.CancelAsync();
 
         public void WriteTo(Stream stream) => snapshot.WriteTo(stream);
 
         public EtcdSnapshot ToEtcd(CancellationToken cancellation) => snapshot.ToEtcd(cancellation);
 
-        public void Dispose() => snapshot.Dispose();
+        public void Dispose()
+        {
+            _hasEnded = true;
+            snapshot.Dispose();
+        }
     }
 }
