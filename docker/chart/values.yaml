@@ -1,6 +1,6 @@
 # docs/operations/kubernetes.md describes the procedures that use these values.
 
-# The number of members. Before you lower it, run "etcdnet scale-down". 0 stops the cluster and keeps its members.
+# The number of voters. Before you lower it, run "etcdnet scale-down". 0 stops the cluster and keeps its members.
 replicas: 3
 
 image:
@@ -114,3 +114,20 @@ antiAffinity: preferred
 nodeSelector: {}
 tolerations: []
 priorityClassName: ""
+
+# Members that serve clients through the Service NAME-replica, but do not vote. They share the values above, except for
+# the backups and those that are repeated here.
+readReplicas:
+  # A change restarts the voters, because it sets --max-learners=10 unless "flags" has another limit.
+  enabled: false
+  # From 0 to 9. A change restarts no pod. After you lower it, remove the stopped members.
+  count: 1
+  # These two override single settings of the voters. A replica holds all data, so do not give it less room.
+  persistence: {}
+  resources: {}
+  # The voters' placement does not apply. The anti-affinity is among replicas only.
+  antiAffinity: preferred
+  nodeSelector: {}
+  tolerations: []
+  # Keep it below the voters' priority, so that a voter can preempt a replica.
+  priorityClassName: ""

@@ -78,6 +78,14 @@ public sealed class ChartTests
     [InlineData("flags.wal-dir=/var/lib/etcd-wal", "must be under")]
     [InlineData("flags.wal-dir=../../../tmp", "must be under")]
     [InlineData("extraEnv[0].name=ETCD_WAL_DIR,extraEnv[0].value=/tmp", "ETCD_WAL_DIR in extraEnv must be under")]
+    [InlineData("flags.etcdnet-role=replica", "flags.etcdnet-role conflicts")]
+    [InlineData("readReplicas.count=10", "count")]
+    [InlineData("readReplicas.replicas=2", "replicas")]
+    [InlineData("readReplicas.persistence.size=8GB", "size")]
+    [InlineData("readReplicas.enabled=true,readReplicas.count=2,flags.max-learners=2", "must be at least 3")]
+    [InlineData("readReplicas.enabled=true,extraEnv[0].name=ETCD_MAX_LEARNERS", "in extraEnv conflicts")]
+    [InlineData("readReplicas.enabled=true,backup.existingClaim=a,flags.wal-dir=/backups/wal", "must be under")]
+    [InlineData("readReplicas.enabled=true,fullnameOverride=a23456789012345678901234567890123456789012345", "most 44")]
     public async Task Mistakes_are_rejected(string values, string error)
     {
         CommandResult result = await Helm.TryRenderAsync("--set", values);

@@ -14,8 +14,8 @@ public sealed class KubernetesTests(DockerEngine engine, ITestOutputHelper outpu
     {
         ["short"] =
         [
-            "validate_options", "install_with_defaults", "lose_volume", "lose_quorum", "restart_all", "scale_up 4",
-            "scale_down_to_three",
+            "validate_options", "install_with_a_replica", "lose_volume_beside_a_replica", "remove_the_last_replica",
+            "lose_quorum", "restart_all", "scale_up 4", "scale_down_to_three",
         ],
         ["ipv6"] = ["install_with_defaults", "has_no_ipv4", "clone", "add_tls"],
         ["full"] =
@@ -26,6 +26,11 @@ public sealed class KubernetesTests(DockerEngine engine, ITestOutputHelper outpu
         ],
         ["moves"] =
             ["move_from_etcd", "install_and_roll_back_a_wrong_flag", "scale_with_kubectl", "reinstall_without_helm"],
+        ["replicas"] =
+        [
+            "install_one_secure_member", "scale_up 3", "add_replicas_before_their_names", "lose_replica_volume",
+            "remove_one_of_two_replicas", "lose_all_voters_beside_a_replica", "disable_replicas_and_lose_volume",
+        ],
     };
 
     public static TheoryData<string> Scenarios =>

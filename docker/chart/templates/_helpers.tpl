@@ -2,8 +2,19 @@
 {{ .Values.fullnameOverride | default .Release.Name }}
 {{- end }}
 
+{{/* Empty without read replicas. Under --reuse-values, a release of an older chart lacks their default values. */}}
+{{- define "etcdnet.replicaCount" -}}
+{{ with .Values.readReplicas }}{{ if .enabled }}{{ dig "count" 1 . | int }}{{ end }}{{ end }}
+{{- end }}
+
+{{/* The name of a StatefulSet and its Service. Only the context that replicas.yaml makes has IsReplica. */}}
+{{- define "etcdnet.set" -}}
+{{ include "etcdnet.name" . }}{{ if .IsReplica }}-replica{{ end }}
+{{- end }}
+
+{{/* A StatefulSet's selector cannot change, so replicas differ in a label that the voters' selector already has. */}}
 {{- define "etcdnet.selector" -}}
-app.kubernetes.io/name: etcdnet
+app.kubernetes.io/name: etcdnet{{ if .IsReplica }}-replica{{ end }}
 app.kubernetes.io/instance: {{ include "etcdnet.name" . | quote }}
 {{- end }}
 
@@ -11,7 +22,7 @@ app.kubernetes.io/instance: {{ include "etcdnet.name" . | quote }}
 {{- define "etcdnet.metadata" -}}
 {{- $root := first . -}}
 metadata:
-  name: {{ print (include "etcdnet.name" $root) (last .) | quote }}
+  name: {{ print (include "etcdnet.set" $root) (last .) | quote }}
   namespace: {{ $root.Release.Namespace | quote }}
   labels:
     {{- include "etcdnet.selector" $root | nindent 4 }}
@@ -19,7 +30,7 @@ metadata:
 
 {{/* The domain in which each pod has its name. */}}
 {{- define "etcdnet.domain" -}}
-{{ include "etcdnet.name" . }}-members.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
+{{ include "etcdnet.set" . }}-members.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
 {{- end }}
 
 {{/* Empty without TLS. */}}
@@ -43,12 +54,12 @@ http{{ if include "etcdnet.tlsSecret" . }}s{{ end }}
 {{ if kindIs "string" . }}{{ . }}{{ else }}{{ toJson . }}{{ end }}
 {{- end }}
 
-{{/* The URLs of all members, given the context and a port. */}}
+{{/* The URLs of all members of a set, given the context and a port. */}}
 {{- define "etcdnet.urls" -}}
 {{- $root := first . }}
 {{- range $i := until (int $root.Values.replicas) }}
 {{- if $i }},{{ end }}
-{{- include "etcdnet.scheme" $root }}://{{ include "etcdnet.name" $root }}-{{ $i }}.
+{{- include "etcdnet.scheme" $root }}://{{ include "etcdnet.set" $root }}-{{ $i }}.
 {{- include "etcdnet.domain" $root }}:{{ last $ }}
 {{- end }}
 {{- end }}
@@ -75,7 +86,7 @@ ETCD_PEER_KEY_FILE: /etc/etcdnet/tls/tls.key
 ETCD_PEER_TRUSTED_CA_FILE: /etc/etcdnet/tls/ca.crt
 ETCD_PEER_CLIENT_CERT_AUTH: true
 # Peers are identified by a name in their shared certificate, because clients have the same CA and addresses change.
-ETCD_PEER_CERT_ALLOWED_HOSTNAME: {{ include "etcdnet.name" . }}-0.{{ include "etcdnet.domain" . }}
+ETCD_PEER_CERT_ALLOWED_HOSTNAME: {{ include "etcdnet.name" . }}-0.{{ include "etcdnet.domain" (omit . "IsReplica") }}
 ETCD_PEER_SKIP_CLIENT_SAN_VERIFICATION: true
 ETCDCTL_ENDPOINTS: {{ $self }}:2379
 ETCDCTL_CACERT: /etc/etcdnet/tls/ca.crt
@@ -139,7 +150,8 @@ ETCD_BACKUP_S3_{{ upper $key }}: {{ quote $value }}
 {{- $_ := set $directories (print .name " in extraEnv") .value }}
 {{- end }}
 {{- end }}
-{{- $volumes := printf "^/(var/lib/etcd%s)(/|$)" (empty .Values.backup.existingClaim | ternary "" "|backups") }}
+{{- $allMountBackups := and .Values.backup.existingClaim (not (include "etcdnet.replicaCount" .)) }}
+{{- $volumes := printf "^/(var/lib/etcd%s)(/|$)" (empty $allMountBackups | ternary "" "|backups") }}
 {{- range $setting, $value := $directories }}
 {{- /* A relative path starts in the image's working directory. */}}
 {{- $path := default "" $value | toString | replace "$(ETCD_DATA_DIR)" "/var/lib/etcd/data" }}
@@ -148,10 +160,25 @@ ETCD_BACKUP_S3_{{ upper $key }}: {{ quote $value }}
 {{- end }}
 {{- end }}
 {{- $environment := include "etcdnet.environment" . | fromYaml }}
-{{- $reserved := "^(name|config-file|force-new-cluster|initial-cluster(-state)?|etcdnet-join.*|discovery.*)$" }}
+{{- $reserved := "^(name|config-file|force-new-cluster|initial-cluster(-state)?|etcdnet-(join.*|role)|discovery.*)$" }}
 {{- range $flag, $_ := .Values.flags }}
 {{- if or (regexMatch $reserved $flag) (hasKey $environment (print "ETCD_" ($flag | upper | replace "-" "_"))) }}
 {{- fail (printf "flags.%s conflicts with the settings of the chart" $flag) }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{- define "etcdnet.validateReplicas" -}}
+{{- if gt (len (include "etcdnet.name" .)) 44 }}
+{{- fail "read replicas need a name of at most 44 characters" }}
+{{- end }}
+{{- $needed := include "etcdnet.replicaCount" . | add1 }}
+{{- if lt (dig "max-learners" $needed (default (dict) .Values.flags) | int) $needed }}
+{{- fail (printf "flags.max-learners must be at least %d, to leave room for replacing a voter" $needed) }}
+{{- end }}
+{{- range .Values.extraEnv }}
+{{- if has .name (list "ETCD_MAX_LEARNERS" "ETCD_ETCDNET_ROLE") }}
+{{- fail (printf "%s in extraEnv conflicts with a flag that the chart sets for read replicas" .name) }}
 {{- end }}
 {{- end }}
 {{- end }}

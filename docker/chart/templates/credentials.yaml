@@ -32,11 +32,15 @@ spec:
   privateKey: {algorithm: ECDSA, size: 256}
   usages: [digital signature, server auth, client auth]
   dnsNames:
-    - "*.{{ include "etcdnet.domain" . }}"
-    - {{ quote $name }}
-    - {{ $name }}.{{ .Release.Namespace }}
-    - {{ $name }}.{{ .Release.Namespace }}.svc
-    - {{ $name }}.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
+    {{- range $isReplica := include "etcdnet.replicaCount" . | empty | ternary (list false) (list false true) }}
+    {{- $set := dict "Values" $.Values "Release" $.Release "IsReplica" $isReplica }}
+    {{- $service := include "etcdnet.set" $set }}
+    - "*.{{ include "etcdnet.domain" $set }}"
+    - {{ quote $service }}
+    - {{ $service }}.{{ $.Release.Namespace }}
+    - {{ $service }}.{{ $.Release.Namespace }}.svc
+    - {{ $service }}.{{ $.Release.Namespace }}.svc.{{ $.Values.clusterDomain }}
+    {{- end }}
     {{- range .Values.tls.extraDnsNames }}
     - {{ quote . }}
     {{- end }}

@@ -6,8 +6,15 @@ kind: PodMonitor
     {{- with .Values.monitoring.labels }}{{ toYaml . | nindent 4 }}{{ end }}
 spec:
   selector:
+    {{- if include "etcdnet.replicaCount" . }}
+    matchLabels:
+      app.kubernetes.io/instance: {{ include "etcdnet.name" . | quote }}
+    matchExpressions:
+      - {key: app.kubernetes.io/name, operator: In, values: [etcdnet, etcdnet-replica]}
+    {{- else }}
     matchLabels:
       {{- include "etcdnet.selector" . | nindent 6 }}
+    {{- end }}
   podMetricsEndpoints:
     - port: metrics
       relabelings:

@@ -1,3 +1,6 @@
+{{- include "etcdnet.network" . }}
+
+{{- define "etcdnet.network" }}
 {{- $labels := include "etcdnet.selector" . | fromYaml -}}
 apiVersion: v1
 kind: Service
@@ -31,6 +34,11 @@ spec:
     - from:
         - podSelector:
             matchLabels: {{ toJson $labels }}
+        {{- if include "etcdnet.replicaCount" . }}
+        {{- $otherSet := dict "Values" .Values "Release" .Release "IsReplica" (not .IsReplica) }}
+        - podSelector:
+            matchLabels: {{ include "etcdnet.selector" $otherSet | fromYaml | toJson }}
+        {{- end }}
     {{- with .Values.networkPolicy.clients }}
     - from: {{ toJson . }}
       ports: [{port: 2379}]
@@ -39,4 +47,5 @@ spec:
     - from: {{ toJson . }}
       ports: [{port: 2381}]
     {{- end }}
+{{- end }}
 {{- end }}

@@ -1,7 +1,11 @@
 {{- include "etcdnet.validate" . }}
+{{- include "etcdnet.statefulSet" . }}
+
+{{- define "etcdnet.statefulSet" }}
 {{- $name := include "etcdnet.name" . }}
 {{- $tlsSecret := include "etcdnet.tlsSecret" . }}
 {{- $joinSecret := include "etcdnet.joinSecret" . }}
+{{- $flags := default (dict) .Values.flags }}
 {{- $labels := include "etcdnet.selector" . | fromYaml }}
 {{- $selector := dict "matchLabels" $labels | toJson -}}
 apiVersion: apps/v1
@@ -9,7 +13,7 @@ kind: StatefulSet
 {{ include "etcdnet.metadata" (list . "") }}
 spec:
   replicas: {{ .Values.replicas }}
-  serviceName: {{ $name }}-members
+  serviceName: {{ include "etcdnet.set" . }}-members
   # No member is ready until a quorum runs.
   podManagementPolicy: Parallel
   selector: {{ $selector }}
@@ -55,8 +59,16 @@ spec:
           imagePullPolicy: {{ .Values.image.pullPolicy }}
           command:
             - /usr/local/bin/etcdnet
-            {{- range $flag, $value := .Values.flags }}
+            {{- range $flag, $value := $flags }}
             - {{ printf "--%s=%s" $flag (include "etcdnet.text" $value) | quote }}
+            {{- end }}
+            {{- /* One more than the highest count: scaling restarts no voter, and stopped replicas never fill it. */}}
+            {{- if and (include "etcdnet.replicaCount" .) (not (hasKey $flags "max-learners")) }}
+            - --max-learners=10
+            {{- end }}
+            {{- /* An older image refuses the flag. It would ignore a variable, and become a voter. */}}
+            {{- if .IsReplica }}
+            - --etcdnet-role=replica
             {{- end }}
           envFrom:
             - configMapRef: {name: {{ $name }}-join}
@@ -169,3 +181,8 @@ kind: PodDisruptionBudget
 spec:
   maxUnavailable: 1
   selector: {{ $selector }}
+  {{- if .IsReplica }}
+  # A replica that is not ready must not hold up a drain.
+  unhealthyPodEvictionPolicy: AlwaysAllow
+  {{- end }}
+{{- end }}

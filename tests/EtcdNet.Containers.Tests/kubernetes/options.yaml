@@ -29,3 +29,12 @@ antiAffinity: required
 nodeSelector: {disk: ssd}
 tolerations: [{key: dedicated, operator: Exists}]
 priorityClassName: system-cluster-critical
+readReplicas:
+  enabled: true
+  count: 2
+  persistence: {size: 30Gi, storageClass: slow}
+  resources: {requests: {cpu: 500m}}
+  antiAffinity: required
+  nodeSelector: {pool: readers}
+  tolerations: [{key: readers, operator: Exists}]
+  priorityClassName: low

@@ -2,6 +2,8 @@
 # The steps of KubernetesTests. Where the manual has a procedure, they run its text.
 source "$(dirname "${BASH_SOURCE[0]}")/cluster.sh"
 release=app.kubernetes.io/instance=etcdnet
+voter_pods=$release,app.kubernetes.io/name=etcdnet
+replica_pods=$release,app.kubernetes.io/name=etcdnet-replica
 
 follow() { local script; script=$(block "$@"); timeout 600 bash -e -o pipefail -c "$script"; }
 set_values() { helm upgrade etcdnet docker/chart --reuse-values --set "$1"; }
@@ -12,13 +14,22 @@ writes() { wc -l < "$state/acknowledged"; }
 has_written() { [ "$(writes)" -ge "$1" ]; }
 start_writer() { touch "$state/acknowledged"; start writer python3 "$here/writer.py" "$state/acknowledged"; }
 
-# Succeeds if exactly the given number of pods and members exist, and all are ready voters.
+# Succeeds if exactly the given number of pods and members exist besides the replicas, and all are ready voters.
 has_size() {
   local list
-  list=$(kubectl get pods -l $release --no-headers | tee -a /dev/stderr) &&
+  list=$(kubectl get pods -l $voter_pods --no-headers | tee -a /dev/stderr) &&
     [ "$(wc -l <<< "$list") $(grep -c ' 1/1 *Running' <<< "$list")" = "$1 $1" ] &&
-    list=$(members | tee -a /dev/stderr) &&
+    list=$(members | tee -a /dev/stderr | grep -v //etcdnet-replica-) &&
     [ "$(wc -l <<< "$list") $(grep -c ', started, .*, false$' <<< "$list")" = "$1 $1" ]
+}
+
+# Succeeds if exactly the given number of replicas are ready, and are members, and none of them votes.
+has_replicas() {
+  local pods list
+  pods=$(kubectl get pods -l $replica_pods --no-headers | tee -a /dev/stderr) &&
+    list=$(members | tee -a /dev/stderr) &&
+    [ "$(grep -c ' 1/1 *Running' <<< "$pods") $(grep -c //etcdnet-replica- <<< "$list")" = "$1 $1" ] &&
+    [ "$(grep -c ', started, etcdnet-replica-.*, true$' <<< "$list")" = "$1" ]
 }
 
 # Waits for a cluster of the given size to accept writes. Each member must then have all acknowledged ones.
@@ -288,4 +299,108 @@ reinstall_without_helm() {
     helm template etcdnet docker/chart --set replicas=$replicas | kubectl apply -f -
     verify $replicas
   done
+}
+
+# Runs a command of etcdnet against the replicas' Service.
+ask_replicas() {
+  kubectl exec etcdnet-0 -- sh -c 'ETCDCTL_ENDPOINTS=${ETCD_LISTEN_CLIENT_URLS%%:*}://$0:2379 exec etcdnet "$@"' \
+    etcdnet-replica.default.svc.cluster.local "$@"
+}
+
+# Succeeds if a command prints all writes that "verify" last expected.
+prints_writes() { [ -z "$("$@" | sort | comm -13 - "$state/expected")" ]; }
+
+endpoints() {
+  kubectl get endpointslices -l "kubernetes.io/service-name=$1" -o 'jsonpath={..targetRef.name}' | xargs -n 1 | sort |
+    xargs
+}
+
+verify_replicas() {
+  eventually has_replicas "$1"
+  eventually prints_writes ask_replicas get write/ --prefix --keys-only
+}
+
+install_with_a_replica() {
+  helm install etcdnet docker/chart --set readReplicas.enabled=true
+  start_writer
+  verify 3
+  verify_replicas 1
+  eventually says '^etcdnet-0 etcdnet-1 etcdnet-2$' endpoints etcdnet
+  eventually says '^etcdnet-replica-0$' endpoints etcdnet-replica
+  eventually says '^3 1$' kubectl get pdb etcdnet -o 'jsonpath={.status.expectedPods} {.status.disruptionsAllowed}'
+}
+
+lose_volume_beside_a_replica() {
+  local before
+  before=$(member_id etcdnet-replica-0)
+  start watcher kubectl exec etcdnet-0 -- etcdctl --endpoints etcdnet-replica:2379 watch write/ --prefix --rev 1
+  lose_volume
+  eventually prints_writes cat "$state/watcher.log"
+  stop watcher
+  verify_replicas 1
+  [ "$(member_id etcdnet-replica-0)" = "$before" ] || fail "the replica had to make room"
+}
+
+remove_the_last_replica() {
+  local before script
+  before=$(pod_id etcdnet-2)
+  script=$(block 'Read replicas' 2 | sed 's/count=1/count=0/; s/replica-1/replica-0/')
+  timeout 600 bash -e -o pipefail -c "$script"
+  eventually has_replicas 0
+  [ "$(pod_id etcdnet-2)" = "$before" ] || fail "a change of the count restarted a voter"
+}
+
+add_replicas_before_their_names() {
+  local names=etcdnet.default.svc.cluster.local
+  set_values readReplicas.enabled=true
+  kubectl rollout status statefulset/etcdnet --timeout=5m
+  eventually says 'cannot reach this member.{0,200}' kubectl logs etcdnet-replica-0
+  verify 3
+  eventually has_replicas 0
+  names=DNS:$names,DNS:*.${names/./-members.}
+  issue tls "$names,${names//etcdnet/etcdnet-replica}"
+  kubectl create secret generic etcdnet-tls --from-file={tls.crt,tls.key,ca.crt} --dry-run=client -o yaml |
+    kubectl replace -f -
+  # The stand-in does not update mounted Secrets.
+  kubectl delete pod etcdnet-replica-0
+  follow 'Read replicas'
+  verify_replicas 2
+}
+
+lose_replica_volume() {
+  local before
+  before=$(member_id etcdnet-replica-0)
+  kubectl delete pvc/data-etcdnet-replica-0 pod/etcdnet-replica-0
+  verify 3
+  verify_replicas 2
+  [ "$(member_id etcdnet-replica-0)" != "$before" ] || fail "an empty replica kept its ID"
+}
+
+remove_one_of_two_replicas() {
+  follow 'Read replicas' 2
+  verify_replicas 1
+}
+
+lose_all_voters_beside_a_replica() {
+  stop writer
+  kubectl delete pvc,pod -l $voter_pods
+  eventually says 'data is on etcdnet-replica-0' kubectl logs etcdnet-0
+  start_writer
+  # Voters remember the replica until they restart.
+  set_values replicas=0
+  kubectl wait pod -l $release --for=delete --timeout=5m
+  kubectl delete pvc -l $release
+  set_values replicas=3
+  local choice
+  choice=$(eventually follow 'Restore on Kubernetes' | tail -n 1)
+  ID=${choice#restore:} follow 'Restore on Kubernetes' 2
+  verify 3
+  verify_replicas 1
+}
+
+disable_replicas_and_lose_volume() {
+  set_values readReplicas.enabled=false
+  kubectl rollout status statefulset/etcdnet --timeout=5m
+  lose_volume
+  eventually has_replicas 0
 }
