@@ -386,11 +386,7 @@ lose_all_voters_beside_a_replica() {
   kubectl delete pvc,pod -l $voter_pods
   eventually says 'data is on etcdnet-replica-0' kubectl logs etcdnet-0
   start_writer
-  # Voters remember the replica until they restart.
-  set_values replicas=0
-  kubectl wait pod -l $release --for=delete --timeout=5m
-  kubectl delete pvc -l $release
-  set_values replicas=3
+  kubectl delete pvc,pod -l $replica_pods
   local choice
   choice=$(eventually follow 'Restore on Kubernetes' | tail -n 1)
   ID=${choice#restore:} follow 'Restore on Kubernetes' 2
