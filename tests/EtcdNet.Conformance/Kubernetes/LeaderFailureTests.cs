@@ -5,7 +5,10 @@ using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Conformance.Kubernetes;
 
-/// <summary>Runs an old and a new API server on three members with mutual TLS. Both have default settings.</summary>
+/// <summary>
+/// Runs an old and a new API server on three members with mutual TLS, and one on a replica alone. All have default
+/// settings.
+/// </summary>
 public sealed class LeaderFailureTests
 {
     private const string Path = "/api/v1/namespaces/kube-system/secrets";
@@ -17,7 +20,20 @@ public sealed class LeaderFailureTests
     public async Task An_API_server_creates_lists_and_watches_through_a_leader_failure(string version)
     {
         await using ProcessCluster cluster = await ProcessCluster.StartAsync(new() { HasTls = true });
-        string endpoints = string.Join(',', cluster.Select(static member => member.ClientUrl.OriginalString));
+        await RunAsync(cluster, cluster.Members, version);
+    }
+
+    [Fact]
+    public async Task An_API_server_needs_only_a_replica()
+    {
+        ServerTarget.RequireEtcdNet();
+        await using ProcessCluster cluster = await ProcessCluster.StartAsync(new() { HasTls = true, Replicas = 1 });
+        await RunAsync(cluster, cluster.Replicas, ApiServer.Newest);
+    }
+
+    private static async Task RunAsync(ProcessCluster cluster, IEnumerable<ClusterMember> serving, string version)
+    {
+        string endpoints = string.Join(',', serving.Select(static member => member.Server.ClientUrl.OriginalString));
         await using ApiServer api = await ApiServer.StartAsync(version, cluster.Security.Authority, endpoints);
         JsonElement reported = await api.GetAsync("/version");
         Assert.StartsWith($"v{version}.", reported.GetProperty("gitVersion").GetString(), StringComparison.Ordinal);
@@ -34,7 +50,7 @@ public sealed class LeaderFailureTests
         await killing;
         await CreateAsync(Batch);
         await VerifyAsync();
-        Assert.Equal(2, cluster.Count(static member => member.IsRunning));
+        Assert.Single(cluster, static member => !member.IsRunning);
 
         async Task CreateAsync(int count)
         {

@@ -2,6 +2,7 @@ using System.Runtime.Versioning;
 using EtcdNet.Conformance.EtcdCtl;
 using EtcdNet.Conformance.Tls;
 using EtcdNet.Testing.Certificates;
+using EtcdNet.Testing.Clusters;
 using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Conformance.Patroni;
@@ -35,6 +36,36 @@ public static class PatroniTests
                 ServerTarget.UnderTest, authority, "--trusted-ca-file", authority.Authority, "--client-cert-auth");
             await EnableAuthAsync(new EtcdCtlTool(etcd.Process, EtcdCtlPrograms.Debian), "secret");
             await RunAsync(etcd.Process, new PatroniCluster(new Uri(etcd.Url).Authority, "secret", authority));
+        }
+    }
+
+    /// <summary>With a password, Patroni has <c>use_proxies</c>, and so does not discover the voters.</summary>
+    public sealed class Replica
+    {
+        [Fact]
+        public async Task It_needs_only_a_replica_and_outlives_the_leader_of_etcd()
+        {
+            ServerTarget.RequireEtcdNet();
+            await using ProcessCluster etcd =
+                await ProcessCluster.StartAsync(new() { Replicas = 1, Flags = ["--bcrypt-cost=4"] });
+            ServerProcess replica = etcd.Replicas[0].Server;
+            await EnableAuthAsync(new EtcdCtlTool(replica, EtcdCtlPrograms.Debian), "secret");
+            etcd.RootPassword = "root";
+            await using var cluster = new PatroniCluster(replica.Endpoint, "secret", null);
+            var (leader, standby) = await cluster.StartAsync();
+            await cluster.WriteAsync(leader);
+
+            await etcd.KillLeaderAsync();
+            long failed = DateTimeOffset.UtcNow.ToUnixTimeSeconds();
+            await cluster.UntilAsync(
+                async () => (await leader.StatusAsync()).GetProperty("dcs_last_seen").GetInt64() > failed + 1);
+            Assert.Equal(Roles(leader, standby), await PatroniCluster.ListAsync(standby));
+            await cluster.WriteAsync(leader);
+
+            // The standby takes over when the new leader of etcd expires the lease.
+            await leader.KillAsync();
+            await cluster.UntilAsync(() => standby.LeadsAsync());
+            await cluster.CheckAsync(standby);
         }
     }
 
