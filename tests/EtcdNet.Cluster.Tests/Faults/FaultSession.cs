@@ -21,11 +21,15 @@ internal sealed class FaultSession : IAsyncDisposable
     private long _judged;
     private int _phase;
 
-    public FaultSession(ProcessCluster cluster, int seed)
+    /// <summary>Starts the watchers and lease holders. Clients use the given members, or else all.</summary>
+    public FaultSession(ProcessCluster cluster, int seed, IEnumerable<ClusterMember>? serving = null)
     {
         Cluster = cluster;
         _random = new Random(seed);
-        Endpoints = new Endpoints(cluster.Members.Select(static member => member.Server.ClientUrl));
+        Endpoints = new Endpoints((serving ?? cluster.Members).Select(static member => member.Server.ClientUrl))
+        {
+            Tls = cluster.RootEndpoints.Tls,
+        };
         for (int i = 0; i < 2; i++)
             _watchers.Add(new EventWatcher($"w{i}", i, Endpoints));
         for (int i = 0; i < 3; i++)
@@ -92,8 +96,8 @@ internal sealed class FaultSession : IAsyncDisposable
     {
         TxnRequest end = Registers.EndMarker();
         long last = Registers.RevisionOf(await Cluster.AskAnyAsync(client => client.TxnAsync(end)));
-        List<StoreEvent> truth = await EventWatcher.ReadAgreedAsync(
-            [.. Cluster.Members.Select(static member => member.Server.ClientUrl)], _judged + 1, last);
+        List<StoreEvent> truth =
+            await EventWatcher.ReadAgreedAsync(Cluster.RootEndpoints.All, _judged + 1, last, Endpoints.Tls);
         _judge.Judge(operations, truth[..^1]);
         foreach (EventWatcher watcher in _watchers)
             await watcher.CatchUpAsync(last, truth);
@@ -134,7 +138,7 @@ internal sealed class FaultSession : IAsyncDisposable
             var answers = new List<HashKVResponse>();
             foreach (ClusterMember member in Cluster.Members)
             {
-                using var client = new EtcdClient(member.Server.ClientUrl);
+                using var client = new EtcdClient(member.Server.ClientUrl, Endpoints.Tls);
                 answers.Add((await client.HashKvAsync(revision)).Answer);
             }
 
