@@ -46,9 +46,6 @@ public sealed class MemberView
     /// <summary>Sends requests to the other members; null without a peer transport.</summary>
     public IPeerClient? Peers => _context.Core.Client;
 
-    /// <inheritdoc cref="Membership.MembershipChanges.LearnerLimit"/>
-    public int LearnerLimit => _parts.Cluster.Changes.LearnerLimit;
-
     /// <summary>The account for the feature's buffers.</summary>
     public MemoryAccount Memory => _parts.Capacity.Memory.Internal;
 

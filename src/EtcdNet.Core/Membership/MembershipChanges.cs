@@ -2,8 +2,6 @@ using EtcdNet.Core.Consensus;
 using EtcdNet.Core.Consensus.Entries;
 using EtcdNet.Core.Consensus.Peers;
 using EtcdNet.Core.Consensus.Proposals;
-using EtcdNet.Core.Options;
-using EtcdNet.Core.Versioning;
 using EtcdNet.Raft;
 using EtcdNet.StateMachine.Cluster;
 using EtcdNet.StateMachine.Errors;
@@ -16,11 +14,11 @@ namespace EtcdNet.Core.Membership;
 /// <param name="check">The quorum check; null with <c>--strict-reconfig-check=false</c>.</param>
 /// <param name="client">Returns the client for reaching the leader, or null if there is no client.</param>
 /// <param name="catchUp">Waits until this member has applied all acknowledged changes.</param>
-/// <param name="options">Provides the learner limit, and the timeout of a forwarded promotion.</param>
+/// <param name="limits">Provides the timeout of a forwarded promotion.</param>
 /// <param name="time">The clock, on which new member IDs depend.</param>
 internal sealed class MembershipChanges(
     MemberCore core, MembershipStore members, ReconfigurationCheck? check, Func<IPeerClient?> client,
-    Func<CancellationToken, ValueTask> catchUp, MemberOptions options, TimeProvider time)
+    Func<CancellationToken, ValueTask> catchUp, ProposerLimits limits, TimeProvider time)
 {
     /// <summary>As in etcd, a learner can be promoted when it has this fraction of the leader's log.</summary>
     private const double ReadyShare = 0.9;
@@ -29,11 +27,6 @@ internal sealed class MembershipChanges(
 
     /// <summary>The safety checks for changes; null if they are disabled.</summary>
     public ReconfigurationCheck? Check => check;
-
-    /// <summary>The most learners that this member adds. etcd 3.5 has no flag for it, and accepts only one.</summary>
-    public int LearnerLimit => EtcdVersion.Minor(members.ClusterVersion) is { Major: 3, Minor: 5 }
-        ? Math.Min(1, options.MaxLearners)
-        : options.MaxLearners;
 
     /// <summary>Adds a member that has not been started yet, and returns it with its new ID.</summary>
     /// <exception cref="EtcdException">
@@ -54,7 +47,7 @@ internal sealed class MembershipChanges(
         if (asLearner)
         {
             await catchUp(cancellation).ConfigureAwait(false);
-            limit = LearnerLimit;
+            limit = members.LearnerLimit;
             if (members.ValidateLearner(member, limit.Value) is { } error)
                 throw error.ToException();
         }
@@ -128,7 +121,7 @@ internal sealed class MembershipChanges(
             {
                 return members.Members;
             }
-            if (time.GetElapsedTime(started) >= options.Proposals.RequestTimeout)
+            if (time.GetElapsedTime(started) >= limits.RequestTimeout)
                 throw failure;
             await Task.Delay(LeaderPoll, time, cancellation).ConfigureAwait(false);
         }

@@ -17,7 +17,8 @@ internal sealed class MemberCluster
         ReconfigurationCheck? check = options.StrictReconfigurationCheck
             ? new(context.Storage.MemberId, members, () => core.Client, time)
             : null;
-        Changes = new MembershipChanges(core, members, check, () => core.Client, serving.CatchUpAsync, options, time);
+        Changes = new MembershipChanges(
+            core, members, check, () => core.Client, serving.CatchUpAsync, options.Proposals, time);
         Leadership = new Leadership(core, members, options, time, log);
         Versions = new ClusterVersionMonitor(members, core.State, core.Proposer, () => core.Client, time, log)
         {

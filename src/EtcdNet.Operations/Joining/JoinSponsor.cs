@@ -49,7 +49,7 @@ public sealed class JoinSponsor(MemberView view, AutoRecoveryOptions? recovery)
             if (authorize() is { } rejection)
                 return rejection;
             while (SponsorRules.Decide(
-                candidate, view.Machine.Members.Members, view.LearnerLimit, IsActive, IsAbandoned,
+                candidate, view.Machine.Members.Members, view.Machine.Members.LearnerLimit, IsActive, IsAbandoned,
                 learner => view.Status.IsReplica(learner.Id)) is { } step)
             {
                 if ((step as JoinStep.Wait ?? unverified) is { } wait)
@@ -72,7 +72,7 @@ public sealed class JoinSponsor(MemberView view, AutoRecoveryOptions? recovery)
     private async Task ChangeAsync(JoinStep step, JoinCard candidate, ulong term, CancellationToken cancellation)
     {
         var learner = new Member { Id = candidate.CandidateId, PeerUrls = [.. candidate.PeerUrls], IsLearner = true };
-        ReadOnlyMemory<byte> context = MemberJson.WriteContext(learner, learnerLimit: view.LearnerLimit);
+        ReadOnlyMemory<byte> context = MemberJson.WriteContext(learner, learnerLimit: view.Machine.Members.LearnerLimit);
         ConfChange change = step is JoinStep.Remove(var old)
             ? new() { Type = ConfChangeType.RemoveNode, NodeId = old }
             : new() { Type = ConfChangeType.AddLearnerNode, NodeId = learner.Id, Context = context };

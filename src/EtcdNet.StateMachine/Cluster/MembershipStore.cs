@@ -8,7 +8,7 @@ namespace EtcdNet.StateMachine.Cluster;
 /// Holds the current and removed members and the cluster version. Only the applier thread modifies it. Every property
 /// returns an immutable value that any thread may read.
 /// </summary>
-/// <param name="maxLearners">The limit for additions whose entry contains none.</param>
+/// <param name="maxLearners">The value of --max-learners. An entry that contains a limit overrides it.</param>
 public sealed class MembershipStore(int maxLearners = MembershipStore.DefaultMaxLearners)
 {
     /// <summary>Default of <c>--max-learners</c>.</summary>
@@ -30,6 +30,10 @@ public sealed class MembershipStore(int maxLearners = MembershipStore.DefaultMax
 
     /// <summary>The target version of the downgrade in progress, or null if there is no downgrade.</summary>
     public string? DowngradeTarget => Volatile.Read(ref _downgradeTarget);
+
+    /// <summary>This member's learner limit. etcd 3.5 has no flag for it, and accepts only one learner.</summary>
+    public int LearnerLimit =>
+        ClusterVersion.StartsWith("3.5.", StringComparison.Ordinal) ? Math.Min(1, maxLearners) : maxLearners;
 
     /// <summary>Returns the member with the given ID, or null.</summary>
     public Member? Find(ulong id) => Array.Find(Volatile.Read(ref _members), member => member.Id == id);
@@ -147,7 +151,7 @@ public sealed class MembershipStore(int maxLearners = MembershipStore.DefaultMax
             return EtcdError.MemberExist;
         bool isLearner = context.Member.IsLearner && change.Type == ConfChangeType.ConfChangeAddLearnerNode;
         return isLearner
-            ? ValidateLearner(context.Member, context.LearnerLimit ?? maxLearners)
+            ? ValidateLearner(context.Member, context.LearnerLimit ?? LearnerLimit)
             : ValidateUrls(context.Member, except: 0);
     }
 

@@ -47,7 +47,7 @@ public sealed class MixedReplicaTests
         await cluster.AssertServesAsync(replica);
 
         var second = new MemberAddRequest { IsLearner = true, PeerURLs = { ServerPlace.OnLoopback("none").PeerUrl } };
-        foreach (ClusterMember asked in new[] { cluster.Voters[0], replica })
+        foreach (ClusterMember asked in cluster.Members)
         {
             Assert.Equal(TooMany, (await asked.TryCallAsync<MemberAddResponse>("Cluster/MemberAdd", second)).Message);
             foreach (ClusterMember member in cluster.Members)
