@@ -1,4 +1,5 @@
 # Prometheus alerts. The metric names are etcd's, so rules written for etcd work alongside these.
+# A learner or replica that is down is recognized by its last scrape within seven days, and otherwise counts as a voter.
 groups:
   - name: etcd
     rules:
@@ -10,11 +11,23 @@ groups:
           summary: "member {{ $labels.instance }} does not answer"
       - alert: EtcdMemberMissing
         # A pod that is pending or evicted is not a scrape target, so only its peers can report it.
-        expr: max by (Remote) (etcd_network_active_peers{job="etcd"} and etcd_network_known_peers{job="etcd"} > 0) == 0
+        expr: >-
+          max by (Remote) (etcd_network_active_peers{job="etcd"} and etcd_network_known_peers{job="etcd"} > 0) == 0
+          unless on (Remote) label_replace(last_over_time(etcd_server_id{job="etcd"}[7d]) and ignoring (server_id)
+          last_over_time(etcd_server_is_learner{job="etcd"}[7d]) == 1, "Remote", "$1", "server_id", "(.*)")
         for: 5m
         labels: { severity: critical }
         annotations:
           summary: "no member is connected to member {{ $labels.Remote }}: run etcdnet doctor"
+      - alert: EtcdLearnerMissing
+        expr: >-
+          max by (Remote) (etcd_network_active_peers{job="etcd"} and etcd_network_known_peers{job="etcd"} > 0) == 0
+          and on (Remote) label_replace(last_over_time(etcd_server_id{job="etcd"}[7d]) and ignoring (server_id)
+          last_over_time(etcd_server_is_learner{job="etcd"}[7d]) == 1, "Remote", "$1", "server_id", "(.*)")
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "no member is connected to the learner or replica {{ $labels.Remote }}: run etcdnet doctor"
       - alert: EtcdClusterMissing
         expr: count(last_over_time(up{job="etcd"}[1d])) unless count(up{job="etcd"})
         for: 5m
@@ -23,17 +36,46 @@ groups:
           summary: "Prometheus no longer finds any member of the cluster"
       - alert: EtcdQuorumAtRisk
         # A cluster of one or two members never has a spare member, so alert only if a member is down.
-        expr: sum(up{job="etcd"}) < count(up{job="etcd"}) and sum(up{job="etcd"}) <= floor(count(up{job="etcd"}) / 2) + 1
+        expr: >-
+          sum(up{job="etcd"} unless last_over_time(etcd_server_is_learner{job="etcd"}[7d]) == 1)
+          < count(up{job="etcd"} unless last_over_time(etcd_server_is_learner{job="etcd"}[7d]) == 1)
+          <= floor(count(up{job="etcd"} unless last_over_time(etcd_server_is_learner{job="etcd"}[7d]) == 1) / 2) + 1
         for: 1m
         labels: { severity: critical }
         annotations:
           summary: "{{ $value }} members are left; one more lost stops all writes, if they have not stopped"
       - alert: EtcdNoLeader
-        expr: etcd_server_has_leader{job="etcd"} == 0
+        expr: >-
+          etcd_server_has_leader{job="etcd"} == 0 unless on (instance)
+          (etcd_server_is_learner{job="etcd"} == 1 and ignoring (role) etcdnet_server_role{job="etcd", role="replica"})
         for: 30s
         labels: { severity: critical }
         annotations:
           summary: "member {{ $labels.instance }} knows no leader"
+      - alert: EtcdReplicaCutOff
+        expr: >-
+          etcd_server_has_leader{job="etcd"} == 0 and on (instance)
+          (etcd_server_is_learner{job="etcd"} == 1 and ignoring (role) etcdnet_server_role{job="etcd", role="replica"})
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "replica {{ $labels.instance }} knows no leader, so its clients get errors or stale data"
+      - alert: EtcdReplicaBehind
+        # The offset makes the rule independent of the write rate and of the times of the scrapes.
+        expr: >-
+          etcd_server_proposals_applied_total{job="etcd"}
+          < scalar(max(etcd_server_proposals_committed_total{job="etcd"} offset 1m)) and on (instance)
+          (etcd_server_is_learner{job="etcd"} == 1 and ignoring (role) etcdnet_server_role{job="etcd", role="replica"})
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "replica {{ $labels.instance }} is over a minute behind: look at its disk and network"
+      - alert: EtcdArbiterLeads
+        expr: etcd_server_is_leader{job="etcd"} == 1 and on (instance) etcdnet_server_role{job="etcd", role="arbiter"}
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "arbiter {{ $labels.instance }} has not handed over the leadership: run etcdnet doctor"
       - alert: EtcdMemberWaiting
         # A waiting member answers scrapes, so it counts as up. A change of the reason must not restart the timer.
         expr: max without (reason) (etcdnet_join_waiting{job="etcd"}) == 1
@@ -42,13 +84,17 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} waits to join a cluster: its /readyz and etcdnet doctor say why"
       - alert: EtcdManyLeaderChanges
-        expr: increase(etcd_server_leader_changes_seen_total{job="etcd"}[15m]) > 4
+        expr: >-
+          increase(etcd_server_leader_changes_seen_total{job="etcd"}[15m]) > 4 unless on (instance)
+          (etcd_server_is_learner{job="etcd"} == 1 and ignoring (role) etcdnet_server_role{job="etcd", role="replica"})
         labels: { severity: warning }
         annotations:
           summary: "member {{ $labels.instance }} saw {{ $value }} leaders in 15 minutes: look at its disk and network"
       - alert: EtcdMemberStalled
         # A stalled member still answers scrapes, so EtcdQuorumAtRisk counts it as up.
-        expr: etcdnet_server_stalled{job="etcd"} == 1
+        expr: >-
+          etcdnet_server_stalled{job="etcd"} == 1 unless on (instance)
+          (etcd_server_is_learner{job="etcd"} == 1 and ignoring (role) etcdnet_server_role{job="etcd", role="replica"})
         for: 30s
         labels: { severity: critical }
         annotations:
@@ -83,7 +129,12 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} needs {{ $value }} s to write a batch to its store: look at its disk and processor"
       - alert: EtcdSlowPeer
-        expr: histogram_quantile(0.99, sum by (instance, To, le) (rate(etcd_network_peer_round_trip_time_seconds_bucket{job="etcd"}[5m]))) > 0.15
+        # No write waits for a learner or replica, so it may be far away.
+        expr: >-
+          histogram_quantile(0.99, sum by (instance, To, le) (rate(etcd_network_peer_round_trip_time_seconds_bucket{job="etcd"}[5m]))) > 0.15
+          unless on (instance) etcd_server_is_learner{job="etcd"} == 1
+          unless on (To) label_replace(last_over_time(etcd_server_id{job="etcd"}[7d]) and ignoring (server_id)
+          last_over_time(etcd_server_is_learner{job="etcd"}[7d]) == 1, "To", "$1", "server_id", "(.*)")
         for: 10m
         labels: { severity: warning }
         annotations:
@@ -119,7 +170,11 @@ groups:
         annotations:
           summary: "the {{ $labels.dir }} volume of {{ $labels.instance }} is low on space or inodes: run etcdnet doctor"
       - alert: EtcdDiskFull
-        expr: etcdnet_disk_free_bytes{job="etcd"} < etcdnet_disk_reserve_bytes or etcdnet_disk_free_inodes{job="etcd"} < etcdnet_disk_reserve_inodes
+        # A full replica raises no alarm, and EtcdDiskNearlyFull reports it.
+        expr: >-
+          (etcdnet_disk_free_bytes{job="etcd"} < etcdnet_disk_reserve_bytes
+          or etcdnet_disk_free_inodes{job="etcd"} < etcdnet_disk_reserve_inodes) unless on (instance)
+          (etcd_server_is_learner{job="etcd"} == 1 and ignoring (role) etcdnet_server_role{job="etcd", role="replica"})
         for: 30s
         labels: { severity: critical }
         annotations:

@@ -2,6 +2,7 @@ using EtcdNet.AspNetCore.Configuration;
 using EtcdNet.AspNetCore.Rpc;
 using EtcdNet.Core;
 using EtcdNet.Core.Calls;
+using EtcdNet.Core.Consensus;
 using EtcdNet.Core.Metrics;
 using EtcdNet.Core.Serving;
 using EtcdNet.Operations.Backups;
@@ -46,6 +47,12 @@ internal sealed class InspectionService(
         response.Version = Versions.EtcdNet;
         response.HasLeader = member.Status.Leader != 0;
         response.IsLearner = member.Status.IsLearner;
+        response.AssignedRole = (member.View.Options.Consensus.Role, response.IsLearner) switch
+        {
+            (MemberRole.Replica, true) => "replica",
+            (MemberRole.Arbiter, false) => "arbiter",
+            _ => "",
+        };
         return response;
     }
 

@@ -59,13 +59,13 @@ internal sealed class ClusterProbe : IDisposable
         // A member whose file system responds slowly exports the free space that it measured for the previous scrape.
         if (probe.Report() is { Alarms.Count: > 0 } first && !SpaceChecks.IsShort(first))
             await Task.WhenAll(members.Select(static member => member.ObserveAsync())).ConfigureAwait(false);
-        EndpointProbe[] voters = Array.FindAll(members, static member => member.Status is not { IsLearner: true });
+        EndpointProbe[] readers = Array.FindAll(members, static member => member.ServesReads);
         await Task.WhenAll(members.Select(static member => member.TryAnonymousAsync())
             .Concat(members.Select(static member => member.ReadSettingsAsync()))
             .Concat(probe.Members().Select(each => probe.ProbeOf(each)?.ReadPeerCertificateAsync(each)).OfType<Task>())
-            .Append(probe.ConfirmQuorumAsync(voters))).ConfigureAwait(false);
+            .Append(probe.ConfirmQuorumAsync(readers))).ConfigureAwait(false);
         // A stalled member would use up the long timeouts that follow. A diverged one rejects only reads.
-        EndpointProbe[] working = Array.FindAll(voters, static voter => voter.Report(new Member()) is var member
+        EndpointProbe[] working = Array.FindAll(readers, static reader => reader.Report(new Member()) is var member
             && !member.IsStalled() && (member.CanRead != false || member.IsDiverged()));
         string? hashError = "--skip-hash is set";
         if (hashTimeout is { } timeout)
@@ -132,7 +132,7 @@ internal sealed class ClusterProbe : IDisposable
     }
 
     /// <summary>
-    /// Obtains one token for all members, because learners cannot issue one. Only given endpoints see the password.
+    /// Obtains one token for all members, which only voters and replicas issue. Only given endpoints see the password.
     /// </summary>
     private async Task LogInAsync()
     {
@@ -160,15 +160,18 @@ internal sealed class ClusterProbe : IDisposable
         ? Task.WhenAll(Responders().Concat(OtherResponders()).Select(static probe => probe.RecheckAsync()))
         : Task.CompletedTask;
 
-    private async Task ConfirmQuorumAsync(EndpointProbe[] voters)
+    private async Task ConfirmQuorumAsync(EndpointProbe[] readers)
     {
-        await Task.WhenAll(voters.Select(static voter => voter.ReadAsync())).ConfigureAwait(false);
-        if (voters.Any(static voter => voter.CanRead is not null))
-            _hasQuorum = voters.Any(static voter => voter.CanRead == true);
+        await Task.WhenAll(readers.Select(static reader => reader.ReadAsync())).ConfigureAwait(false);
+        // A failed read on a replica says nothing about the voters.
+        if (readers.Any(static reader => reader.CanRead == true))
+            _hasQuorum = true;
+        else if (readers.Any(static reader => reader is { CanRead: false, Status: not { IsLearner: true } }))
+            _hasQuorum = false;
         await RecheckAsync().ConfigureAwait(false);
     }
 
-    /// <summary>Hashes all voters at one revision, and returns why a hash is missing.</summary>
+    /// <summary>Hashes all voters and replicas at one revision, and returns why a hash is missing.</summary>
     private async Task<string?> HashAsync(EndpointProbe[] voters, TimeSpan timeout)
     {
         if (_hasQuorum == false)
@@ -177,7 +180,8 @@ internal sealed class ClusterProbe : IDisposable
         if (known.Length < 2)
             return Array.Find(voters, static voter => voter.Error is not null)?.Error;
         (long oldest, long newest) = (long.MaxValue, 0);
-        foreach (EndpointProbe voter in known)
+        // A replica that has completed a read has reached the revisions that the voters reported before.
+        foreach (EndpointProbe voter in known.Where(static one => !one.Status!.IsLearner).DefaultIfEmpty(known[0]))
         {
             oldest = Math.Min(oldest, voter.Status!.Header.Revision);
             newest = Math.Max(newest, voter.Status.Header.Revision);

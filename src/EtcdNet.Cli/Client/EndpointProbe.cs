@@ -87,6 +87,9 @@ internal sealed class EndpointProbe : IDisposable
     /// <summary>Whether an etcd or EtcdNet member responded, even with an error.</summary>
     public bool Responds => !IsWaiting && (_hasGrpcResponse || _http.Metrics is not null);
 
+    /// <summary>Whether the member is a voter or a replica, as far as that is known.</summary>
+    public bool ServesReads => Status is not { IsLearner: true } || Report(new Member()).ConfiguredRole() == "replica";
+
     /// <summary>The ID of the responding member; 0 if it is unknown.</summary>
     public ulong MemberId => (Status?.Header ?? MemberList?.Header)?.MemberId ?? MetricsId;
 
@@ -140,7 +143,7 @@ internal sealed class EndpointProbe : IDisposable
         if (Status?.Header is null)
             return;
         ResponseHeader? read = null;
-        if (Status is { Leader: not 0, IsLearner: false })
+        if (Status is { Leader: not 0 } && ServesReads)
         {
             using CancellationTokenSource limit = Limit(_options.RequestTimeout, CancellationToken.None);
             using CancellationTokenSource shorter = Limit(s_recheckReadTimeout, limit.Token);

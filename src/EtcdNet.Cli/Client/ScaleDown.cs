@@ -24,6 +24,9 @@ internal sealed class ScaleDown(ClientOptions options, int size, Action<string> 
     private readonly SslClientAuthenticationOptions _tls = ClientTls.Load(options);
     private readonly List<Contact> _contacts = [];
     private readonly HashSet<ulong> _learners = [];
+
+    // A new leader does not know which stopped learners are replicas, so they are remembered across steps.
+    private readonly HashSet<ulong> _replicas = [];
     private List<EtcdUrl> _advertised = [];
     private Metadata _token = [];
     private ulong? _clusterId;
@@ -68,12 +71,16 @@ internal sealed class ScaleDown(ClientOptions options, int size, Action<string> 
     {
         IReadOnlyList<Member> members = await SurveyAsync().ConfigureAwait(false);
         _learners.UnionWith(members.Where(static member => member.IsLearner).Select(static member => member.ID));
-        List<Member> staying = ScaleDownPlan.Staying(members, size);
-        if (ScaleDownPlan.Next(members, staying, member => ProblemOf(member, members)) is not { } next)
-            return string.Join(", ", staying.Select(static member => member.Name));
+        await FindReplicasAsync(members).ConfigureAwait(false);
+        Member[] scaled = [.. members.Where(member => !IsReplica(member))];
+        List<Member> staying = ScaleDownPlan.Staying(scaled, size);
+        if (ScaleDownPlan.Next(scaled, staying, member => ProblemOf(member, members)) is not { } next)
+        {
+            return string.Join(", ", staying.Select(static member => member.Name)
+                .Concat(members.Where(IsReplica).Select(static replica => $"the replica {replica.Name}")));
+        }
         ulong leaderId = ContactOf(staying[0].ID)!.Status!.Leader;
-        ClientConnection leader = ContactOf(leaderId)?.Connection
-            ?? throw ScaleDownPlan.NotYet($"the leader {leaderId:x} does not respond; add its URL to --endpoints");
+        ClientConnection leader = ContactOf(leaderId)?.Connection ?? throw NoLeader(leaderId);
         if (!staying.Exists(member => member.ID == leaderId))
         {
             await leader.CallAsync(
@@ -116,7 +123,7 @@ internal sealed class ScaleDown(ClientOptions options, int size, Action<string> 
         bool needsTls = _token.Count > 0 && options.Endpoints.Any(static url => url.IsTls);
         _advertised =
         [
-            .. list.Members.SelectMany(static member => member.ClientURLs)
+            .. list.Members.Where(member => !IsReplica(member)).SelectMany(static member => member.ClientURLs)
                 .SelectMany(static text => EtcdUrl.TryParseList([text], out var urls) is null ? urls : [])
                 .Where(url => EndpointAddress.Of(url) is not null && (!url.IsUnix || url.HasUsablePath)
                     && (url.IsTls || !needsTls)),
@@ -124,6 +131,25 @@ internal sealed class ScaleDown(ClientOptions options, int size, Action<string> 
         await ContactAsync(_advertised).ConfigureAwait(false);
         return list.Members;
     }
+
+    private bool IsReplica(Member member) => member.IsLearner && _replicas.Contains(member.ID);
+
+    /// <summary>Notes the learners that serve a linearizable list, or that the leader last saw as replicas.</summary>
+    private async Task FindReplicasAsync(IReadOnlyList<Member> members)
+    {
+        Member[] learners = [.. members.Where(member => member.IsLearner && !IsReplica(member))];
+        if (learners.Length == 0)
+            return;
+        ulong leaderId = _contacts.Find(each => each.List is not null && each.ClusterId == _clusterId)!.Status!.Leader;
+        Contact leader = ContactOf(leaderId) ?? throw NoLeader(leaderId);
+        MetricSet? metrics = await MetricsAsync(leader.Connection.Endpoint).ConfigureAwait(false);
+        _replicas.UnionWith(learners.Select(static learner => learner.ID).Where(id =>
+            ContactOf(id) is { List: not null, Status.IsLearner: true }
+            || metrics?.Value(MetricNames.Replica, "member", $"{id:x}") > 0));
+    }
+
+    private static ClientCallException NoLeader(ulong id) =>
+        ScaleDownPlan.NotYet($"the leader {id:x} does not respond; add its URL to --endpoints");
 
     private async Task ContactAsync(IEnumerable<EtcdUrl> urls) => _contacts.AddRange(await Task.WhenAll(
         urls.Except(_contacts.Select(static contact => contact.Connection.Endpoint)).Select(CheckAsync))
@@ -179,11 +205,14 @@ internal sealed class ScaleDown(ClientOptions options, int size, Action<string> 
         : $"{contact.Connection.Endpoint} leads to a different member";
 
     /// <summary>Whether a member has <c>--etcdnet-join</c>. Without its metrics, it is safer to assume so.</summary>
-    private async Task<bool> UsesJoinAsync(EtcdUrl url)
+    private async Task<bool> UsesJoinAsync(EtcdUrl url) =>
+        await MetricsAsync(url).ConfigureAwait(false) is not { } metrics || metrics.Value(MetricNames.JoinEnabled) > 0;
+
+    private async Task<MetricSet?> MetricsAsync(EtcdUrl url)
     {
         using var probe = new EndpointProbe(url, options);
         await probe.ObserveAsync().ConfigureAwait(false);
-        return probe.Report(new Member()).Metrics is not { } metrics || metrics.Value(MetricNames.JoinEnabled) > 0;
+        return probe.Report(new Member()).Metrics;
     }
 
     private sealed record Contact(

@@ -25,6 +25,8 @@ internal static class LocalClusterCommand
     [
         Command.Flag("data-dir", FlagKind.Text, "local-cluster.etcdnet", "Directory for the data and logs of all members."),
         Command.Flag("members", FlagKind.UInt, "3", $"Number of members of a new cluster, at most {MembersMax}."),
+        Command.Flag("replicas", FlagKind.UInt, "0",
+            $"Number of replicas of a new cluster, at most {MembersMax}. They serve clients, but do not vote."),
         Command.Flag("port", FlagKind.UInt, "0", $"First port of a new cluster, which uses two per member (0: the first free ones from {LocalPorts.Usual} on)."),
     ], RunAsync)
     {
@@ -34,12 +36,21 @@ internal static class LocalClusterCommand
     private static async Task<int> RunAsync(CommandCall call)
     {
         int? count = call.Flags.IsGiven("members") ? InRange(call.Flags, "members", 1, MembersMax) : null;
-        int? port = call.Flags.Text("port") == "0" ? null : InRange(call.Flags, "port", 1, IPEndPoint.MaxPort - (2 * MembersMax));
+        int? replicas = call.Flags.IsGiven("replicas") ? InRange(call.Flags, "replicas", 0, MembersMax) : null;
+        int portMax = IPEndPoint.MaxPort - (2 * (MembersMax + (replicas ?? 0)));
+        int? port = call.Flags.Text("port") == "0" ? null : InRange(call.Flags, "port", 1, portMax);
         if (call.Flags.Text("data-dir").Length == 0)
             throw new ConfigurationException("--data-dir is empty", exitCode: 2);
-        bool hasConsole = OptionsReader.IsConsoleEnabled(MemberFlags.Read(call.Words));
+        FlagValues server = MemberFlags.Read(call.Words);
+        bool hasConsole = OptionsReader.IsConsoleEnabled(server);
         var folder = new LocalClusterFolder(call.Flags.Text("data-dir"));
-        IReadOnlyList<LocalMember> members = Open(folder, count, port);
+        IReadOnlyList<LocalMember> members = Open(folder, count, port, replicas);
+        // The replicas would wait to join forever.
+        if (server.IsGiven("max-learners") && members.Count(static member => member.IsReplica) is > 0 and var taken
+            && server.Integer("max-learners") <= taken)
+        {
+            throw new ConfigurationException($"--max-learners must exceed the {taken} of --replicas", exitCode: 2);
+        }
         using var signals = new ShutdownSignals();
         var run = new LocalClusterRun(folder.Path, members, Checks(members), call.Terminal)
         {
@@ -49,11 +60,11 @@ internal static class LocalClusterCommand
         return await run.RunAsync(signals.Token).ConfigureAwait(false);
     }
 
-    private static IReadOnlyList<LocalMember> Open(LocalClusterFolder folder, int? count, int? port)
+    private static IReadOnlyList<LocalMember> Open(LocalClusterFolder folder, int? count, int? port, int? replicas)
     {
         try
         {
-            return folder.Open(count, port);
+            return folder.Open(count, port, replicas);
         }
         catch (InvalidDataException error)
         {

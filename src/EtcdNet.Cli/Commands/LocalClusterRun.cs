@@ -94,7 +94,7 @@ internal sealed class LocalClusterRun(
         while (!stop.IsCancellationRequested)
         {
             MemberSupervisor[] running = Running(supervisors);
-            if (running.Length <= members.Count / 2)
+            if (!MemberSupervisor.HaveQuorum(supervisors))
                 return false;
             bool[] served = await Task.WhenAll(running.Select(process => serves(process.Member))).ConfigureAwait(false);
             if (served.All(static served => served))
@@ -109,7 +109,7 @@ internal sealed class LocalClusterRun(
 
     private static string Describe(MemberSupervisor supervisor) =>
         $"{supervisor.Member.Name}  clients {supervisor.Member.ClientUrl}  members {supervisor.Member.PeerUrl}  "
-        + $"process {supervisor.ProcessId}";
+        + $"process {supervisor.ProcessId}{(supervisor.Member.IsReplica ? "  replica" : "")}";
 
     private string ConsoleLine(MemberSupervisor[] running) =>
         HasConsole && running is [var first, ..] ? $"The web console is at {first.Member.ClientUrl}/console\n" : "";
@@ -120,7 +120,7 @@ internal sealed class LocalClusterRun(
 
         The cluster is ready. In another terminal:
 
-            {SetEndpoints(string.Join(',', members.Select(static member => member.ClientUrl)))}
+            {SetEndpoints(string.Join(',', members.Where(static m => !m.IsReplica).Select(static m => m.ClientUrl)))}
             etcdnet put greeting hello
             etcdnet status
 

@@ -15,7 +15,7 @@ internal static class ScaleDownCommand
         members after the command has succeeded. It can be repeated.
 
         Exit codes:
-          0  exactly the members 0 to N-1 remain, and they are healthy
+          0  besides replicas, exactly the members 0 to N-1 remain, and they are healthy
           1  the cluster is not in that state; do not stop any member
           2  invalid flags
         """,

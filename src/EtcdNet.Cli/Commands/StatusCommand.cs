@@ -28,12 +28,15 @@ internal static class StatusCommand
         var table = new TextTable("NAME", "ID", "ROLE", "VERSION", "LAG", "SIZE", "ALARMS", "BACKUP").AlignRight(4);
         foreach (MemberSummary member in members)
         {
+            string role = member.AssignedRole is [_, ..] assigned && assigned != member.Role
+                ? $"{member.Role} ({assigned})"
+                : member.Role;
             table.Add(
                 NameOf(member),
                 member.Id == 0 ? None : $"{member.Id:x}",
                 member.StalledStages.Count > 0
-                    ? new Cell($"{member.Role} (stalled)", Tone.Error)
-                    : new Cell(member.Role, ToneOf(member.Role)),
+                    ? new Cell($"{role} (stalled)", Tone.Error)
+                    : new Cell(role, ToneOf(member)),
                 member.Version.Length > 0 ? member.Version : None,
                 member.HasLag ? $"{member.Lag}" : None,
                 SizeOf(member),
@@ -86,10 +89,10 @@ internal static class StatusCommand
         ? $"{Wording.Duration(Math.Max(now.ToUnixTimeSeconds() - member.LastBackup, 1))} ago"
         : None;
 
-    private static Tone ToneOf(string role) => role switch
+    private static Tone ToneOf(MemberSummary member) => member.Role switch
     {
         "leader" => Tone.Good,
-        "unreachable" => Tone.Error,
+        "unreachable" => member.AssignedRole == "replica" ? Tone.Warning : Tone.Error,
         "unstarted" or "waiting" or "unknown" => Tone.Warning,
         _ => Tone.Normal,
     };

@@ -19,7 +19,7 @@ internal sealed class ClusterShell(
         start MEMBER    Start a stopped member with its data
         restart MEMBER  Stop a member and start it again
         quit            Stop all members and exit
-        MEMBER is a number (2), a name (m2) or "leader".
+        MEMBER is a number (2), a name (m2, or r1 for a replica) or "leader".
         """;
 
     private static readonly TimeSpan s_leaderInterval = TimeSpan.FromMilliseconds(100);
@@ -70,7 +70,7 @@ internal sealed class ClusterShell(
             Tone tone = roles[i] switch
             {
                 MemberRoles.Leader => Tone.Good,
-                "follower" => Tone.Normal,
+                "follower" or "replica" => Tone.Normal,
                 _ => Tone.Warning,
             };
             string process = member.IsRunning ? $"{member.ProcessId}" : "-";
@@ -110,7 +110,7 @@ internal sealed class ClusterShell(
         return null;
     }
 
-    private bool HasQuorum => members.Count(static member => member.IsRunning) > members.Count / 2;
+    private bool HasQuorum => MemberSupervisor.HaveQuorum(members);
 
     private async Task ChangeAsync(string verb, MemberSupervisor member, CancellationToken stop)
     {
@@ -159,6 +159,8 @@ internal sealed class ClusterShell(
         string running = $"{change} Running: {members.Count(static member => member.IsRunning)} of {members.Count}";
         if (HasQuorum)
             output.WriteLine($"{running}.");
+        else if (members.Any(static member => member.Member.IsReplica))
+            Warn($"{running}, which is not a quorum: replicas do not vote, so writes fail until more voters start.");
         else
             Warn($"{running}, which is not a quorum: writes fail until more members start.");
     }

@@ -1,6 +1,8 @@
 using System.Globalization;
 using System.Net;
+using System.Security.Cryptography;
 using EtcdNet.AspNetCore.Common;
+using EtcdNet.Cli.Setup;
 using EtcdNet.Storage.Disk;
 
 namespace EtcdNet.Cli.LocalCluster;
@@ -19,32 +21,42 @@ internal sealed class LocalClusterFolder(string path)
 
     private string MembersFile => System.IO.Path.Combine(Path, FileName);
 
+    private string TokenFile => System.IO.Path.Combine(Path, LocalMember.TokenFile);
+
     /// <summary>Returns the existing members, or creates new ones.</summary>
     /// <param name="count">The number of members; null for the existing number, or three.</param>
     /// <param name="firstPort">The first port; null for the existing ports, or free ones.</param>
+    /// <param name="replicas">The number of further members that are replicas; null for the existing ones.</param>
     /// <exception cref="ConfigurationException">The existing cluster differs, or a port is in use.</exception>
-    public IReadOnlyList<LocalMember> Open(int? count, int? firstPort)
+    public IReadOnlyList<LocalMember> Open(int? count, int? firstPort, int? replicas = null)
     {
         if (File.Exists(MembersFile))
-            return Known(count, firstPort);
+            return Known(count, firstPort, replicas);
         if (Directory.Exists(Path) && Directory.EnumerateFileSystemEntries(Path).Any())
             throw new ConfigurationException($"{Path} is not empty, and holds no local cluster: choose another --data-dir");
-        int needed = (count ?? 3) * PortsPerMember;
+        int voters = count ?? 3, needed = (voters + (replicas ?? 0)) * PortsPerMember;
         int[] ports = firstPort is { } first ? [.. Enumerable.Range(first, needed)] : LocalPorts.Free(needed);
-        LocalMember[] members = [.. ports.Chunk(PortsPerMember).Select(static (pair, index) => new LocalMember($"m{index + 1}", pair[0], pair[1]))];
+        LocalMember[] members =
+        [
+            .. ports.Chunk(PortsPerMember).Select((pair, index) => new LocalMember(
+                index < voters ? $"m{index + 1}" : $"r{index - voters + 1}", pair[0], pair[1], index >= voters)),
+        ];
         EnsurePortsFree(members, "choose another --port, or leave it out for free ones");
         FileDisk.Create().CreateDirectoryWithParents(Path);
-        File.WriteAllLines(MembersFile, members.Select(static member => $"{member.Name} {member.ClientPort} {member.PeerPort}"));
+        if (replicas > 0)
+            PrivateFile.Write(TokenFile, RandomNumberGenerator.GetHexString(64));
+        File.WriteAllLines(MembersFile, members.Select(
+            static m => $"{m.Name} {m.ClientPort} {m.PeerPort}{(m.IsReplica ? " replica" : "")}"));
         return members;
     }
 
-    private LocalMember[] Known(int? count, int? firstPort)
+    private LocalMember[] Known(int? count, int? firstPort, int? replicas)
     {
         LocalMember[] members = [.. File.ReadAllLines(MembersFile).Where(static line => !string.IsNullOrWhiteSpace(line)).Select(Read)];
         if (members.Length == 0)
             throw new InvalidDataException($"{MembersFile} lists no members");
-        if (count is { } wanted && wanted != members.Length)
-            throw new ConfigurationException($"the cluster in {Path} has {members.Length} members, not {wanted}: leave out --members, or choose another --data-dir");
+        RequireCount("members", count, members.Count(static member => !member.IsReplica));
+        RequireCount("replicas", replicas, members.Count(static member => member.IsReplica));
         if (firstPort is { } port && port != members[0].ClientPort)
             throw new ConfigurationException(
                 $"the cluster in {Path} uses ports starting at {members[0].ClientPort}: leave out --port, or choose "
@@ -53,10 +65,20 @@ internal sealed class LocalClusterFolder(string path)
         return members;
     }
 
+    private void RequireCount(string flag, int? wanted, int actual)
+    {
+        if ((wanted ?? actual) != actual)
+        {
+            throw new ConfigurationException($"the cluster in {Path} has {actual} {flag}, not {wanted}: leave out "
+                + $"--{flag}, or choose another --data-dir");
+        }
+    }
+
     private LocalMember Read(string line) =>
-        line.Split(' ', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries) is [var name, var client, var peer]
+        line.Split(' ', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries)
+            is [var name, var client, var peer, .. var role] && role is [] or ["replica"]
             && System.IO.Path.GetFileName(name) == name && Port(client) is { } clientPort && Port(peer) is { } peerPort
-            ? new LocalMember(name, clientPort, peerPort)
+            ? new LocalMember(name, clientPort, peerPort, role.Length > 0)
             : throw new InvalidDataException($"{MembersFile}: \"{line}\" is not a name and two ports");
 
     private static int? Port(string text) =>

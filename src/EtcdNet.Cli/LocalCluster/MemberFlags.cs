@@ -37,6 +37,7 @@ internal static class MemberFlags
         "listen-client-urls" or "advertise-client-urls" or "listen-peer-urls" or "initial-advertise-peer-urls" =>
             "local-cluster sets it for each member; use --port before -- to choose the ports",
         "wal-dir" or "listen-client-http-urls" or "listen-metrics-urls" => "the members cannot share one value",
+        "etcdnet-role" => "use --replicas before -- to add replicas",
         "config-file" => "it would replace the flags that local-cluster sets",
         "version" => "they would exit immediately",
         "force-new-cluster" => "each would form a cluster of its own",

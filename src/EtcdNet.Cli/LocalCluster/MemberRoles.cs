@@ -11,7 +11,7 @@ internal sealed class MemberRoles : IDisposable
     private readonly HttpClient _http =
         new(new SocketsHttpHandler { UseProxy = false }) { Timeout = TimeSpan.FromSeconds(2) };
 
-    /// <summary>Returns "leader", "follower", "no leader" or "not responding".</summary>
+    /// <summary>Returns "leader", "follower", "replica", "no leader" or "not responding".</summary>
     public async Task<string> OfAsync(LocalMember member)
     {
         try
@@ -19,7 +19,9 @@ internal sealed class MemberRoles : IDisposable
             string metrics = await _http.GetStringAsync(new Uri($"{member.ClientUrl}/metrics")).ConfigureAwait(false);
             if (metrics.Contains("\netcd_server_is_leader 1", StringComparison.Ordinal))
                 return Leader;
-            return metrics.Contains("\netcd_server_has_leader 1", StringComparison.Ordinal) ? "follower" : "no leader";
+            if (!metrics.Contains("\netcd_server_has_leader 1", StringComparison.Ordinal))
+                return "no leader";
+            return member.IsReplica ? "replica" : "follower";
         }
         catch (Exception error)
             when (error is HttpRequestException or IOException or SocketException or OperationCanceledException)

@@ -29,6 +29,10 @@ internal sealed class MemberSupervisor(LocalMember member, string folder, IReadO
     /// <summary>The ID of the latest process.</summary>
     public int ProcessId { get; private set; }
 
+    /// <summary>Whether a majority of the voters is running.</summary>
+    public static bool HaveQuorum(IEnumerable<MemberSupervisor> all) =>
+        all.Where(static one => !one.Member.IsReplica).Sum(static voter => voter.IsRunning ? 1 : -1) > 0;
+
     /// <summary>Starts a process. The member must not be running.</summary>
     public void Start()
     {

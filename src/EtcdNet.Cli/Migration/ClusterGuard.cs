@@ -63,8 +63,8 @@ internal sealed class ClusterGuard(IMigrationCluster cluster, Poller poller, Wal
     });
 
     /// <summary>
-    /// Waits until this host has the lock, the local member does not lead, and all other members have applied an entry
-    /// that was committed during the wait. The last observation directly precedes the return.
+    /// Waits until this host has the lock, the local member does not lead, and all other members except replicas have
+    /// applied an entry that was committed during the wait. The last observation directly precedes the return.
     /// </summary>
     public Task PrepareStopAsync()
     {
@@ -152,8 +152,8 @@ internal sealed class ClusterGuard(IMigrationCluster cluster, Poller poller, Wal
             return $"the member list is unavailable: {report.MemberListError}";
         if (!local.Member.IsLearner && report.Members.Count(static m => !m.Member.IsLearner) < MigrationPlan.VotersMin)
             return "the cluster would lose its quorum without this member";
-        return report.Members.Where(member => member != local).Select(member => WhyNotAt(member, mark))
-            .FirstOrDefault(static problem => problem is not null);
+        return report.Members.Where(member => member != local && !member.IsReplica(report))
+            .Select(member => WhyNotAt(member, mark)).FirstOrDefault(static problem => problem is not null);
     }
 
     /// <summary>Returns the voters' hashes, or null if they do not cover the same revisions.</summary>

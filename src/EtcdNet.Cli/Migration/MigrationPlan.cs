@@ -27,7 +27,7 @@ internal sealed class MigrationPlan
         ClusterVersion = ClusterVersionOf(report);
         Order =
         [
-            .. report.Members.Where(member => ProgramOf(member) != goal.Target)
+            .. report.Members.Where(member => ProgramOf(member) != goal.Target && !Stays(member))
                 .OrderBy(static member => member.Member.IsLearner ? 0 : IsLeader(member) ? 2 : 1),
         ];
         EtcdRelease = goal.EtcdRelease
@@ -97,6 +97,9 @@ internal sealed class MigrationPlan
             ? $"the cluster is at version {cluster}"
             : null;
 
+    // A replica already runs EtcdNet, even if it is down, and no voter depends on it.
+    private bool Stays(MemberReport member) => _goal.Target != MigrationGoal.Etcd && member.IsReplica(_report);
+
     private void Block(string check, string message, string command = "") =>
         Blockers.Add(new PlanFinding(check, message, command));
 
@@ -105,7 +108,7 @@ internal sealed class MigrationPlan
         if (_report.MemberListError is { } error)
             Block("health", $"the member list is unavailable: {error}");
         ulong committed = CommitIndexOf(_report);
-        foreach (MemberReport member in _report.Members)
+        foreach (MemberReport member in _report.Members.Where(member => !Stays(member)))
         {
             if (ProblemOf(member) is { } problem)
                 Block("health", problem);
@@ -164,7 +167,8 @@ internal sealed class MigrationPlan
         foreach (MemberReport learner in Order.Where(static member => member.Member.IsLearner))
         {
             Warnings.Add(new PlanFinding(
-                "learners", $"{learner.Name()} is a learner, so its hash cannot be compared after its migration"));
+                "learners", $"{learner.Name()} is a learner, so its hash cannot be compared after its migration"
+                    + (learner.IsReplica(_report) ? "; etcd has no replicas, so it then stops serving clients" : "")));
         }
     }
 

@@ -53,7 +53,7 @@ internal static class AgreementChecks
             return findings;
         MemberReport[] compared = [.. groups.SelectMany(static group => group)];
         return [Finding.Pass($"The hashes of {compared.Length} members agree.",
-            report.Members.Except(compared).Where(static member => !member.Member.IsLearner))];
+            report.Members.Except(compared).Where(m => !m.Member.IsLearner || m.IsReplica(report)))];
     }
 
     private static string WhyNotCompared(ClusterReport report, int hashes)
@@ -79,8 +79,8 @@ internal static class AgreementChecks
         }
         const string Why = "The data has diverged, so what a client reads depends on the member that it asks.";
         int voters = report.Members.Count(static member => !member.Member.IsLearner);
-        MemberReport? trusted = Array.Find(
-            members, one => members.Count(other => HashOf(one) == HashOf(other)) * 2 > voters);
+        MemberReport? trusted = Array.Find(members, one => !one.Member.IsLearner
+            && members.Count(other => !other.Member.IsLearner && HashOf(one) == HashOf(other)) * 2 > voters);
         if (trusted is null)
         {
             return Finding.Problem("hash-without-majority", Finding.Error, measured, Why,
@@ -92,7 +92,8 @@ internal static class AgreementChecks
         MemberReport odd = members.First(member => HashOf(member) != HashOf(trusted));
         return Finding.Problem("hash-of-one-member", Finding.Error, measured, Why,
             $"{odd.Name()} differs from the majority. Save its data, remove it, then add it again with an empty data "
-            + "directory. Data that only this member has is lost from the cluster.",
+            + $"directory{(odd.Member.IsLearner ? ", as a learner" : "")}. Data that only this member has is lost "
+            + "from the cluster.",
             ShellCommand.Etcdnet(report, $"snapshot save {odd.HexId()}.db", odd) + " && "
             + ShellCommand.Etcdnet(report, $"member remove {odd.HexId()}", trusted));
     }

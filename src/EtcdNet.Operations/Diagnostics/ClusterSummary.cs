@@ -23,11 +23,14 @@ internal static class ClusterSummary
 
     private static MemberSummary Summarize(MemberReport member, ClusterReport report, ulong term)
     {
+        string assigned = member.IsReplica(report) ? "replica" : member.IsArbiter() ? "arbiter" : "";
+        string role = Role(member, term);
         var summary = new MemberSummary
         {
             Id = member.Member.ID,
             Name = member.Member.Name,
-            Role = Role(member, term),
+            Role = role is "learner" or "follower" && assigned.Length > 0 ? assigned : role,
+            AssignedRole = assigned,
             ClientUrls = { member.Member.ClientURLs },
             Version = member.Version(),
             SizeBytes = member.SizeBytes(),

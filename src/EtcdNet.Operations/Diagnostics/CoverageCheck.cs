@@ -22,20 +22,22 @@ internal static class CoverageCheck
                 Why, "Start the server at that address, or correct --endpoints. The command lists the members' URLs.",
                 ShellCommand.Etcdnet(report, "member list --consistency s -w table")));
         }
-        string[] gaps =
+        IGrouping<string?, MemberReport>[] causes =
         [
             .. report.Members.Where(member => member.Responds() && !member.IsStalled()
                     && !ProgressChecks.IsBehind(member, report))
                 .GroupBy(static member => member.Status is null ? member.Error ?? "no status" : member.ReadError)
-                .Where(static group => group.Key is not null)
-                .Select(static group => $"{Wording.Names(group)}: {group.Key}"),
+                .Where(static group => group.Key is not null),
         ];
+        string[] gaps = [.. causes.Select(static group => $"{Wording.Names(group)}: {group.Key}")];
         if (gaps.Length == 0 && report.MemberListError is { } error)
             gaps = [$"the member list: {error}"];
         if (gaps.Length > 0)
         {
             // The console has no exit code, and can never measure an etcd member.
-            findings.Add(Finding.Problem("member-unchecked", report.IsFromPeerPorts ? Finding.Warning : Finding.Error,
+            bool isMinor = report.IsFromPeerPorts
+                || (report.MemberListError is null && causes.All(group => group.All(m => m.IsReplica(report))));
+            findings.Add(Finding.Problem("member-unchecked", isMinor ? Finding.Warning : Finding.Error,
                 Wording.Sentence($"Could not check {string.Join("; ", gaps)}"), Why,
                 "Resolve any other error first, and list the client URLs of all members in --endpoints. With "
                 + "authentication, the doctor needs a quorum and a user that has the root role.",

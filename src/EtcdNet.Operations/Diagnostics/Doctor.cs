@@ -22,6 +22,7 @@ internal static class Doctor
         Run("peer-links", UnlessSplit(LinkChecks.Links(report, QuorumChecks.Spare(report) > 0)), needsMetrics: true);
         Run("coverage", CoverageCheck.Measurements(report));
         Run("learners", RecoveryChecks.Learners(report));
+        Run("roles", UnlessSplit(RoleChecks.Roles(report)));
         Run("alarms", StoreChecks.Alarms(report));
         Run("store-integrity", IntegrityCheck.Stores(report), needsMetrics: true);
         Run("peer-latency", TimingChecks.PeerLatency(report), needsMetrics: true);

@@ -57,14 +57,16 @@ internal static class HistoryChecks
         MemberReport[] all = Responders(report);
         List<DoctorFinding> findings =
         [
-            .. all.Where(MemberFacts.IsDiverged).Select(static member =>
+            .. all.Where(MemberFacts.IsDiverged).Select(member =>
                 Finding.Problem("diverged", Finding.Error,
                     $"{Label(member)} has stopped serving clients, because its state disagrees with a majority.",
-                    "The data of this member has diverged, so the cluster tolerates one failure fewer.",
+                    member.IsReplica(report)
+                        ? RoleChecks.OnlyItsClients
+                        : "The data of this member has diverged, so the cluster tolerates one failure fewer.",
                     $"Read the log on the host of {member.Name()}, and keep a copy of its data directory. If the "
                     + $"majority's data is right, replace the member: 'etcdnet member remove {member.HexId()}', an "
-                    + "empty data directory, 'etcdnet member add'. Otherwise restore all members from its snapshot. "
-                    + $"{RecoveryHints.WithJoin}.",
+                    + $"empty data directory, 'etcdnet member add{(member.Member.IsLearner ? " --learner" : "")}'. "
+                    + $"Otherwise restore all members from its snapshot. {RecoveryHints.WithJoin}.",
                     ShellCommand.Log(member))),
         ];
         if (findings.Count > 0)

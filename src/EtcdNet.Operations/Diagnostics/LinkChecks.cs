@@ -18,7 +18,9 @@ internal static class LinkChecks
         {
             findings.Add(Finding.Problem("link-down", Severity(broken), "These members run, but are not connected: "
                 + $"{string.Join("; ", broken.Select(static pair => Wording.Names([pair.From, pair.To])))}.",
-                "Members that cannot reach each other cannot form a quorum together when another member fails.",
+                broken.All(pair => pair.From.IsReplica(report) || pair.To.IsReplica(report))
+                    ? "A replica is cut off whenever a voter that it cannot reach leads. The quorum is not affected."
+                    : "Members that cannot reach each other cannot form a quorum together when another member fails.",
                 "Check routes, firewalls and peer certificates between them. The log on the host of "
                 + $"{broken[0].From.Name()} names the error.", ShellCommand.Log(broken[0].From)));
         }
@@ -91,10 +93,11 @@ internal static class LinkChecks
     private static string? DialFailure((MemberReport From, MemberReport To) pair) =>
         pair.To.PeerCertificate is { IsExpired: true } ? "tls" : DialResult(pair) is not "ok" and var why ? why : null;
 
-    /// <summary>Returns both orders of all pairs of responding members.</summary>
+    /// <summary>Returns both orders of all pairs of responding members. Replicas do not need each other.</summary>
     private static (MemberReport From, MemberReport To)[] Pairs(ClusterReport report)
     {
         MemberReport[] all = [.. report.Members.Where(MemberFacts.Responds)];
-        return [.. all.SelectMany(from => all.Where(to => !ReferenceEquals(from, to)).Select(to => (from, to)))];
+        return [.. all.SelectMany(from => all.Where(to => !ReferenceEquals(from, to)).Select(to => (from, to)))
+            .Where(pair => !pair.from.IsReplica(report) || !pair.to.IsReplica(report))];
     }
 }

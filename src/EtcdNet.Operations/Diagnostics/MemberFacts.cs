@@ -25,6 +25,20 @@ internal static class MemberFacts
     public static bool IsUnstarted(this MemberReport member) =>
         !member.Responds() && member.Member.ClientURLs.Count == 0;
 
+    /// <summary>Returns the member's <c>--etcdnet-role</c>; null if it does not report one.</summary>
+    public static string? ConfiguredRole(this MemberReport member) =>
+        member.Metrics?.All(MetricNames.Role).Find(static sample => sample.Value > 0)?.Label("role");
+
+    /// <summary>Whether the member is a learner that is a replica by its own report, or else by the leader's.</summary>
+    public static bool IsReplica(this MemberReport member, ClusterReport report) =>
+        member.Member.IsLearner && (member.ConfiguredRole() is { } role
+            ? role == "replica"
+            : report.Members.Any(other => other.Metrics?.Value(MetricNames.Replica, "member", member.HexId()) > 0));
+
+    /// <summary>Whether the member is a voter that reports the arbiter role.</summary>
+    public static bool IsArbiter(this MemberReport member) =>
+        !member.Member.IsLearner && member.ConfiguredRole() == "arbiter";
+
     /// <summary>Whether the member knows a leader; null if that is unknown.</summary>
     public static bool? HasLeader(this MemberReport member)
     {

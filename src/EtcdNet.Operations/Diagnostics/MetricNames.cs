@@ -5,6 +5,8 @@ internal static class MetricNames
 {
     public const string ServerId = "etcd_server_id";
     public const string HasLeader = "etcd_server_has_leader";
+    public const string Role = "etcdnet_server_role";
+    public const string Replica = "etcdnet_server_replica";
     public const string LeaderChanges = "etcd_server_leader_changes_seen_total";
     public const string Quota = "etcd_server_quota_backend_bytes";
     public const string ActivePeers = "etcd_network_active_peers";

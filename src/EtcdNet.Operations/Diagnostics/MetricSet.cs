@@ -26,7 +26,7 @@ internal sealed class MetricSet
         or MetricNames.SlowWatchers or MetricNames.StartTime or MetricNames.MemoryQuota or MetricNames.MemoryUsed
         or MetricNames.AutoPromoteWait or MetricNames.AutoPromoteBlocked
         or MetricNames.AutoDisarmWait or MetricNames.AutoDisarmBlocked
-        or MetricNames.JoinEnabled or MetricNames.JoinUnlisted
+        or MetricNames.JoinEnabled or MetricNames.JoinUnlisted or MetricNames.Role or MetricNames.Replica
         or MetricNames.Keys or MetricNames.Revisions or MetricNames.DiskFree or MetricNames.DiskReserve
         or MetricNames.InodesFree or MetricNames.InodeReserve
         or MetricNames.Stalled or MetricNames.StageWait or MetricNames.Redirecting or MetricNames.PeerDial

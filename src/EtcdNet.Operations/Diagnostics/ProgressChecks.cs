@@ -15,12 +15,12 @@ internal static class ProgressChecks
     public static List<DoctorFinding> Progress(ClusterReport report)
     {
         // Commits wait for the WALs of a majority, so a stalled WAL explains the stalled commits of other members.
-        bool hasStalledWal = report.Members.Any(static member => member.StalledStages().Contains("wal"));
+        bool hasStalledWal = report.Members.Any(m => m.StalledStages().Contains("wal") && !m.IsReplica(report));
         List<DoctorFinding> findings = [];
         foreach (MemberReport member in report.Members)
         {
             if (member.IsStalled() && !(hasStalledWal && member.StalledStages() is ["commit"]))
-                findings.Add(Stalled(member));
+                findings.Add(Stalled(member).About(member, report));
             else if (!member.IsStalled() && IsBehind(member, report))
                 findings.Add(Behind(member, report));
         }
@@ -44,9 +44,13 @@ internal static class ProgressChecks
         member.StalledStages().Length > 0 || Explanations(member).Any();
 
     /// <summary>Whether a voter has a leader, but does not keep up with the other members.</summary>
-    public static bool IsBehind(MemberReport member, ClusterReport report)
+    public static bool IsBehind(MemberReport member, ClusterReport report) =>
+        !member.Member.IsLearner && Lags(member, report);
+
+    /// <summary>Whether a voter or replica has a leader, but does not keep up with the other members.</summary>
+    public static bool Lags(MemberReport member, ClusterReport report)
     {
-        if (member.Member.IsLearner || member.HasLeader() != true || member.IsDiverged() || member.CanRead == true)
+        if (member.HasLeader() != true || member.IsDiverged() || member.CanRead == true)
             return false;
         return member.CanRead == false
             ? report.Members.Any(static other => other.CanRead == true)

@@ -66,12 +66,13 @@ internal static class QuorumChecks
             return [Finding.Skip("No member responds.")];
         if (report.MemberListError is { } error)
             return [Finding.Skip(Wording.Sentence($"The member list is unknown: {error}"))];
-        MemberReport[] voters = Voters(report), hidden = Hidden(report);
+        MemberReport[] members = [.. report.Members.Where(member => !member.IsReplica(report))];
+        MemberReport[] voters = Voters(report), hidden = [.. Hidden(report).Intersect(members)];
         int spare = Spare(report);
         // A member that is kept out of its cluster runs, although it may look displaced or unstarted.
         List<DoctorFinding> findings =
         [
-            .. report.Members.Except(hidden).Except(report.Waiting)
+            .. members.Except(hidden).Except(report.Waiting)
                 .Where(member => !member.Responds() && !(isSplit && (member.IsDisplaced || member.IsUnstarted())))
                 .Select(member => Down(member, spare, isSplit, report)),
         ];
@@ -88,7 +89,7 @@ internal static class QuorumChecks
                 + "--advertise-client-urls. If only some members fail the certificate check, reinstall their files.",
                 ShellCommand.Etcdnet(report, "member list --consistency s -w table")));
         }
-        MemberReport[] isolated = [.. report.Members.Where(static m => m.HasLeader() == false && !m.IsStalled())];
+        MemberReport[] isolated = [.. members.Where(static m => m.HasLeader() == false && !m.IsStalled())];
         if (isolated.Length > 0 && report.Members.Any(static member => member.HasLeader() == true))
         {
             bool isLastSpare = spare <= 0 && isolated.Intersect(voters).Any();
@@ -111,7 +112,7 @@ internal static class QuorumChecks
     public static int Spare(ClusterReport report) => Reliable(report).Count - ((Voters(report).Length / 2) + 1);
 
     /// <summary>Returns voters that keep up and all have sound links to each other, so any majority will do.</summary>
-    private static List<MemberReport> Reliable(ClusterReport report)
+    public static List<MemberReport> Reliable(ClusterReport report)
     {
         MemberReport[] hidden = Hidden(report);
         List<MemberReport> reliable =
@@ -213,7 +214,7 @@ internal static class QuorumChecks
                 "Start another member with --etcdnet-join, unless one is joining. It becomes a voter by itself.",
                 ShellCommand.Etcdnet(report, "status"));
         }
-        return report.Members.FirstOrDefault(static member => member.Member.IsLearner) is { } learner
+        return report.Members.FirstOrDefault(m => m.Member.IsLearner && !m.IsReplica(report)) is { } learner
             ? Finding.Problem("voter-to-promote", severity, measured, why, $"Promote the learner {learner.Name()}.",
                 ShellCommand.Etcdnet(report, $"member promote {learner.HexId()}"))
             : Finding.Problem("voter-to-add", severity, measured, why,

@@ -13,8 +13,9 @@ internal static class RecoveryChecks
         if (report.MemberListError is not null)
             return [Finding.Skip("The member list is unknown.")];
         List<DoctorFinding> findings =
-            [.. report.Members.Where(static member => member.Member.IsLearner).Select(each => Learner(each, report))];
-        return findings.Count > 0 ? findings : [Finding.Pass("No member is a learner.")];
+            [.. report.Members.Where(m => m.Member.IsLearner && !m.IsReplica(report)).Select(m => Learner(m, report))];
+        string but = report.Members.Any(member => member.IsReplica(report)) ? ", except for replicas" : "";
+        return findings.Count > 0 ? findings : [Finding.Pass($"No member is a learner{but}.")];
     }
 
     /// <summary>Says whether an active NOSPACE alarm will clear itself.</summary>
@@ -64,7 +65,7 @@ internal static class RecoveryChecks
     }
 
     /// <summary>Returns the leader of the highest term, because a deposed leader may still report itself.</summary>
-    private static MemberReport? Leader(ClusterReport report)
+    public static MemberReport? Leader(ClusterReport report)
     {
         MemberReport? leader = null;
         foreach (MemberReport member in report.Members)

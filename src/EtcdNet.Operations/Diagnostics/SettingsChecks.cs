@@ -31,13 +31,15 @@ internal static class SettingsChecks
                 $"Undo the change in {member.Settings.ConfigFile}, or restart {member.Name()} while the others are "
                 + "healthy. Then check again.", CheckAgain(report))));
         MemberReport[] stale = report.MemberListError is not null ? []
-            : [.. report.Members.Where(m => m.Settings?.InitialCluster is [_, ..] list && !Describes(list, report))];
+            : [.. report.Members.Where(m => !m.IsReplica(report) && m.Settings?.InitialCluster is [_, ..] list
+                && !Describes(list, report))];
         if (stale.Length > 0)
         {
-            string list = string.Join(',',
-                report.Members.Where(static m => m.Member.Name.Length > 0).SelectMany(m => Entries(m.Member)).Order());
+            string list = string.Join(
+                ',', Restorable(report).Where(static m => m.Name.Length > 0).SelectMany(Entries).Order());
             findings.Add(Finding.Problem("initial-cluster-stale", Finding.Warning,
-                $"On {Wording.Names(stale)}, --initial-cluster does not list the current members.",
+                $"On {Wording.Names(stale)}, --initial-cluster does not list the current members"
+                + (report.Members.Any(member => member.IsReplica(report)) ? " without the replicas." : "."),
                 "A running member ignores it, but a restore reads it and would create separate clusters.",
                 "First finish any move or replacement of a member; a move needs 'etcdnet member update'. If the list "
                 + $"of members is as intended, set --initial-cluster to {list}, on those hosts. A change to a "
@@ -101,14 +103,19 @@ internal static class SettingsChecks
             + $"the file as it is, delete {member.Settings!.TrustRecord} on that host. Then check again.",
             CheckAgain(report));
 
-    private static string CheckAgain(ClusterReport report) => ShellCommand.Etcdnet(report, "doctor --skip-hash");
+    /// <summary>Returns the command that repeats the checks.</summary>
+    public static string CheckAgain(ClusterReport report) => ShellCommand.Etcdnet(report, "doctor --skip-hash");
 
     private static IEnumerable<string> Entries(Member member) => member.PeerURLs.Select(url => $"{member.Name}={url}");
+
+    // A restore makes every listed member a voter, so the list must omit the replicas.
+    private static Member[] Restorable(ClusterReport report) =>
+        [.. report.Members.Where(member => !member.IsReplica(report)).Select(static member => member.Member)];
 
     /// <summary>Whether a list has every voter, and nothing but members. One that never started has no name.</summary>
     private static bool Describes(string list, ClusterReport report)
     {
-        Member[] members = [.. report.Members.Select(static member => member.Member)];
+        Member[] members = Restorable(report);
         HashSet<string> listed = new(list.Split(','), StringComparer.OrdinalIgnoreCase);
         listed.RemoveWhere(entry => members.Any(member =>
             member.Name.Length == 0 && member.PeerURLs.Contains(entry[(entry.IndexOf('=') + 1)..])));

@@ -28,7 +28,8 @@ internal static class SpaceChecks
         List<DoctorFinding> findings =
         [
             .. limits.Where(static limit => limit.Excess >= 0).Select(limit => Advise(limit, report, "",
-                "When a member reaches a limit, the whole cluster rejects puts and new leases.", "")),
+                "When a member reaches a limit, the whole cluster rejects puts and new leases.", "")
+                .About(limit.Member, report)),
         ];
         if (findings.Count > 0)
             return findings;
@@ -51,7 +52,8 @@ internal static class SpaceChecks
         const string Why = "The cluster rejects puts and new leases until the alarm is cleared.";
         string active = $"The NOSPACE alarm is active for {raisers}. ";
         string disarm = mayDisarm ? ShellCommand.Etcdnet(report, "alarm disarm") : "";
-        DoctorFinding finding = Array.Find(Limits(report), static limit => limit.Excess >= 0) is { } limit
+        Limit? shortage = Array.Find(Limits(report), limit => limit.Excess >= 0 && !limit.Member.IsReplica(report));
+        DoctorFinding finding = shortage is { } limit
             ? Advise(limit, report, active, Why, disarm)
             : Finding.Problem("space-available", Finding.Error, active + "No member reports a shortage now.", Why,
                 $"The log of {raisers} names the limit that was reached. If it is the disk, check its free space.",
@@ -76,7 +78,8 @@ internal static class SpaceChecks
         string severity = limit.IsCritical ? Finding.Error : Finding.Warning, measured = prefix + limit.Text;
         string then = disarm.Length > 0 ? " && " + disarm : "";
         MemberReport[] voters = [.. report.Members.Where(static m => m.Responds() && !m.Member.IsLearner)];
-        string defragment = ShellCommand.Etcdnet(report, "defrag --command-timeout 5m", voters);
+        bool isReplica = member.IsReplica(report);
+        string defragment = ShellCommand.Etcdnet(report, "defrag --command-timeout 5m", isReplica ? [member] : voters);
         string usage = ShellCommand.Etcdnet(report, "usage");
         if (unused > needed && unused >= history)
         {
@@ -103,9 +106,9 @@ internal static class SpaceChecks
                 $"On the host of {member.Name()}, enlarge that volume or delete other files from it, but none of the "
                 + "member's own. Compacting would not free enough.", disarm.Length > 0 ? disarm : "df -h && df -i"),
             Resource.Storage => Finding.Problem("space-live-data", severity, $"{measured} The cause is live data.", why,
-                "Restart the members one at a time with a higher --quota-backend-bytes. Compacting frees enough only "
-                + "after you have deleted keys; 'etcdnet usage' shows the largest.",
-                disarm.Length > 0 ? disarm : usage),
+                $"Restart {(isReplica ? member.Name() : "the members one at a time")} with a higher "
+                + "--quota-backend-bytes. Compacting frees enough only after you have deleted keys; 'etcdnet usage' "
+                + "shows the largest.", disarm.Length > 0 ? disarm : usage),
             _ => Finding.Problem("space-memory", severity,
                 $"{measured} The cause is the memory that its keys and leases need.", why,
                 $"Restart {member.Name()} with more memory, and raise --etcdnet-memory-quota-bytes if it is set.",
@@ -130,9 +133,19 @@ internal static class SpaceChecks
         return (countsUnused ? Math.Max(status.DbSize - status.DbSizeInUse, 0) : 0, share * status.DbSizeInUse);
     }
 
-    /// <summary>Returns the limits of all members, the most urgent first.</summary>
-    private static Limit[] Limits(ClusterReport report) =>
-        [.. report.Members.SelectMany(LimitsOf).OrderByDescending(static limit => limit.Urgency)];
+    /// <summary>Returns the limits of all members, the most urgent first and those of replicas last.</summary>
+    private static Limit[] Limits(ClusterReport report)
+    {
+        Limit[] all = [.. report.Members.SelectMany(LimitsOf)];
+        return [.. all.Select(NameArbiter).OrderBy(limit => limit.Member.IsReplica(report))
+            .ThenByDescending(static limit => limit.Urgency)];
+
+        Limit NameArbiter(Limit limit) => limit.Member.IsArbiter() && limit.Quota < all
+            .Where(other => other.Resource == limit.Resource && !other.Member.Member.IsLearner)
+            .Min(static other => other.Member.IsArbiter() ? null : (double?)other.Quota)
+                ? limit with { Text = $"{limit.Text} This arbiter's lower quota limits the whole cluster." }
+                : limit;
+    }
 
     private static IEnumerable<Limit> LimitsOf(MemberReport member)
     {

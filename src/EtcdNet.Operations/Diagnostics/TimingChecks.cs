@@ -19,11 +19,15 @@ internal static class TimingChecks
     {
         if (report.Members.Count == 1 && report.MemberListError is null)
             return [Finding.Skip("The cluster has only one member.")];
+        // No write waits for a replica, so it may be far away.
+        MemberReport[] replicas = [.. report.Members.Where(member => member.IsReplica(report))];
+        if (report.Members.Count - replicas.Length == 1 && report.MemberListError is null)
+            return [Finding.Skip("The cluster has only one member besides its replicas.")];
         if (report.Members.All(static member => member.Metrics is null))
             return [Finding.Missing(report, "metrics")];
         List<string> slow = [];
         (int links, double worst) = (0, 0);
-        foreach (MemberReport member in report.Members)
+        foreach (MemberReport member in report.Members.Except(replicas))
         {
             foreach (MetricValue link in member.Metrics?.All(MetricNames.RoundTrip + "_count") ?? [])
             {
@@ -34,7 +38,7 @@ internal static class TimingChecks
                     continue;
                 double? sum = member.Metrics!.Value(MetricNames.RoundTrip + "_sum", "To", id);
                 // etcd records zeros for a peer that has not responded to a probe.
-                if (sum == 0)
+                if (sum == 0 || replicas.Contains(peer))
                     continue;
                 (double above, double total) =
                     member.Metrics!.CountAbove(MetricNames.RoundTrip, RoundTripLimit, "To", id);
@@ -82,7 +86,7 @@ internal static class TimingChecks
                 + $"{Wording.Duration(isError ? FsyncErrorLimit : FsyncWarningLimit)} (mean {Wording.Duration(mean)}).",
                 "Every write waits for an fsync on a majority of members. Long fsyncs cause timeouts and elections.",
                 "Move the data directory or --wal-dir to a dedicated SSD. To see whether the disk is saturated, run "
-                + "this on the member's host.", "iostat -dx 1 5"));
+                + "this on the member's host.", "iostat -dx 1 5").About(member, report));
         }
         if (worst < 0)
             return [Finding.Skip($"No member has made {FsyncsMin} WAL fsyncs since startup.")];
@@ -123,7 +127,8 @@ internal static class TimingChecks
     {
         MemberReport? worst = null;
         (double changes, double uptime, double rate) = (0, 0, -1);
-        foreach (MemberReport member in report.Members)
+        // A replica with a poor link loses and finds the same leader.
+        foreach (MemberReport member in report.Members.Where(member => !member.IsReplica(report)))
         {
             if (member.Metrics?.Value(MetricNames.LeaderChanges) is not { } seen
                 || member.Uptime(report) is not { } seconds)

@@ -51,6 +51,62 @@ public sealed partial class FileTests
     }
 
     [Theory]
+    [InlineData(3, 0, "EtcdMemberDown")]
+    [InlineData(2, 2, "EtcdMemberDown EtcdQuorumAtRisk")]
+    [InlineData(1, 2, "EtcdMemberDown EtcdQuorumAtRisk")]
+    public Task Replicas_do_not_count_toward_the_quorum(int votersUp, int replicasUp, string firing) =>
+        AssertFiringAsync(firing, [.. Enumerable.Range(0, 5).SelectMany(i =>
+        {
+            bool isUp = i < 3 ? i < votersUp : i - 3 < replicasUp;
+            return new[]
+            {
+                (Series("up", $"{i}"), isUp ? "1x70" : "1x5 0x65"),
+                (Series("etcd_server_is_learner", $"{i}"), $"{(i < 3 ? 0 : 1)}x{(isUp ? 70 : 5)}"),
+            };
+        })]);
+
+    /// <summary>A voter ignores the replica role, so it must still raise the alerts of a voter.</summary>
+    [Theory]
+    [InlineData("etcd_server_has_leader", "0x70", "EtcdNoLeader", "EtcdReplicaCutOff")]
+    [InlineData("etcd_server_has_leader", "1x70", "", "")]
+    [InlineData("etcd_server_leader_changes_seen_total", "0+1x70", "EtcdManyLeaderChanges", "")]
+    [InlineData("etcdnet_server_stalled", "1x70", "EtcdMemberStalled", "")]
+    [InlineData("etcd_server_proposals_applied_total", "0+10x70", "", "EtcdReplicaBehind")]
+    [InlineData("etcd_server_proposals_applied_total", "-500000+1000000x70", "", "")]
+    [InlineData("etcdnet_disk_free_inodes", "1x70", "EtcdDiskNearlyFull EtcdDiskFull", "EtcdDiskNearlyFull")]
+    public async Task A_replica_in_trouble_only_warns(string metric, string values, string asVoter, string asReplica)
+    {
+        await AssertAsync(0, asVoter);
+        await AssertAsync(1, asReplica);
+
+        Task AssertAsync(int isLearner, string firing) => AssertFiringAsync(firing, (Series(metric, "r"), values),
+            (Series("etcdnet_server_role", "r", ",role=\"replica\""), "1x70"),
+            (Series("etcd_server_is_learner", "r"), $"{isLearner}x70"),
+            (Series("etcdnet_disk_reserve_inodes", "r"), "100x70"),
+            (Series("etcd_server_proposals_committed_total", "a"), "0+1000000x70"));
+    }
+
+    [Theory]
+    [InlineData("0x5", "EtcdMemberMissing EtcdSlowPeer")]
+    [InlineData("1x2 0x3", "EtcdMemberMissing EtcdSlowPeer")]
+    [InlineData("1x5", "EtcdLearnerMissing")]
+    public Task A_missing_or_distant_peer_is_judged_by_its_last_scrape(string isLearner, string firing) =>
+        AssertFiringAsync(firing, (Series("etcd_server_is_learner", "r"), isLearner),
+            (Series("etcd_server_id", "r", ",server_id=\"f1\""), "1x5"),
+            (Series("etcd_network_active_peers", "a", ",Remote=\"f1\""), "0x70"),
+            (Series("etcd_network_known_peers", "a", ",Remote=\"f1\""), "1x70"),
+            (Series("etcd_network_peer_round_trip_time_seconds_bucket", "a", ",To=\"f1\",le=\"1\""), "0+9x70"),
+            (Series("etcd_network_peer_round_trip_time_seconds_bucket", "a", ",To=\"f1\",le=\"+Inf\""), "0+9x70"));
+
+    [Theory]
+    [InlineData("arbiter", "1x70", "EtcdArbiterLeads")]
+    [InlineData("arbiter", "0x64 1", "")]
+    [InlineData("member", "1x70", "")]
+    public Task An_arbiter_may_lead_briefly(string role, string leads, string firing) => AssertFiringAsync(firing,
+        (Series("etcd_server_is_leader", "a"), leads),
+        (Series("etcdnet_server_role", "a", $",role=\"{role}\""), "1x70"));
+
+    [Theory]
     [InlineData("certificate", 31, "")]
     [InlineData("ca", 29, "EtcdCertificateExpiresSoon")]
     [InlineData("certificate", 2, "EtcdCertificateExpiresSoon EtcdCertificateExpiryImminent")]
@@ -230,6 +286,9 @@ public sealed partial class FileTests
     }
 
     /// <summary>Asserts which alerts fire after a series has had the same value for over an hour.</summary>
+    private static string Series(string metric, string instance, string labels = "") =>
+        $"{metric}{{job=\"etcd\",instance=\"{instance}\"{labels}}}";
+
     private static Task AssertFiringAsync(string series, int value, string firing) =>
         AssertFiringAsync(firing, (series, $"{value}+0x70"));
 
@@ -247,7 +306,7 @@ public sealed partial class FileTests
             - interval: 1m
               input_series: [{{string.Join(", ", series)}}]
               promql_expr_test:
-              - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+              - expr: 'group by (alertname) (ALERTS{alertstate="firing"})'
                 eval_time: 65m
                 exp_samples: [{{string.Join(", ", samples)}}]
             """);

@@ -37,6 +37,30 @@ public sealed class AdviceTests
     }
 
     [Fact]
+    public async Task A_replica_joins_by_the_printed_steps_and_the_commands_work_through_it()
+    {
+        const string OnReplica = "export ETCDCTL_ENDPOINTS=https://127.0.0.5:$client_port;";
+        await using var site = new Site();
+        await site.CreateAsync();
+        string[] commands = [.. (await site.RunAsync("etcdnet cert member reader=127.0.0.5 --role replica")).Split('\n')
+            .Where(static line => line.StartsWith("    etcdnet ", StringComparison.Ordinal))];
+        Assert.Equal(2, commands.Length);
+        await Deadline.UntilAsync(async () => (await site.TryAsync(commands[0])).ExitCode == 0, Site.Limit);
+        await site.RunAsync("cp cluster/reader/* host5/etc");
+        await site.TakeAsync(new("start", Step.Start, 5));
+        await Deadline.UntilAsync(() => Task.FromResult(site.IsReady(5)), Site.Limit, () => site.Logs);
+        await site.RunAsync(commands[1]);
+
+        Assert.Equal("2\n", await site.RunAsync($"{OnReplica} etcdnet get /late --print-value-only"));
+        await site.RunAsync($"{OnReplica} etcdnet health; etcdnet endpoint health; etcdnet user add ops:secret");
+        await site.RunAsync($"{OnReplica} etcdnet user grant-role ops root");
+        string doctor = await site.RunAsync($"{OnReplica} etcdnet doctor --verbose --user ops:secret || true");
+        Assert.Contains("The hashes of 4 members agree.", doctor);
+        Assert.Contains("has 1 replica and 0 arbiters", doctor);
+        Assert.DoesNotMatch("promote|initial-cluster", doctor);
+    }
+
+    [Fact]
     public async Task A_revert_to_the_revision_of_a_deletion_names_the_one_before()
     {
         const string Advice =

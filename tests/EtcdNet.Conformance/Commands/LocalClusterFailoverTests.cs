@@ -45,6 +45,33 @@ public sealed class LocalClusterFailoverTests : IDisposable
         Assert.Equal((0, ""), (end.ExitCode, end.Error));
     }
 
+    [Fact]
+    public async Task Replicas_serve_clients_but_do_not_count_toward_the_quorum()
+    {
+        ServerTarget.RequireEtcdNet();
+        string[] arguments = Arguments("--members=1", "--replicas=2");
+        await using (Command cluster = Command.Start(ServerTarget.EtcdNet.Binary, arguments))
+        {
+            List<string> screen = await PseudoTerminal.ReadUntilAsync(cluster, Ready);
+            Assert.Equal(2, screen.Count(static line => line.EndsWith("  replica", StringComparison.Ordinal)));
+            await EtcdNetCommand.RetryAsync("put", "greeting", "hello", "--endpoints", Endpoint(2));
+            Assert.Contains("replica", await TypeAsync(cluster, "status", "r2"), StringComparison.Ordinal);
+            await TypeAsync(cluster, "stop 1", "replicas do not vote");
+            await TypeAsync(cluster, "start 1", "Running: 3 of 3.");
+            await TypeAsync(cluster, "kill r1", "Running: 2 of 3.");
+            await TypeAsync(cluster, "stop r2", "Running: 1 of 3.");
+            await cluster.Input.WriteLineAsync("quit");
+            Assert.Equal(0, (await cluster.FinishAsync(s_limit)).ExitCode);
+        }
+        Assert.Contains("has 2 replicas, not 1", (await EtcdNetCommand.RunAsync(Arguments("--replicas=1"))).Error);
+        Assert.Contains("must exceed", (await EtcdNetCommand.RunAsync(Arguments("--", "--max-learners=2"))).Error);
+        await using Command again = Command.Start(ServerTarget.EtcdNet.Binary, Arguments());
+        await PseudoTerminal.ReadUntilAsync(again, Ready);
+        Assert.Contains("hello", await EtcdNetCommand.RetryAsync("get", "greeting", "--endpoints", Endpoint(3)));
+        await again.Input.WriteLineAsync("quit");
+        Assert.Equal(0, (await again.FinishAsync(s_limit)).ExitCode);
+    }
+
     [Theory]
     [InlineData("</dev/null")]
     [InlineData("<&-")]

@@ -16,7 +16,7 @@ public sealed class DoctorClusterTests
         "alarms", "backup-age", "backup-log", "certificate-expiry", "clock-offset", "compaction", "coverage",
         "divergence", "empty-start", "fault-tolerance", "fsync-latency", "hash", "history", "join", "leader-changes",
         "learners", "limits", "open-access", "peer-latency", "peer-links", "progress", "quorum", "quota",
-        "restart", "shared-files", "slow-watchers", "store-integrity", "version-skew",
+        "restart", "roles", "shared-files", "slow-watchers", "store-integrity", "version-skew",
     ];
 
     [Theory]

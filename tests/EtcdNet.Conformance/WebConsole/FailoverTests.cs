@@ -1,3 +1,4 @@
+using EtcdNet.Conformance.Diagnostics;
 using EtcdNet.Testing.Clusters;
 using EtcdNet.Testing.Processes;
 using Microsoft.Playwright;
@@ -15,6 +16,21 @@ public sealed class FailoverTests(ConsoleFixture console) : IAsyncLifetime
     public Task InitializeAsync() => Task.CompletedTask;
 
     public Task DisposeAsync() => Task.WhenAll(Cluster.RestoreAsync(), console.Secured.RestoreAsync());
+
+    [Fact]
+    public async Task A_replica_shows_its_role_and_says_when_it_is_cut_off()
+    {
+        await using var cluster = await ProcessCluster.CreateAsync(new() { Target = ServerTarget.EtcdNet });
+        await cluster.StartWithReplicaAsync();
+        await console.VisitAsync(cluster.Members[1].Server.ClientUrl, "/console/#/overview", async page =>
+        {
+            await page.SeeAsync("m1 (replica)");
+            await Expect(page.Rows("Members", "replica")).ToContainTextAsync("m1");
+            await Expect(page.Find(AriaRole.Group, "Members up")).ToContainTextAsync("1 of 1 replica up");
+            await cluster.Members[0].StopAsync();
+            await page.SeeAsync("this replica is cut off from the voters");
+        });
+    }
 
     [Fact]
     public async Task The_console_follows_the_loss_of_the_leader_and_of_the_quorum()

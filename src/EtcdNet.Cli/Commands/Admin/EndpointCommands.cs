@@ -27,7 +27,8 @@ internal sealed class EndpointCommands(AdminCall call)
     [
         Define("endpoint health", """
             Checks that each endpoint serves a linearizable read and that there is no alarm.
-            Unlike 'etcdnet health', it reports a learner as unhealthy, and needs a user if authentication is enabled.
+            Unlike 'etcdnet health', it reports a learner as unhealthy unless it is a replica, and needs a user if
+            authentication is enabled.
             """, static command => command.HealthAsync()),
         Define("endpoint status", "Prints the version, size and Raft state of each endpoint.",
             static command => command.StatusAsync()),

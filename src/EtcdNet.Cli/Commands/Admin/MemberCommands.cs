@@ -67,6 +67,13 @@ internal static class MemberCommands
                     + "configuration file ignores variables, so set initial-cluster and initial-cluster-state there.");
             }
         }
+        catch (ClientCallException error)
+            when (!call.Call.IsLink && error.Cause?.Status.Detail == EtcdError.TooManyLearners.Message)
+        {
+            throw new ClientCallException(error.StatusCode, $"{error.Message}\nLearners and replicas count toward "
+                + "--max-learners; 'etcdnet status' shows them. Remove one, promote one that is not a replica, or "
+                + "restart all members, one at a time, with a higher limit. etcd 3.5 allows only one.");
+        }
         catch (ClientCallException error) when (!call.Call.IsLink && error.Cause?.Status.Detail is { } detail
             && (detail == EtcdError.Unhealthy.Message || detail == EtcdError.PeerURLExist.Message))
         {

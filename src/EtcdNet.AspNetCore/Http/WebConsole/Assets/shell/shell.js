@@ -71,14 +71,16 @@ function showNeedsRoot(view, page, session) {
 function showState(member, banner, session, error) {
   const [tone, state] = error ? ['error', 'Disconnected']
     : session.has_leader ? ['ok', 'Connected'] : ['warning', 'No leader'];
+  const role = session.assigned_role || (session.is_learner && 'learner');
   patch(member, h(`span.dot.${tone}`), h('div', null,
-    h('strong', null, session.member_name, session.is_learner && ' (learner)'),
+    h('strong', null, session.member_name, role && ` (${role})`),
     h('div.muted', null, [state, session.version].filter(Boolean).join(' · '))));
   if (error) {
     const { title, text } = explain(error);
     patch(banner, notice('error', `${title}.`, `${text} The data shown may be stale. Retrying…`));
   } else {
+    const cause = role === 'replica' ? 'replica is cut off from the voters' : 'member cannot reach a majority';
     patch(banner, !session.has_leader && notice('warning', 'No leader.',
-      'An election is in progress, or this member cannot reach a majority. Keys cannot be read or written here.'));
+      `An election is in progress, or this ${cause}. Keys cannot be read or written here.`));
   }
 }

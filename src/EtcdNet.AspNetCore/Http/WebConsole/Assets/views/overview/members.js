@@ -16,21 +16,27 @@ const ALARM_ADVICE = {
 
 const nameOf = member => member.name || hexId(member.id);
 const quotaUsed = member => Number(member.quota_bytes) > 0 ? Number(member.size_bytes ?? 0) / member.quota_bytes : 0;
+const isUp = member => ['leader', 'follower', 'arbiter', 'learner', 'replica'].includes(member.role);
+const isReplica = member => member.assigned_role === 'replica';
 
-/** @type {(members: any[], findings: any[]) => Child} */
-export function summary(members, findings) {
+/** @type {(all: any[], findings: any[]) => Child} */
+export function summary(all, findings) {
+  // Replicas are counted separately, because they neither vote nor limit the cluster's size.
+  const [members, replicas] = [all.filter(member => !isReplica(member)), all.filter(isReplica)];
   const [errors, warnings] = ['error', 'warning'].map(level => findings.filter(f => f.severity === level).length);
   const [tone, health] = errors ? ['error', 'Unhealthy'] : warnings ? ['warning', 'Check warnings'] : ['ok', 'Healthy'];
   const leader = members.find(member => member.role === 'leader');
-  const reachable = members.filter(member => ['leader', 'follower', 'learner'].includes(member.role));
+  const reachable = members.filter(isUp);
   const stalled = members.filter(member => member.stalled_stages).length;
   const fullest = members.reduce((a, b) => quotaUsed(b) > quotaUsed(a) ? b : a, reachable[0] ?? {});
   return h('div.stats', null,
     stat('Status', [h(`span.dot.${tone}`), health], `${plural(errors, 'error')}, ${plural(warnings, 'warning')}`),
     stat('Leader', leader ? nameOf(leader) : 'None', leader ? hexId(leader.id) : 'No member reports this role'),
     stat('Members up', `${reachable.length} of ${members.length}`,
-      reachable.length < members.length ? `${members.length - reachable.length} down`
-        : stalled ? `${stalled} stalled` : 'All members respond'),
+      [reachable.length < members.length ? `${members.length - reachable.length} down`
+        : stalled ? `${stalled} stalled` : replicas.length ? '' : 'All members respond',
+      replicas.length && `${replicas.filter(isUp).length} of ${plural(replicas.length, 'replica')} up`,
+      ].filter(Boolean).join(', ')),
     stat('Database size', size(fullest.size_bytes),
       quotaUsed(fullest) > 0 && `${percent(quotaUsed(fullest))} of the ${size(fullest.quota_bytes)} quota`));
 }
@@ -77,7 +83,8 @@ export function membersCard(clusterId, members) {
       key: member.id,
       cells: [
         [h('strong', null, nameOf(member)), h('div.detail.mono', null, hexId(member.id))],
-        [badge(member.role, ROLE_TONES[member.role]),
+        [badge(member.role, isReplica(member) && !isUp(member) ? 'warning' : ROLE_TONES[member.role]),
+          member.assigned_role && member.assigned_role !== member.role && h('div', null, badge(member.assigned_role)),
           member.stalled_stages && h('div', null, badge(`stalled: ${member.stalled_stages.join(', ')}`, 'error'))],
         member.client_urls?.map(url => h('div.mono', null, url)),
         ...stateCells(member),
