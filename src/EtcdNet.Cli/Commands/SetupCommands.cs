@@ -30,7 +30,8 @@ internal static partial class SetupCommands
             Command.Flag("install-dir", FlagKind.Text, "",
                 "Directory that will hold the member's folder on each host. If empty: the Debian package's paths."),
             Command.Flag("client-port", FlagKind.UInt, "2379", "Client port of all members."),
-            Command.Flag("peer-port", FlagKind.UInt, "2380", "Peer port of all members.")),
+            Command.Flag("peer-port", FlagKind.UInt, "2380", "Peer port of all members."))
+            with { RejectsRepeatedLists = true },
         Define("cert client", "NAME", "Issues a certificate and a browser bundle for a user.", AddClient, s_days),
         Define("cert member", "NAME=HOST",
             "Writes the certificates and the configuration file of a new or revoked member.", AddMember, s_days,

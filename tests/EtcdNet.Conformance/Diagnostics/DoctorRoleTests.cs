@@ -48,9 +48,10 @@ public sealed class DoctorRoleTests
         await using var cluster = await ProcessCluster.CreateAsync(new() { Target = ServerTarget.EtcdNet });
         // The long timeout keeps this arbiter from handing over by itself.
         await Task.WhenAll(
-            cluster.Members[0].StartAsync("--etcdnet-role=replica"),
+            cluster.Members[0].StartAsync(),
             cluster.Members[1].StartAsync("--etcdnet-role=arbiter"),
             cluster.Members[2].StartAsync("--etcdnet-role=arbiter", "--election-timeout=50000"));
+        await cluster.Members[0].StartAsync("--etcdnet-role=replica");
         DoctorClient doctor = cluster.Doctor;
         await doctor.CureAsync("role-ignored too-many-arbiters", async fix =>
         {
@@ -58,9 +59,9 @@ public sealed class DoctorRoleTests
             await cluster.Members[0].StartAsync();
             await cluster.Members[1].StartAsync();
         });
-        await doctor.UntilLineAsync("status", @"^m2 +\w+ +arbiter ");
         await cluster.LeadAsync(cluster.Members[2]);
         await doctor.UntilLineAsync("status", @"^m2 +\w+ +leader \(arbiter\) ");
         await doctor.CureAsync("arbiter-leads");
+        await doctor.UntilLineAsync("status", @"^m2 +\w+ +arbiter ");
     }
 }

@@ -55,7 +55,7 @@ public sealed partial class SetupCommandTests : IDisposable
     [InlineData("a=x b=X c=z", "its own host")]
     [InlineData("a=x b=y c=z --arbiter d", "\"d\" is not one of a, b, c")]
     [InlineData("a=x b=y c=z --arbiter b,c", "fewer than half")]
-    [InlineData("a=x b=y c=z --arbiter b --arbiter c", "fewer than half")]
+    [InlineData("a=x b=y c=z --arbiter b --arbiter c", "give it once")]
     [InlineData("a=x --arbiter a", "fewer than half")]
     [InlineData("a=x --days=0", "between 1 and 3650")]
     public async Task An_invalid_command_line_writes_nothing(string words, string cause)

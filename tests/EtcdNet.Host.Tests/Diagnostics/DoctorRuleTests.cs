@@ -260,13 +260,14 @@ public sealed class DoctorRuleTests(ITestOutputHelper output)
             ClusterReport report = Of([.. Enumerable.Range(1, random.Next(1, 6)).Select(n => RandomMember(n, random))]);
             report = report with { HasQuorum = RandomFlag(random), IsAuthEnabled = RandomFlag(random) };
             IReadOnlyList<DoctorFinding> findings = Doctor.Examine(report);
-            Assert.Equal(28, findings.DistinctBy(static finding => finding.Check).Count());
+            Assert.Equal(29, findings.DistinctBy(static finding => finding.Check).Count());
             Assert.All(findings, static finding => Assert.NotEmpty(finding.Measured));
             Assert.All(findings.Where(static finding => finding.Severity is not ("ok" or "skipped")), static finding =>
                 Assert.True(finding is { Why.Length: > 0, Fix.Length: > 0, Command.Length: > 0 }, finding.Check));
-            // Without errors, every responding member was measured.
+            // Without errors, every responding member except the replicas was measured.
             Assert.True(findings[0].Severity == "error"
-                || report.Members.All(static member => !member.Responds() || member.Status is not null));
+                || report.Members.All(member => !member.Responds() || member.Status is not null
+                    || member.IsReplica(report)));
             Assert.Equal(report.Members.Count, ClusterSummary.Of(report).Count);
         }
     }
@@ -283,6 +284,7 @@ public sealed class DoctorRuleTests(ITestOutputHelper output)
             MetricNames.DiskFree, MetricNames.DiskReserve, MetricNames.ActivePeers, MetricNames.HistoryConflicts,
         ];
         string metrics = string.Concat(random.GetItems(names, 6).Select(name => $"{name} {random.Next(-1, 9)}\n"));
+        metrics += $"{MetricNames.Role}{{role=\"{random.GetItems(["member", "replica", "arbiter"], 1)[0]}\"}} 1\n";
         MemberReport member = random.Next(5) switch
         {
             0 => Down(number),
