@@ -54,7 +54,8 @@ internal static class DistanceComparison
         ];
     }
 
-    private static async Task<double> MedianAsync(Func<Task> call)
+    /// <summary>Returns the median time of sequential calls, in milliseconds.</summary>
+    public static async Task<double> MedianAsync(Func<Task> call)
     {
         List<double> times = [];
         while (times.Count < Samples)

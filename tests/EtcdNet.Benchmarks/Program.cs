@@ -42,6 +42,9 @@ switch (args is [var word, ..] ? word : "rows")
     case "failover":
         await FailoverComparison.RunAsync();
         return 0;
+    case "arbiter":
+        await ArbiterComparison.RunAsync(args[1..]);
+        return 0;
     case "distance":
         await DistanceComparison.RunAsync(args[1..]);
         return 0;
@@ -65,6 +68,7 @@ switch (args is [var word, ..] ? word : "rows")
         Console.Error.WriteLine(
             $"usage: [{RowsOptions.Usage} | costs [ROW...] | start | scale [KEYS [etcdnet]] | growth [OVERWRITES [KEYS]] | logins [SECONDS [etcd]] | maintenance [KEYS [etcdnet]] | " +
             "distance [MILLISECONDS [LEASES]] | failover | faults [--one-endpoint] [--early-redirect] [ROW...] | " +
+            "arbiter [FAILURES [role|priority]] | " +
             $"{RegressionCheck.Usage} | capacity [MIB] | flood | usage [KEYS] | rejoin [MEGABYTES] | " +
             $"{KubernetesOptions.Usage} | {LargeComparison.Usage} | profile FILE | raft | " +
             $"limits [all|{LimitsComparison.Words} [ROUNDS [etcdnet]]]]");

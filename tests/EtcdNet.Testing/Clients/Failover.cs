@@ -13,10 +13,23 @@ public static class Failover
     /// Kills the leader, sends a put to alternating survivors every 20 ms, and returns the time to the first
     /// acknowledgment.
     /// </summary>
-    public static async Task<TimeSpan> KillAndPutAsync(
+    public static Task<TimeSpan> KillAndPutAsync(
         IEnumerable<ServerProcess> members, ServerProcess leader, string key, string value)
     {
-        EtcdClient[] clients = [.. members.Except([leader]).Select(static member => new EtcdClient(member.ClientUrl))];
+        return FailAndPutAsync(members.Except([leader]), KillAsync, key, value);
+
+        Task KillAsync()
+        {
+            leader.SendKill();
+            return Task.CompletedTask;
+        }
+    }
+
+    /// <summary>Does the same as <see cref="KillAndPutAsync"/> with another fault.</summary>
+    public static async Task<TimeSpan> FailAndPutAsync(
+        IEnumerable<ServerProcess> survivors, Func<Task> fail, string key, string value)
+    {
+        EtcdClient[] clients = [.. survivors.Select(static member => new EtcdClient(member.ClientUrl))];
         var put = new PutRequest { Key = ByteString.CopyFromUtf8(key), Value = ByteString.CopyFromUtf8(value) };
         var done = new TaskCompletionSource<long>();
         using var limit = new CancellationTokenSource(TimeSpan.FromSeconds(60));
@@ -26,7 +39,7 @@ public static class Failover
             foreach (EtcdClient client in clients)
                 await client.StatusAsync();
             using var timer = new PeriodicTimer(TimeSpan.FromMilliseconds(20));
-            leader.SendKill();
+            await fail();
             long killed = Stopwatch.GetTimestamp();
             var attempts = new List<Task>();
             while (!done.Task.IsCompleted)
