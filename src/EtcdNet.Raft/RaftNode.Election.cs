@@ -10,6 +10,12 @@ public sealed partial class RaftNode
     /// </summary>
     private static readonly byte[] TransferContext = "CampaignTransfer"u8.ToArray();
 
+    // Whether a candidate's log was outdated since the last known leader, so that this member may have to lead.
+    private bool _isNeeded;
+
+    // With a campaign delay, the last vote request that the lease made this member ignore, and its age in ticks.
+    private (Message? Request, int Age) _ignoredVote;
+
     private enum CampaignKind
     {
         PreElection,
@@ -17,12 +23,22 @@ public sealed partial class RaftNode
         Transfer,
     }
 
+    /// <summary>
+    /// How many voters with lower IDs are known to have a campaign delay. <see cref="ReportGone"/> leaves them no turn.
+    /// </summary>
+    public int DelayedVotersAhead { get; set; }
+
     /// <summary>True if this member may campaign: it is a voter and has no snapshot waiting to be applied.</summary>
     private bool IsPromotable => _tracker.Find(_id) is { IsLearner: false } && !_log.HasSnapshot;
+
+    private bool IsInLease => _options.CheckQuorum && _lead != 0 && _electionElapsed < _options.ElectionTick;
 
     private void TickElection()
     {
         _electionElapsed++;
+        if (_ignoredVote.Request is not null && ++_ignoredVote.Age >= _options.ElectionTick)
+            _ignoredVote = default;
+        AnswerIgnoredVote();
         if (_electionElapsed < _randomizedElectionTimeout)
             return;
         if (!IsPromotable)
@@ -32,9 +48,27 @@ public sealed partial class RaftNode
             return;
         }
 
+        if (!_isNeeded && _electionElapsed - _randomizedElectionTimeout < _options.CampaignDelayTicks)
+        {
+            HandleForgetLeader();
+            return;
+        }
+
         _electionElapsed = 0;
         ResetElectionTimeout();
         Campaign();
+    }
+
+    /// <summary>
+    /// Handles an ignored vote request once the lease has ended, as if the network had delayed it. A distant member
+    /// notices a failure after the candidate does, and with a campaign delay, both would wait for another timeout.
+    /// </summary>
+    private void AnswerIgnoredVote()
+    {
+        if (_ignoredVote.Request is not { } request || IsInLease)
+            return;
+        _ignoredVote = default;
+        Handle(request);
     }
 
     /// <summary>
@@ -59,7 +93,9 @@ public sealed partial class RaftNode
         var rank = 1;
         foreach (var id in _tracker.Configuration.Voters.Ids)
             rank += id != gone && id < _id ? 1 : 0;
+        rank = Math.Max(1, rank - DelayedVotersAhead);
         (_electionElapsed, _randomizedElectionTimeout) = (0, Math.Min(rank, _randomizedElectionTimeout));
+        AnswerIgnoredVote();
     }
 
     /// <summary>
@@ -135,9 +171,10 @@ public sealed partial class RaftNode
     {
         if (message.Type is not (MessageType.Vote or MessageType.PreVote))
             return false;
-        var inLease = _options.CheckQuorum && _lead != 0 && _electionElapsed < _options.ElectionTick;
-        if (!inLease || message.Context.Span.SequenceEqual(TransferContext))
+        if (!IsInLease || message.Context.Span.SequenceEqual(TransferContext))
             return false;
+        if (_options.CampaignDelayTicks > 0 && _role == RaftRole.Follower)
+            _ignoredVote = (message, 0);
         if (_trace.IsEnabled(RaftLogLevel.Info))
         {
             var last = _log.LastId;
@@ -155,7 +192,9 @@ public sealed partial class RaftNode
     {
         var canVote = _vote == message.From || (_vote == 0 && _lead == 0)
             || (message.Type == MessageType.PreVote && message.Term > _term);
-        if (!canVote || !_log.IsUpToDate(new EntryId(message.LogTerm, message.Index)))
+        var isOutdated = !_log.IsUpToDate(new EntryId(message.LogTerm, message.Index));
+        _isNeeded |= isOutdated && _role != RaftRole.Leader;
+        if (!canVote || isOutdated)
         {
             LogVote("rejected", message);
             Send(Rejection(message));

@@ -51,7 +51,7 @@ public sealed partial class RaftNode
     {
         _electionElapsed = 0;
         ResetElectionTimeout();
-        _lead = leader;
+        (_lead, _isNeeded) = (leader, false);
     }
 
     private void ForwardToLeader(Message message, string what)

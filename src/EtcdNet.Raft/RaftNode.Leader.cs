@@ -162,7 +162,7 @@ public sealed partial class RaftNode
     {
         Invariant.Holds(_role == RaftRole.Candidate, $"invalid transition [{_role} -> leader]");
         Reset(_term);
-        _lead = _id;
+        (_lead, _isNeeded, _ignoredVote) = (_id, false, default);
         _role = RaftRole.Leader;
         var self = _tracker.Find(_id);
         Invariant.Holds(self is not null, $"{_id:x} leads but is not in the configuration");

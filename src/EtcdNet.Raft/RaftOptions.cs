@@ -99,6 +99,12 @@ public sealed class RaftOptions
     /// </summary>
     public bool LearnerForgetsLeader { get; init; }
 
+    /// <summary>
+    /// Ticks by which this member campaigns later than the others, so that it rarely leads. It votes as early as they
+    /// do. Once it has rejected a candidate for an outdated log, there is no delay until a leader is known.
+    /// </summary>
+    public int CampaignDelayTicks { get; init; }
+
     /// <summary>The source of randomized election timeouts. The caller seeds it to make runs reproducible.</summary>
     public required Random Random { get; init; }
 
@@ -114,6 +120,7 @@ public sealed class RaftOptions
         Check(Id != 0 && !LocalThreads.Contains(Id), nameof(Id), "must be a member id");
         Check(HeartbeatTick > 0, nameof(HeartbeatTick), "must be greater than 0");
         Check(ElectionTick > HeartbeatTick, nameof(ElectionTick), "must be greater than the heartbeat tick");
+        Check(CampaignDelayTicks >= 0, nameof(CampaignDelayTicks), "must not be negative");
         Check(MaxSizePerMessage > 0 || MaxCommittedSizePerReady > 0, nameof(MaxCommittedSizePerReady),
             "must be greater than 0 when the message size is 0");
         Check(MaxInflightMessages > 0, nameof(MaxInflightMessages), "must be greater than 0");

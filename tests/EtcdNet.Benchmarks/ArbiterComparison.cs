@@ -16,7 +16,7 @@ internal static class ArbiterComparison
     private const long MemoryBytes = 256 << 20;
     private static readonly TimeSpan s_roundTrip = TimeSpan.FromMilliseconds(50);
 
-    /// <summary>Prints a Markdown table, given the number of failures per setting, and optionally one setting.</summary>
+    /// <summary>Prints a Markdown table, given the failures per setting, and optionally one setting.</summary>
     public static async Task RunAsync(string[] arguments)
     {
         int failures = arguments is [var count, ..] ? int.Parse(count, CultureInfo.InvariantCulture) : 200;

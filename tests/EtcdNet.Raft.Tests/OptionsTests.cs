@@ -11,6 +11,7 @@ public sealed class OptionsTests
         { "Id", New(id: LocalThreads.Append) },
         { "HeartbeatTick", New(heartbeat: 0) },
         { "ElectionTick", New(election: 1) },
+        { "CampaignDelayTicks", new() { Id = 1, CampaignDelayTicks = -1, Random = new Random(1) } },
         { "MaxInflightMessages", New(inflight: 0) },
         { "MaxInflightBytes", New(inflightBytes: 5) },
         { "CheckQuorum", New(reads: ReadOnlyOption.LeaseBased) },

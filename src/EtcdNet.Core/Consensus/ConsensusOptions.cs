@@ -3,6 +3,9 @@ namespace EtcdNet.Core.Consensus;
 /// <summary>The flags that decide how a member takes part in elections and reacts to stalls.</summary>
 public sealed record ConsensusOptions
 {
+    /// <summary>An arbiter's priority, which is lower than any that the flag accepts.</summary>
+    internal const sbyte ArbiterPriority = sbyte.MinValue;
+
     /// <summary>The role (<c>--etcdnet-role</c>).</summary>
     public MemberRole Role { get; init; }
 
@@ -19,4 +22,7 @@ public sealed record ConsensusOptions
     /// request timeout (<c>--etcdnet-early-redirect</c>). All Go clients must know several endpoints.
     /// </summary>
     public bool RedirectsEarly { get; init; }
+
+    /// <summary>The priority in effect.</summary>
+    internal sbyte EffectivePriority => Role == MemberRole.Arbiter ? ArbiterPriority : LeaderPriority;
 }

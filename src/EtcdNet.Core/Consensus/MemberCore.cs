@@ -93,7 +93,7 @@ internal sealed class MemberCore : IDisposable
         };
         Progress = new MemberProgress(State, settings.ProgressUnit, time, log);
         Monitor = new ProgressMonitor(State, settings, Progress, time);
-        Handover = new LeaderHandover(Monitor, State, settings.Options.LeaderPriority, router.Send, log);
+        Handover = new LeaderHandover(Monitor, State, settings.Options.EffectivePriority, router.Send, log);
         parts.Entries.SetSnapshotSource(Outgoing.Offer);
     }
 
@@ -191,6 +191,7 @@ internal sealed class MemberCore : IDisposable
         Monitor.Tick(new ProgressSample(
             Writer.Requested, Writer.Completed, Loop.Node.LastIndex, _entries.LastIndex, CountLinks(),
             Client?.AppendActivity(State.Leader) ?? 0));
+        Loop.Node.DelayedVotersAhead = Monitor.ArbitersAhead;
         Handover.Tick(Loop.Node);
     }
 
@@ -338,6 +339,7 @@ internal sealed record CoreSettings
         CheckQuorum = CheckQuorum,
         PreVote = Options.PreVote,
         LearnerForgetsLeader = Options.Role == MemberRole.Replica,
+        CampaignDelayTicks = Options.Role == MemberRole.Arbiter ? ElectionTicks : 0,
         MaxSizePerMessage = MessageBytesMax,
         MaxInflightMessages = InflightMessagesMax,
         MaxUncommittedEntriesSize = Math.Min(UncommittedBytesMax, (ulong)Entries.Bytes),

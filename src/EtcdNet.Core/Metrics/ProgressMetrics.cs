@@ -21,8 +21,8 @@ internal static class ProgressMetrics
             "The number of calls and streams that were rejected so that clients use other members.");
         Counter handovers = factory.CreateCounter("etcdnet_server_leader_handovers_total",
             "The number of times that this member handed over its leadership automatically.", ["reason"]);
-        factory.CreateGauge("etcdnet_server_leader_priority", "The value of --etcdnet-leader-priority.")
-            .Set(handover.Priority);
+        factory.CreateGauge("etcdnet_server_leader_priority",
+            "The value of --etcdnet-leader-priority, or -128 on an arbiter.").Set(handover.Priority);
         (HandoverReason, string)[] reasons =
         [
             (HandoverReason.Wal, "wal"), (HandoverReason.Apply, "apply"), (HandoverReason.Network, "network"),

@@ -17,6 +17,9 @@ namespace EtcdNet.Core.Tests.Stalls;
 internal sealed class StallWorld
 {
     public const int Forever = int.MaxValue;
+
+    /// <summary>The priority that gives a member the arbiter role.</summary>
+    public const sbyte Arbiter = sbyte.MinValue;
     private const int Step = 10;
 
     // As with the real transport, entries have their own connection, and each connection delivers in order.
@@ -123,9 +126,11 @@ internal sealed class StallWorld
             {
                 FirstRequestId = 1, TickInterval = TimeSpan.FromMilliseconds(100), ElectionTicks = 10,
                 Random = new Random(world.Random.Next()), CatchUpStallLimit = TimeSpan.Zero,
-                Options = new() { LeaderPriority = priority },
+                Options = priority == Arbiter
+                    ? new() { Role = MemberRole.Arbiter }
+                    : new() { LeaderPriority = priority },
             };
-            State = new ConsensusState(id, 7);
+            State = new ConsensusState(id, 7) { Role = settings.Options.Role };
             State.PublishConfiguration(configuration);
             Loop = new RaftLoop(
                 new RaftNode(settings.ForRaft(id, 0, null!), _log), State, new PendingProposals(), this,

@@ -15,6 +15,10 @@ internal sealed record RaftSettings
 
     public bool DisableProposalForwarding { get; init; }
 
+    public bool LearnerForgetsLeader { get; init; }
+
+    public int CampaignDelayTicks { get; init; }
+
     public ReadOnlyOption Reads { get; init; }
 
     public ulong MaxSizePerMessage { get; init; } = 1 << 20;
@@ -38,5 +42,6 @@ internal sealed record RaftSettings
         ReadOnlyOption = Reads, MaxSizePerMessage = MaxSizePerMessage, MaxUncommittedEntriesSize = MaxUncommitted,
         MaxInflightMessages = MaxInflight, MaxInflightBytes = MaxInflightBytes, MaxCommittedSizePerReady = MaxCommitted,
         Random = new Random(Seed + (int)id), Logger = Logger, AcknowledgesCommits = AcknowledgesCommits,
+        LearnerForgetsLeader = LearnerForgetsLeader, CampaignDelayTicks = CampaignDelayTicks,
     };
 }

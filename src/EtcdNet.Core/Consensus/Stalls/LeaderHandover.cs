@@ -164,19 +164,22 @@ internal sealed class LeaderHandover(
     }
 
     /// <summary>
-    /// Looks for a healthy follower that has long had more connected peers, or as many and a higher priority.
+    /// Looks for a healthy follower that has long had more connected peers, or as many and a higher priority. An
+    /// arbiter does not wait long for one that has caught up, and also accepts one that sends no reports, such as etcd.
     /// </summary>
     private Attempt? ForRank(RaftStatus status)
     {
+        bool isArbiter = state.Role == MemberRole.Arbiter;
+        ProgressReport? assumed = isArbiter ? new ProgressReport { Links = monitor.Links } : null;
         foreach (FollowerProgress follower in monitor.Followers.Values)
         {
-            bool isBetter = follower is { HasBadLink: false, Report: { IsUnfit: false, IsBehind: false } report }
-                && Now - follower.HeardAt < Unit / 2 && report.Pace < Unit / 2
+            bool isBetter = (follower.Report ?? assumed) is { IsUnfit: false, IsBehind: false } report
+                && !follower.HasBadLink && Now - follower.HeardAt < Unit / 2 && report.Pace < Unit / 2
                 && (report.Links, report.Priority).CompareTo((monitor.Links, priority)) > 0;
             follower.BetterSince = isBetter ? follower.BetterSince ?? Now : null;
         }
-        if (Choose(status, (peer, _) => Now - monitor.Followers.GetValueOrDefault(peer.Id)?.BetterSince >= 10 * Unit)
-            is not { } target)
+        if (Choose(status, (peer, _) => Now - monitor.Followers.GetValueOrDefault(peer.Id)?.BetterSince
+            >= (isArbiter && peer.Match >= status.Commit ? 1 : 10) * Unit) is not { } target)
             return null;
         FollowerProgress chosen = monitor.Followers[target];
         chosen.BetterSince = null;

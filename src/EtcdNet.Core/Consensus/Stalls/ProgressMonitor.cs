@@ -61,6 +61,9 @@ internal sealed class ProgressMonitor
     /// <summary>The number of other voters to which this member is connected.</summary>
     public byte Links { get; private set; }
 
+    /// <summary>The last <see cref="ProgressReport.ArbitersAhead"/> from a leader.</summary>
+    public byte ArbitersAhead { get; private set; }
+
     /// <summary>Until when this member asks not to receive the leadership.</summary>
     public TimeSpan UnfitUntil { get; set; }
 
@@ -112,7 +115,7 @@ internal sealed class ProgressMonitor
             _ahead = Math.Max(_ahead, applied);
         if (message.Type == MessageType.Heartbeat)
         {
-            _clusterPace = report?.Pace;
+            (_clusterPace, ArbitersAhead) = (report?.Pace, report?.ArbitersAhead ?? 0);
             if (report is not { IsUnheard: true })
                 RecordContact();
         }
@@ -133,8 +136,9 @@ internal sealed class ProgressMonitor
             Applied = Math.Max(_state.AppliedIndex, leads ? _ahead : 0),
             Received = _lastIndex,
             Pace = leads ? _clusterPace ?? Pace : Pace,
-            Priority = _settings.Options.LeaderPriority,
+            Priority = _settings.Options.EffectivePriority,
             Links = Links,
+            ArbitersAhead = CountArbitersBelow(message.To),
             IsBehind = _isBehind,
             IsReceiving = _appends.Wait == TimeSpan.Zero,
             IsUnfit = Now < UnfitUntil || _state.Divergence.IsFound,
@@ -147,6 +151,18 @@ internal sealed class ProgressMonitor
     private static TimeSpan Max(TimeSpan a, TimeSpan b) => a > b ? a : b;
 
     private static TimeSpan Min(TimeSpan a, TimeSpan b) => a < b ? a : b;
+
+    private byte CountArbitersBelow(ulong member)
+    {
+        byte count = 0;
+        foreach ((ulong id, FollowerProgress follower) in _followers)
+        {
+            if (id < member && follower.Report?.Priority == ConsensusOptions.ArbiterPriority
+                && _state.Configuration.Voters.Contains(id))
+                count++;
+        }
+        return count;
+    }
 
     private void RecordContact()
     {

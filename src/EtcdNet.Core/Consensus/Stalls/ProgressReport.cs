@@ -10,7 +10,7 @@ internal readonly record struct ProgressReport
 {
     // Bit 4 is reserved, because it makes a member of version 0.2.0 reject clients.
     private const ulong Present = 1, Unfit = 2, Unheard = 4, Starved = 8, Behind = 32, Receiving = 64, Replica = 128;
-    private const int PriorityShift = 8, LinksShift = 16, PaceShift = 24;
+    private const int PriorityShift = 8, LinksShift = 16, PaceShift = 24, ArbitersShift = 48;
     private const ulong PaceMax = 0xFFFFFF;
 
     /// <summary>A follower's applied index. From the leader, the highest applied index of all members.</summary>
@@ -25,11 +25,14 @@ internal readonly record struct ProgressReport
     /// </summary>
     public TimeSpan Pace { get; init; }
 
-    /// <summary>The sender's <c>--etcdnet-leader-priority</c>.</summary>
+    /// <summary>The sender's <c>--etcdnet-leader-priority</c>, or -128 from an arbiter.</summary>
     public sbyte Priority { get; init; }
 
     /// <summary>The number of other voters to which the sender is connected.</summary>
     public byte Links { get; init; }
+
+    /// <summary>From the leader: how many of its voting followers are arbiters with IDs below the receiver's.</summary>
+    public byte ArbitersAhead { get; init; }
 
     /// <summary>Whether the sender should not become the leader.</summary>
     public bool IsUnfit { get; init; }
@@ -60,6 +63,7 @@ internal readonly record struct ProgressReport
             Pace = TimeSpan.FromMilliseconds((bits >> PaceShift) & PaceMax),
             Priority = unchecked((sbyte)(bits >> PriorityShift)),
             Links = unchecked((byte)(bits >> LinksShift)),
+            ArbitersAhead = unchecked((byte)(bits >> ArbitersShift)),
             IsUnfit = (bits & Unfit) != 0,
             IsUnheard = (bits & Unheard) != 0,
             IsStarved = (bits & Starved) != 0,
@@ -77,6 +81,6 @@ internal readonly record struct ProgressReport
         RejectHint = Present | (IsUnfit ? Unfit : 0) | (IsUnheard ? Unheard : 0) | (IsReplica ? Replica : 0)
             | (IsStarved ? Starved : 0) | (IsBehind ? Behind : 0) | (IsReceiving ? Receiving : 0)
             | ((ulong)unchecked((byte)Priority) << PriorityShift) | ((ulong)Links << LinksShift)
-            | (Math.Min((ulong)Pace.TotalMilliseconds, PaceMax) << PaceShift),
+            | (Math.Min((ulong)Pace.TotalMilliseconds, PaceMax) << PaceShift) | ((ulong)ArbitersAhead << ArbitersShift),
     };
 }
