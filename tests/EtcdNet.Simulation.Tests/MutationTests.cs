@@ -13,6 +13,18 @@ public sealed class MutationTests
     public void A_bug_is_noticed(string name) =>
         Assert.NotNull(MutationTable.FirstToNotice(MutationTable.Find(name), Runs.DefaultLength));
 
+    [Theory]
+    [InlineData("replica-read-unconfirmed", 1, "linearizability")]
+    [InlineData("replica-keeps-leader", 1, "still follows")]
+    [InlineData("arbiter-never-campaigns", 2, "only the arbiter has the newest entry")]
+    [InlineData("arbiter-keeps-leading", 2, "take over from the arbiter")]
+    [Trait("tier", "full")]
+    public void A_bug_in_a_role_fails_the_check_that_concerns_it(string name, int firstSeed, string symptom) =>
+        Assert.Contains(
+            Enumerable.Range(0, 50).Select(i =>
+                Runs.Run(firstSeed + (7 * i), Runs.DefaultLength, MutationTable.Find(name)) ?? ""),
+            failure => failure.Contains(symptom, StringComparison.Ordinal));
+
     [Fact]
     public void Each_bug_has_a_name_of_its_own()
     {

@@ -75,6 +75,7 @@ public sealed class SeedTests
             "has a clock of rate", "does not run for", "has a disk that hangs", "has a disk that takes", "refused", "lost", "swap",
             "reads its WAL for a follower", "receives v2 POST", "receives v2 SYNC",
             "receives a burst of 70", "gets its state from etcd", "has found that it diverged",
+            "replicas are cut off", "arbiter is made the leader", "only the arbiter has", "only the arbiter reaches",
         ];
         Assert.All(wanted, what => Assert.Contains(what, stories, StringComparison.Ordinal));
     }

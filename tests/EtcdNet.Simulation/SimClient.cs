@@ -64,7 +64,9 @@ internal sealed class SimClient(World world, int number)
             else if (socket is not null)
                 _proposal = member.Core!.Proposer.ProposeAsync(Request(), socket, default);
             else if (action == RegisterAction.Read)
-                _read = world.Mutation.ReadsWithoutRound && member.Core!.State.IsLeader ? default(ValueTask) : member.Core!.Reads.WaitAsync(CancellationToken.None);
+                _read = world.Mutation.ReadsWithoutRound(member)
+                    ? default
+                    : member.Core!.Reads.WaitAsync(CancellationToken.None);
             else
                 _proposal = member.Core!.Proposer.ProposeAsync(Request(), default);
         }

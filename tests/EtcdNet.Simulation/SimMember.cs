@@ -43,6 +43,11 @@ internal sealed class SimMember : ICoreOwner
 
     public ulong Id { get; }
 
+    public MemberRole Role => _world.RoleOf(Id);
+
+    /// <summary>The number of ticks that the Raft loop has processed, in all incarnations.</summary>
+    public int Ticks { get; private set; }
+
     public SimDisk Disk { get; } = new();
 
     public SimClock Clock { get; }
@@ -204,7 +209,7 @@ internal sealed class SimMember : ICoreOwner
         {
             TickInterval = TimeSpan.FromMicroseconds(SimSettings.TickTime),
             ElectionTicks = settings.ElectionTicks,
-            Options = new() { PreVote = settings.PreVote },
+            Options = new() { PreVote = settings.PreVote, Role = Role },
             CheckQuorum = settings.CheckQuorum,
             Random = new Random(_world.Random.Next()),
             FirstRequestId = (ulong)_world.Random.NextInt64(),
@@ -224,7 +229,7 @@ internal sealed class SimMember : ICoreOwner
         var parts = new RecoveredState(Store.Wal, Store.Entries, Store.Machine, ConfStateCodec.Decode(Store.Machine.ConfState), Store);
         Core = new MemberCore(parts, core, made => new SimRouter(made, this, _world), Clock, Logger.None);
         Housekeeping = new SimHousekeeping(this, Core, _world);
-        Core.Connect(new SimTransport(_world, this), client: null);
+        Core.Connect(new SimTransport(_world, this), settings.Arbiter == 0 ? null : new SimLinks(_world, this));
         Watchers = new SimWatchSink(this);
         Store.Machine.Store.WatchSink = Watchers;
         _socketLoops = [new SimSocketLoop(_world, this), new SimSocketLoop(_world, this)];
@@ -278,8 +283,10 @@ internal sealed class SimMember : ICoreOwner
 
     private void RunLoop()
     {
+        TimeSpan before = Core!.Monitor.Now;
         if (!Guard(() => Core!.Loop.RunOnce()))
             return;
+        Ticks += Core!.Monitor.Now > before ? 1 : 0;
         _world.Mutation.AfterLoop(this);
         if (!Guard(DrainAfterMutation))
             return;

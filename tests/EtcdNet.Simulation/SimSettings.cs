@@ -65,6 +65,12 @@ internal sealed record SimSettings
     /// <summary>One member is cut off repeatedly.</summary>
     public bool HasStraggler { get; private init; }
 
+    /// <summary>The number of permanent learners with the replica role. Their IDs follow those of the voters.</summary>
+    public int Replicas { get; private init; }
+
+    /// <summary>The ID of the initial voter that has the arbiter role, or 0.</summary>
+    public ulong Arbiter { get; private init; }
+
     /// <summary>Weights of the kinds of faults.</summary>
     public required FaultWeights Weights { get; init; }
 
@@ -110,6 +116,13 @@ internal sealed record SimSettings
             return drawn.AsDuel(random);
         return random.Next(10) == 0 ? drawn.WithStraggler(random) : drawn;
     }
+
+    /// <summary>Adds replicas, an arbiter or both to three seeds in seven. The other runs do not change.</summary>
+    public SimSettings WithRoles(Random random) => this with
+    {
+        Replicas = Seed % 7 is 1 or 3 ? random.Next(1, 3) : 0,
+        Arbiter = Seed % 7 is 2 or 3 ? (ulong)random.Next(Members) + 1 : 0,
+    };
 
     /// <summary>A cluster with few faults in which one member installs snapshots during slow checkpoints.</summary>
     private SimSettings WithStraggler(Random random) => this with

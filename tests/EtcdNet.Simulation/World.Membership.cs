@@ -21,6 +21,7 @@ internal sealed partial class World
         }
 
         int known = now.Voters.Count + now.Learners.Count;
+        ulong[] learners = [.. now.Learners.Where(id => !IsReplica(id))];
         switch (Random.Next(7))
         {
             case 0 when known < MembersMax && NewMember() is { } added:
@@ -29,16 +30,16 @@ internal sealed partial class World
             case 1 when known < MembersMax && NewMember() is { } added:
                 Propose(asked, Adding(added.Id, learner: true), $"add learner {added}");
                 break;
-            case 2 when now.Learners.Count > 0:
-                ulong learner = AnyOf(now.Learners);
+            case 2 when learners.Length > 0:
+                ulong learner = AnyOf(learners);
                 Propose(asked, Adding(learner, learner: false, promote: true), $"promote {NameOf(learner)}");
                 break;
             case 3 when now.Voters.Count > 1:
                 ulong removed = AnyOf(now.Voters);
                 Propose(asked, Removing(removed), $"remove {NameOf(removed)}");
                 break;
-            case 4 when now.Learners.Count > 0:
-                ulong dropped = AnyOf(now.Learners);
+            case 4 when learners.Length > 0:
+                ulong dropped = AnyOf(learners);
                 Propose(asked, Removing(dropped), $"remove learner {NameOf(dropped)}");
                 break;
             default:
@@ -59,7 +60,7 @@ internal sealed partial class World
                 voters.Add(added.Id);
         }
 
-        foreach (ulong learner in now.Learners.Where(_ => Random.Next(3) == 0))
+        foreach (ulong learner in now.Learners.Where(id => !IsReplica(id) && Random.Next(3) == 0))
             changes.Add(Adding(learner, learner: false, promote: true));
         foreach (ulong voter in now.Voters)
         {

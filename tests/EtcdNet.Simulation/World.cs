@@ -33,6 +33,8 @@ internal sealed partial class World
         _comparing = new Random(~seed);
         Mutation = mutation ?? Mutation.None;
         Settings = SimSettings.Draw(seed, Random);
+        if (Mutation == Mutation.None || Mutation is RoleMutation)
+            Settings = Settings.WithRoles(Random);
         _story = told ? new StringBuilder() : null;
         Network = new SimNetwork(Schedule, Random)
         {
@@ -43,11 +45,12 @@ internal sealed partial class World
         _v2Client = new SimV2Client(this);
         Histories = [.. Enumerable.Range(0, Settings.Keys).Select(static _ => new List<RegisterOperation>())];
         _story?.AppendLine($"{Settings}");
-        ulong[] ids = [.. Enumerable.Range(1, Settings.Members + Settings.Spares).Select(IdOf)];
-        _founding = Founding(ids[..Settings.Members]);
-        for (int i = 0; i < Settings.Members; i++)
+        int founders = Settings.Members + Settings.Replicas;
+        ulong[] ids = [.. Enumerable.Range(1, founders + Settings.Spares).Select(IdOf)];
+        _founding = Founding(ids[..founders]);
+        for (int i = 0; i < founders; i++)
             _members.Add(new SimMember(this, i + 1, ids[i], _founding));
-        foreach (ulong spare in ids[Settings.Members..])
+        foreach (ulong spare in ids[founders..])
             _spareIds.Enqueue(spare);
         for (int i = 1; i <= Settings.Clients; i++)
             _clients.Add(new SimClient(this, i));
@@ -126,6 +129,7 @@ internal sealed partial class World
             return;
         }
 
+        CheckRoles();
         Conclude();
         if (IsBatched)
             PlantDivergence();
@@ -169,6 +173,8 @@ internal sealed partial class World
     {
         foreach (SimClient client in _clients)
             client.MemberEnded(member);
+        if (Settings.Arbiter != 0 && Random.Next(2) == 0)
+            ReportGone(member);
     }
 
     public void Say(SimMember member, [InterpolatedStringHandlerArgument("")] ref StoryLine line)
@@ -181,8 +187,8 @@ internal sealed partial class World
 
     private static ulong IdOf(int number) => (ulong)number;
 
-    private static Entry[] Founding(ulong[] ids) =>
-        [.. ids.Select(static (id, i) => new Entry(EntryType.ConfChange, 1, (ulong)i + 1, ConfChangeCodec.Encode(Adding(id, learner: false))))];
+    private Entry[] Founding(ulong[] ids) => [.. ids.Select((id, i) =>
+        new Entry(EntryType.ConfChange, 1, (ulong)i + 1, ConfChangeCodec.Encode(Adding(id, IsReplica(id)))))];
 
     private static ConfChange Adding(ulong id, bool learner, bool promote = false) => new()
     {

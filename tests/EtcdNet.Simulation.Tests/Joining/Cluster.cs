@@ -1,4 +1,5 @@
 using EtcdNet.Simulation.Tests.Replicas;
+using EtcdNet.StateMachine.Cluster;
 using EtcdNet.Storage.WriteAhead;
 
 namespace EtcdNet.Simulation.Tests.Joining;
@@ -16,6 +17,12 @@ public enum Weakness
 
     /// <summary>A member never sets its data directory aside.</summary>
     NeverLeaves,
+
+    /// <summary>A replica is admitted to the last learner slot.</summary>
+    ReplicaTakesLastSlot,
+
+    /// <summary>The leader promotes a replica like any learner.</summary>
+    PromotesReplicas,
 }
 
 /// <summary>What a run contains. The tests require the common ones to occur.</summary>
@@ -24,7 +31,7 @@ internal enum Event
     Bootstrap, NewHistory, Join, Replacement, Promotion, Snapshot, Write,
     WaitForTurn, WaitForOldMember, FailedCallBack, RemovedDataSetAside, UnusedDataSetAside,
     Crash, CrashWithinStep, LostVolume, OldProcess, Partition, StaleName, ScaleUp, ScaleDown, OldList, Removal,
-    Recovered, LostQuorum,
+    ReplicaJoin, ReplacementBesideReplica, Recovered, LostQuorum,
 
     // These are too rare for a short run.
     AbandonedLearner, RenewedInstance, LostQuorumDuringChange, LostQuorumByRemoval, LostQuorumByRenewal,
@@ -40,6 +47,9 @@ internal sealed class Pod(int index)
     public int Index => index;
 
     public string Url { get; } = $"p{index}";
+
+    /// <summary>Whether its processes have the replica role. The voters do not list it.</summary>
+    public bool IsReplica => index >= Cluster.PodsMax;
 
     /// <summary>The value of --etcdnet-join, or null before the first start.</summary>
     public string[]? List { get; set; }
@@ -58,13 +68,18 @@ internal sealed class Pod(int index)
 internal sealed class Cluster
 {
     public const int PodsMax = 5;
+    public const int ReplicasMax = 2;
 
-    public Cluster(int seed, Weakness weakness = Weakness.None)
+    public Cluster(int seed, Weakness weakness = Weakness.None, int replicas = 0)
     {
         // Neighboring seeds would otherwise produce related sequences.
         (Random, Weakness) = (new Random((int)(((ulong)seed * 0x9E3779B97F4A7C15) >> 33)), weakness);
         (Network, Invariants) = (new Network(this), new Invariants(this));
         (Size, LearnersMax) = (Pick(1, 2, 3, 3, 3, 3, 4, 5, 5), Pick(1, 1, 2));
+        AllPods = [.. Enumerable.Range(0, PodsMax + replicas).Select(static index => new Pod(index))];
+        // With the lowest limit, one replica has to stay out.
+        if (replicas > 0)
+            LearnersMax = replicas + Pick(0, 1, 1, 2);
     }
 
     public Random Random { get; }
@@ -77,12 +92,17 @@ internal sealed class Cluster
 
     public Invariants Invariants { get; }
 
-    public Pod[] Pods { get; } = [.. Enumerable.Range(0, PodsMax).Select(static index => new Pod(index))];
+    public Pod[] AllPods { get; }
+
+    /// <summary>The pods that may become voters.</summary>
+    public Pod[] Pods => AllPods[..PodsMax];
+
+    public Pod[] Replicas => AllPods[PodsMax..];
 
     /// <summary>The number of pods that should run. The others keep their volumes.</summary>
     public int Size { get; set; }
 
-    public int LearnersMax { get; }
+    public int LearnersMax { get; set; }
 
     /// <summary>The chance of a crash after each durable step of joining.</summary>
     public int CrashPercent { get; set; }
@@ -102,11 +122,15 @@ internal sealed class Cluster
     /// <summary>Called when a process has stored a new history, before it tells any other.</summary>
     public Action<Process>? Founded { get; set; }
 
-    public Pod[] Wanted => Pods[..Size];
+    public Pod[] Wanted => AllPods[..Size];
+
+    public Pod[] WantedAndReplicas => [.. Wanted, .. Replicas];
 
     /// <summary>The running members, including those of old processes.</summary>
-    public IEnumerable<RaftMember> Members => Pods.Select(static pod => pod.Process).Concat(OldProcesses)
+    public IEnumerable<RaftMember> Members => AllPods.Select(static pod => pod.Process).Concat(OldProcesses)
         .Select(static process => process?.Member).OfType<RaftMember>().Where(static member => member.IsRunning);
+
+    public bool IsReplica(Member member) => Array.Exists(Replicas, pod => pod.Url == member.PeerUrls[0]);
 
     public T Pick<T>(params T[] choices) => choices[Random.Next(choices.Length)];
 
@@ -123,7 +147,7 @@ internal sealed class Cluster
 
     public void Start(Pod pod, bool keepsList = false)
     {
-        if (pod.IsRunning || pod.Index >= Size)
+        if (pod.IsRunning || (pod.Index >= Size && !pod.IsReplica))
             return;
         if (!keepsList || pod.List is null)
             pod.List = [.. Wanted.Select(static one => one.Url)];

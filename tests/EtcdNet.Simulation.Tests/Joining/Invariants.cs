@@ -32,7 +32,8 @@ internal sealed class Invariants(Cluster cluster)
     private readonly HashSet<ulong> _renewedInstances = [];
 
     /// <summary>The histories of which a wanted pod has data.</summary>
-    public History[] Mounted => [.. _histories.Values.Where(history => cluster.Wanted.Any(pod => Has(pod, history)))];
+    public History[] Mounted =>
+        [.. _histories.Values.Where(history => cluster.WantedAndReplicas.Any(pod => Has(pod, history)))];
 
     // A stale name can lead to an old process, which then responds in place of the pod.
     private bool HasOldProcesses => cluster.OldProcesses.Count > 0;
@@ -100,6 +101,8 @@ internal sealed class Invariants(Cluster cluster)
         if (member.Data.Writes.Count > history.Data.Writes.Count)
             cluster.Note(Event.Write);
         Check(!history.Rivals.Exists(static rival => rival.IsCluster), "a second cluster formed beside an intact one");
+        if (entry.Type != EntryType.Normal)
+            CheckReplicas(history.Data, member.Data);
         history.Log.Add(entry);
         history.Data = member.Data;
     }
@@ -122,6 +125,16 @@ internal sealed class Invariants(Cluster cluster)
         static one => $"{one.PeerUrls[0]}={one.Id >> 48:x}{(one.IsLearner ? "(learner)" : "")}"));
 
     private static bool Has(Pod pod, History history) => pod.Disk?.Volume.Record?.HistoryId == history.Id;
+
+    private void CheckReplicas(Data before, Data after)
+    {
+        Member[] replicas = Array.FindAll(after.Members, cluster.IsReplica);
+        Check(Array.TrueForAll(replicas, static one => one.IsLearner), "a replica is promoted");
+        Check(
+            Array.TrueForAll(replicas, one => before.Find(one.Id) is not null)
+                || after.Members.Count(static one => one.IsLearner) < cluster.LearnersMax,
+            "a replica takes the last learner slot");
+    }
 
     private bool Survives(History history, ulong member) =>
         history.Instances.TryGetValue(member, out ulong instance) && !_lostInstances.Contains(instance);

@@ -98,9 +98,10 @@ internal sealed class JoinedLoop(Process process, RaftMember member)
         ulong term = member.Node.Term;
         if (!member.IsLeader || !await member.ReadAsync())
             return failure;
+        int extra = candidate.IsReplica && _cluster.Weakness == Weakness.ReplicaTakesLastSlot ? 1 : 0;
         while (SponsorRules.Decide(
-            candidate, member.Data.Members, _cluster.LearnersMax, member.IsActive, IsAbandoned,
-            static _ => false) is { } step)
+            candidate, member.Data.Members, _cluster.LearnersMax + extra, member.IsActive, IsAbandoned,
+            member.IsReplica) is { } step)
         {
             if ((step as JoinStep.Wait ?? unverified) is { } wait)
                 return wait;
@@ -115,6 +116,8 @@ internal sealed class JoinedLoop(Process process, RaftMember member)
             _absences.Clear();
             if (old is not null)
                 _cluster.Note(old.PeerUrls[0] == candidate.PeerUrls[0] ? Event.Replacement : Event.AbandonedLearner);
+            if (old is { IsLearner: false } && member.Data.Members.Any(_cluster.IsReplica))
+                _cluster.Note(Event.ReplacementBesideReplica);
         }
         return null;
     }

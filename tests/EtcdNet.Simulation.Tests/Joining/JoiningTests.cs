@@ -17,7 +17,7 @@ public sealed class JoiningTests(ITestOutputHelper output)
         List<string> failures = [];
         foreach (int seed in Enumerable.Range(TestSeed.Next() / 2, seeds))
         {
-            var cluster = new Cluster(seed);
+            Cluster cluster = Draw(seed);
             Exception? failure = Run(cluster);
             counts.Add(cluster.Counts);
             if (failure is not null)
@@ -41,7 +41,7 @@ public sealed class JoiningTests(ITestOutputHelper output)
     {
         for (int seed = 0; seed < 5; seed++)
         {
-            (Cluster first, Cluster second) = (new Cluster(seed), new Cluster(seed));
+            (Cluster first, Cluster second) = (Draw(seed), Draw(seed));
             Assert.Equal(Run(first)?.Message, Run(second)?.Message);
             Assert.Equal(first.Trace, second.Trace);
         }
@@ -51,10 +51,12 @@ public sealed class JoiningTests(ITestOutputHelper output)
     [InlineData(Weakness.SilenceMeansEmpty, "a second cluster", 159)]
     [InlineData(Weakness.KeepsIdentity, "an acknowledged write was lost", 372)]
     [InlineData(Weakness.NeverLeaves, "does not recover", 18)]
+    [InlineData(Weakness.ReplicaTakesLastSlot, "a replica takes the last learner slot", 5)]
+    [InlineData(Weakness.PromotesReplicas, "a replica is promoted", 17)]
     public void A_weakened_rule_is_detected(Weakness weakness, string violation, int firstSeed)
     {
         int detectedBy = Enumerable.Range(firstSeed, 2000).FirstOrDefault(
-            seed => Run(new Cluster(seed, weakness))?.Message.Contains(violation, StringComparison.Ordinal) == true,
+            seed => Run(Draw(seed, weakness))?.Message.Contains(violation, StringComparison.Ordinal) == true,
             -1);
         Assert.NotEqual(-1, detectedBy);
         output.WriteLine($"The search is fastest if it starts at seed {detectedBy}.");
@@ -138,12 +140,47 @@ public sealed class JoiningTests(ITestOutputHelper output)
             Assert.Equal(1, cluster.Counts[(int)Event.AbandonedLearner]);
         });
 
+    [Theory]
+    [InlineData(2)]
+    [InlineData(3)]
+    public void A_wiped_voter_is_replaced_and_the_replicas_keep_their_places(int learnersMax) =>
+        RunScript(size: 3, replicas: 2, script: async (cluster, scenario) =>
+        {
+            cluster.LearnersMax = learnersMax;
+            Assert.Equal(Event.Recovered, await scenario.ConvergeAsync());
+            ulong[] replicas = Learners();
+            Assert.Equal(learnersMax - 1, replicas.Length);
+            cluster.Wipe(cluster.Pods[0]);
+            Assert.Equal(Event.Recovered, await scenario.ConvergeAsync());
+            Assert.Equal(1, cluster.Counts[(int)Event.ReplacementBesideReplica]);
+            Assert.Equal(replicas, Learners());
+
+            ulong[] Learners() => [.. cluster.Invariants.Mounted[0].Data.Configuration.Learners];
+        });
+
+    [Fact]
+    public void Members_whose_list_names_a_replica_do_not_bootstrap() =>
+        RunScript(size: 2, replicas: 1, script: static async (cluster, _) =>
+        {
+            foreach (Pod pod in cluster.WantedAndReplicas)
+            {
+                pod.List = [.. cluster.WantedAndReplicas.Select(static one => one.Url)];
+                cluster.Start(pod, keepsList: true);
+            }
+            await cluster.Clock.Delay(60_000);
+            Assert.All(cluster.WantedAndReplicas, static pod => Assert.Equal("configuration", pod.Process!.Wait?.Kind));
+        });
+
+    /// <summary>Every fourth seed has one or two replicas.</summary>
+    private static Cluster Draw(int seed, Weakness weakness = Weakness.None) =>
+        new(seed, weakness, replicas: seed % 4 == 1 ? 1 + (seed / 4 % Cluster.ReplicasMax) : 0);
+
     /// <summary>Runs a fixed sequence of faults with several timings.</summary>
-    private static void RunScript(int size, Func<Cluster, Scenario, Task> script)
+    private static void RunScript(int size, Func<Cluster, Scenario, Task> script, int replicas = 0)
     {
         for (int seed = 0; seed < 10; seed++)
         {
-            var cluster = new Cluster(seed) { Size = size };
+            var cluster = new Cluster(seed, replicas: replicas) { Size = size };
             var scenario = new Scenario(cluster);
             Exception? failure = Record.Exception(() => cluster.Clock.Run(() =>
             {

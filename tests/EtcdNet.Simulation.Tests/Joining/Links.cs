@@ -31,6 +31,8 @@ internal sealed class Links(RaftMember self, Process process)
 
     public bool IsConnected(ulong peer) => StreamTo(peer) is not null;
 
+    public bool IsReplica(Member member) => StreamTo(member.Id) is { Process.Pod.IsReplica: true };
+
     /// <summary>Returns the applied index of a connected member that responds at its URL.</summary>
     public ulong? AppliedBy(Member member) =>
         StreamTo(member.Id) is { } peer && Reaches(peer) && Resolve(member.Id) == peer ? peer.Applied : null;

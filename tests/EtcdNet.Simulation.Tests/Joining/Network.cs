@@ -4,9 +4,10 @@ namespace EtcdNet.Simulation.Tests.Joining;
 internal sealed class Network(Cluster cluster)
 {
     public const int Timeout = 7000;
+    private const int Size = Cluster.PodsMax + Cluster.ReplicasMax;
 
-    private readonly Process?[,] _names = new Process?[Cluster.PodsMax, Cluster.PodsMax];
-    private readonly bool[,] _cuts = new bool[Cluster.PodsMax, Cluster.PodsMax];
+    private readonly Process?[,] _names = new Process?[Size, Size];
+    private readonly bool[,] _cuts = new bool[Size, Size];
 
     public int LossPercent { get; set; }
 
@@ -18,9 +19,9 @@ internal sealed class Network(Cluster cluster)
     /// <summary>Replaces the partition. The function says whether packets from one pod to another are lost.</summary>
     public void Cut(Func<int, int, bool> isCut)
     {
-        for (int from = 0; from < Cluster.PodsMax; from++)
+        for (int from = 0; from < cluster.AllPods.Length; from++)
         {
-            for (int to = 0; to < Cluster.PodsMax; to++)
+            for (int to = 0; to < cluster.AllPods.Length; to++)
                 _cuts[from, to] = isCut(from, to);
         }
     }
@@ -32,10 +33,10 @@ internal sealed class Network(Cluster cluster)
     public void Register(Process process)
     {
         int name = process.Pod.Index;
-        foreach (int cache in Enumerable.Range(0, Cluster.PodsMax))
+        foreach (int cache in Enumerable.Range(0, cluster.AllPods.Length))
         {
             if (DnsLagMax > 0 && cluster.Chance(20))
-                _names[cache, name] = cluster.Pick(cluster.Pods).Process;
+                _names[cache, name] = cluster.Pick(cluster.AllPods).Process;
             cluster.Clock.After(cluster.Random.Next(DnsLagMax), () =>
             {
                 if (process.IsNewest)

@@ -87,7 +87,8 @@ internal sealed class Process(Cluster cluster, Pod pod)
         Wait = wait;
     }
 
-    public JoinCard NewCard() => new() { Name = pod.Url, PeerUrls = { pod.Url }, ListedUrls = { List } };
+    public JoinCard NewCard() =>
+        new() { Name = pod.Url, PeerUrls = { pod.Url }, ListedUrls = { List }, IsReplica = pod.IsReplica };
 
     /// <summary>Each peer responds at its own time, and the round ends with the slowest.</summary>
     public Task<JoinResponse[]> ExchangeAsync(IEnumerable<string> urls, JoinCard own) =>
@@ -156,12 +157,13 @@ internal sealed class Process(Cluster cluster, Pod pod)
         if (step is JoinStep.Bootstrap bootstrap)
         {
             cluster.Note(Event.Bootstrap, this);
+            Invariants.Check(!bootstrap.Members.Any(static card => card.IsReplica), "a replica bootstraps");
             initial = [.. bootstrap.Members.Select(static card => card.PeerUrls[0])];
             _disk = new Disk(new WalMetadata(self, bootstrap.ClusterId), Volume.Joining);
         }
         else if (step is JoinStep.Join join)
         {
-            cluster.Note(Event.Join, $"{this} as {join.Identity.MemberId:x}");
+            cluster.Note(pod.IsReplica ? Event.ReplicaJoin : Event.Join, $"{this} as {join.Identity.MemberId:x}");
             _disk = new Disk(join.Identity, Volume.Joining);
         }
         await DiskAsync("after creating the WAL");

@@ -10,13 +10,14 @@ internal sealed class RaftMember : Replica
 {
     private readonly Cluster _cluster;
     private readonly Dictionary<ulong, int> _healthySince = [];
+    private readonly HashSet<ulong> _replicas = [];
     private readonly int _checkpointPercent;
     private (ulong Term, ulong Commit) _lastCheck;
     private (int Number, ulong Index) _read;
 
     public RaftMember(Process process, Disk disk) : base(
         disk.Identity, disk.Volume, process.Cluster.Random, process.Cluster.Snapshots,
-        process.Cluster.Pick(200UL, 1UL << 20))
+        process.Cluster.Pick(200UL, 1UL << 20), process.Pod.IsReplica)
     {
         (Process, _cluster, Links) = (process, process.Cluster, new Links(this, process));
         Agreement.NeedsAllMembers = _cluster.Weakness != Weakness.SilenceMeansEmpty;
@@ -44,6 +45,9 @@ internal sealed class RaftMember : Replica
     protected override TimeSpan Now => TimeSpan.FromMilliseconds(_cluster.Clock.Now);
 
     public bool IsActive(Member member) => member.Id == Id || Links.IsConnected(member.Id);
+
+    /// <summary>Whether a learner has responded as a replica while this member was the leader.</summary>
+    public bool IsReplica(Member learner) => _replicas.Contains(learner.Id);
 
     public async Task RunAsync()
     {
@@ -146,7 +150,10 @@ internal sealed class RaftMember : Replica
         _lastCheck = (Node.Term, Node.CommitIndex);
         foreach (Member learner in Data.Members.Where(static one => one.IsLearner))
         {
-            if (!IsLeader || term != Node.Term || learner.Name.Length == 0 || !(Links.AppliedBy(learner) >= goal))
+            if (IsLeader && Links.IsReplica(learner) && _cluster.Weakness != Weakness.PromotesReplicas)
+                _replicas.Add(learner.Id);
+            if (!IsLeader || term != Node.Term || learner.Name.Length == 0 || IsReplica(learner)
+                || !(Links.AppliedBy(learner) >= goal))
             {
                 _healthySince.Remove(learner.Id);
             }

@@ -24,7 +24,7 @@ internal sealed class Scenario(Cluster cluster)
         (network.LossPercent, network.SlowPercent) = (cluster.Pick(0, 0, 1, 4), cluster.Pick(0, 1, 5));
         (network.DnsLagMax, cluster.CrashPercent) = (cluster.Pick(0, 3000, 15_000), cluster.Pick(0, 2, 10));
         cluster.Interrupt = pod => Replace(pod, losesVolume: cluster.Chance(30));
-        Array.ForEach(cluster.Wanted, StartLater);
+        Array.ForEach(cluster.WantedAndReplicas, StartLater);
         Clock.Detach(WriteAsync());
         await _clock.Delay(cluster.Pick(0, 11_000, 30_000));
         for (int action = _random.Next(Actions); action >= 0; action--)
@@ -41,7 +41,7 @@ internal sealed class Scenario(Cluster cluster)
         cluster.Note(outcome, "the outcome");
         if (outcome == Event.Recovered)
             return;
-        Array.ForEach(cluster.Pods, pod => cluster.Wipe(pod));
+        Array.ForEach(cluster.AllPods, pod => cluster.Wipe(pod));
         Invariants.Check(await ConvergeAsync() == Event.Recovered, "empty members do not form a cluster");
     }
 
@@ -55,7 +55,7 @@ internal sealed class Scenario(Cluster cluster)
         }
     }
 
-    /// <summary>Waits until all pods are voters with all writes, or returns why that cannot be expected.</summary>
+    /// <summary>Waits until all pods have their roles and all writes, or returns why that cannot be expected.</summary>
     public async Task<Event> ConvergeAsync()
     {
         int mark = _written;
@@ -64,7 +64,8 @@ internal sealed class Scenario(Cluster cluster)
             FollowAdvice(isOverdue: second % 30 == 0);
             await _clock.Delay(1000);
             History[] histories = cluster.Invariants.Mounted;
-            if (histories is [var history] && Array.TrueForAll(cluster.Wanted, pod => Votes(pod, history, mark)))
+            if (histories is [var history] && Array.TrueForAll(cluster.Wanted, pod => Serves(pod, history, mark))
+                && Array.TrueForAll(cluster.Replicas, pod => Serves(pod, history, mark) || HasNoRoom(pod, history)))
                 return Event.Recovered;
             if (second >= 20 && histories.Length > 1)
                 return Event.SeparateHistories;
@@ -76,10 +77,14 @@ internal sealed class Scenario(Cluster cluster)
             : throw new HistoryViolationException("the cluster does not recover");
     }
 
-    private static bool Votes(Pod pod, History history, int mark)
+    private bool HasNoRoom(Pod replica, History history) => history.Data.Find(replica.Url) is null
+        && history.Data.Members.Count(static one => one.IsLearner) + 1 >= cluster.LearnersMax;
+
+    private static bool Serves(Pod pod, History history, int mark)
     {
         if (pod.Process?.Member is not { } member || member.HistoryId != history.Id
-            || !history.Data.Voters.Contains(member.Id) || !member.Data.Voters.Contains(member.Id)
+            || history.Data.Find(member.Id)?.IsLearner != pod.IsReplica
+            || member.Data.Find(member.Id)?.IsLearner != pod.IsReplica
             || member.Data.Writes.LastOrDefault() <= mark)
             return false;
         Invariants.Check(history.Data.Extends(member.Data), "an acknowledged write was lost");
@@ -110,7 +115,7 @@ internal sealed class Scenario(Cluster cluster)
     /// <summary>Starts all pods. It restarts removed voters, and outdated processes if there is no cluster.</summary>
     private void FollowAdvice(bool isOverdue)
     {
-        foreach (Pod pod in cluster.Wanted)
+        foreach (Pod pod in cluster.WantedAndReplicas)
         {
             if (pod.Process is { } process && (process.Wait?.Kind == "removed"
                 || (isOverdue && cluster.Invariants.Mounted is [] && (process.List.Length != cluster.Size
@@ -123,8 +128,8 @@ internal sealed class Scenario(Cluster cluster)
     private async Task ActAsync()
     {
         Pod[] some = cluster.Chance(60)
-            ? [cluster.Pick(cluster.Wanted)]
-            : Array.FindAll(cluster.Wanted, _ => cluster.Chance(70));
+            ? [cluster.Pick(cluster.WantedAndReplicas)]
+            : Array.FindAll(cluster.WantedAndReplicas, _ => cluster.Chance(70));
         switch (_random.Next(_scales ? 14 : 11))
         {
             case 0 or 1:
@@ -136,7 +141,8 @@ internal sealed class Scenario(Cluster cluster)
                 break;
             case 5:
                 cluster.Note(Event.Partition, string.Join(' ', some.Select(static pod => pod.Url)));
-                cluster.Network.Cut((from, to) => some.Contains(cluster.Pods[from]) != some.Contains(cluster.Pods[to]));
+                cluster.Network.Cut(
+                    (from, to) => some.Contains(cluster.AllPods[from]) != some.Contains(cluster.AllPods[to]));
                 break;
             case 6:
                 cluster.Note(Event.Partition, "single directions");
@@ -147,7 +153,7 @@ internal sealed class Scenario(Cluster cluster)
                 cluster.Network.Cut(static (_, _) => false);
                 break;
             case 10:
-                await RemoveAsync(cluster.Pick(cluster.Wanted));
+                await RemoveAsync(cluster.Pick(cluster.WantedAndReplicas));
                 break;
             case 11 when cluster.Size < Cluster.PodsMax:
                 cluster.Size = _random.Next(cluster.Size, Cluster.PodsMax) + 1;

@@ -18,8 +18,10 @@ internal abstract class Replica
     /// <param name="random">The simulation's only source of randomness.</param>
     /// <param name="snapshots">The states that any member has sent. A snapshot holds an index into this list.</param>
     /// <param name="messageBytesMax">The size limit of an append.</param>
+    /// <param name="forgetsLeader">Whether the member has the replica role.</param>
     protected Replica(
-        WalMetadata self, Volume volume, Random random, List<Data> snapshots, ulong messageBytesMax = 1 << 20)
+        WalMetadata self, Volume volume, Random random, List<Data> snapshots, ulong messageBytesMax = 1 << 20,
+        bool forgetsLeader = false)
     {
         (_random, _snapshots, Id) = (random, snapshots, self.MemberId);
         (Volume, Data, Applied) = (volume with { IsBlank = false }, volume.Base, volume.BaseEntry.Index);
@@ -31,6 +33,7 @@ internal abstract class Replica
             Applied = Applied,
             PreVote = true,
             CheckQuorum = true,
+            LearnerForgetsLeader = forgetsLeader,
             MaxSizePerMessage = messageBytesMax,
             Random = random,
         };

@@ -38,11 +38,11 @@ internal class Mutation
     /// <summary>A forwarded proposal may arrive twice.</summary>
     public virtual bool DoublesProposals => false;
 
-    /// <summary>A leader serves reads without confirming its leadership.</summary>
-    public virtual bool ReadsWithoutRound => false;
-
     /// <summary>Writes are acknowledged as soon as the leader appends them.</summary>
     public virtual bool AnswersBeforeCommit => false;
+
+    /// <summary>Whether a member serves a read without a confirmation by a quorum.</summary>
+    public virtual bool ReadsWithoutRound(SimMember member) => false;
 
     /// <summary>Intercepts a message to the log writer.</summary>
     public virtual Message OnAppend(SimMember member, Message message) => message;

@@ -15,6 +15,8 @@ internal static class MutationTable
         new ReadsWithoutQuorum(), new ReadsBeforeApplied(), new AnswersBeforeCommitted(), new ProposalsDoubled(),
         new SnapshotNotDurable(), new LogReleasedTooEarly(), new TrimmedUnderRaft(), new WatchersMissSnapshot(),
         new StoreDeletedUnderCheckpoint(), new EvictionByArrival(),
+        new ReplicaReadsUnconfirmed(), new ReplicaKeepsLeader(), new ArbiterNeverCampaigns(),
+        new ArbiterKeepsLeading(),
     ];
 
     public static Mutation Find(string name) =>

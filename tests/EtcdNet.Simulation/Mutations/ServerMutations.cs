@@ -6,7 +6,7 @@ internal sealed class ReadsWithoutQuorum : Mutation
 
     public override string What => "a leader answers a read without asking a quorum whether it still leads";
 
-    public override bool ReadsWithoutRound => true;
+    public override bool ReadsWithoutRound(SimMember member) => member.Core!.State.IsLeader;
 }
 
 internal sealed class ReadsBeforeApplied : Mutation
