@@ -48,6 +48,9 @@ switch (args is [var word, ..] ? word : "rows")
     case "distance":
         await DistanceComparison.RunAsync(args[1..]);
         return 0;
+    case "replicas":
+        await ReplicaComparison.RunAsync(args[1..]);
+        return 0;
     case "faults":
         return await FaultComparison.RunAsync(args[1..]);
     case "flood":
@@ -70,7 +73,7 @@ switch (args is [var word, ..] ? word : "rows")
             "distance [MILLISECONDS [LEASES]] | failover | faults [--one-endpoint] [--early-redirect] [ROW...] | " +
             "arbiter [FAILURES [role|priority]] | " +
             $"{RegressionCheck.Usage} | capacity [MIB] | flood | usage [KEYS] | rejoin [MEGABYTES] | " +
-            $"{KubernetesOptions.Usage} | {LargeComparison.Usage} | profile FILE | raft | " +
+            $"{KubernetesOptions.Usage} | {LargeComparison.Usage} | profile FILE | raft | replicas [ROUNDS] | " +
             $"limits [all|{LimitsComparison.Words} [ROUNDS [etcdnet]]]]");
         return 2;
 }
