@@ -1,4 +1,7 @@
+using System.IO.Compression;
 using System.Net;
+using System.Reflection.Metadata;
+using System.Reflection.PortableExecutable;
 using System.Text;
 using EtcdNet.Testing.Processes;
 
@@ -69,6 +72,27 @@ public sealed class BuildTests : IDisposable
             .Append(Path.Combine(Repository.Root, "docker", "Dockerfile"));
         Assert.All(files, static path => Assert.DoesNotMatch(
             "(?i)StrictBuild|WarningsAsErrors|warnaserr|RunAnalyzers|NuGetAudit", File.ReadAllText(path)));
+    }
+
+    /// <summary>The compiler ignores the data of a renamed project, so the executable would only get slower.</summary>
+    [Fact]
+    public void The_compiler_profile_names_only_existing_projects()
+    {
+        string source = Path.Combine(Repository.Root, "src");
+        using ZipArchive profile = ZipFile.OpenRead(Path.Combine(source, "EtcdNet.Host", "Native", "etcdnet.mibc"));
+        using var content = new MemoryStream();
+        using (Stream entry = Assert.Single(profile.Entries).Open())
+            entry.CopyTo(content);
+        content.Position = 0;
+        using var image = new PEReader(content);
+        MetadataReader metadata = image.GetMetadataReader();
+        string[] projects =
+        [
+            .. metadata.AssemblyReferences.Select(each => metadata.GetString(metadata.GetAssemblyReference(each).Name))
+                .Where(static name => name.StartsWith("EtcdNet.", StringComparison.Ordinal)),
+        ];
+        Assert.NotEmpty(projects);
+        Assert.All(projects, name => Assert.True(Directory.Exists(Path.Combine(source, name)), name));
     }
 
     /// <summary>Serves NuGet's vulnerability API until the listener is disposed.</summary>
