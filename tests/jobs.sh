@@ -65,7 +65,7 @@ extra_job long-seeds Simulation.Tests idle \
   SeedTests. Joining.JoiningTests. CarelessOperator.CarelessOperatorTests.
 extra_job long-model Model.Tests idle ETCDNET_MODEL_OPERATIONS=1000000 ModelTests.
 extra_job long-matrix Cluster.Tests 6 hang=40m ETCDNET_MATRIX=leader,follower Faults.FaultMatrixTests.
-extra_job long-kubernetes Containers.Tests 6 hang=40m ETCDNET_KUBERNETES=full,moves KubernetesTests.
+extra_job long-kubernetes Containers.Tests 6 hang=40m ETCDNET_KUBERNETES=full,moves,replicas KubernetesTests.
 extra_job release-containers Containers.Tests 6 hang=25m only=tier=release
 extra_job release-cluster Cluster.Tests 4 hang=15m only=tier=release
 extra_job release-conformance Conformance 8 only=tier=release

@@ -2,6 +2,7 @@ using System.Diagnostics;
 using System.Globalization;
 using EtcdNet.Testing.Clients;
 using EtcdNet.Testing.Clusters;
+using EtcdNet.Testing.Load;
 using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Benchmarks;
@@ -77,8 +78,8 @@ internal static class ArbiterComparison
         {
             await cluster.LeadAsync(leader);
             await cluster.HealthyAsync();
-            // HealthyAsync returns at a fixed phase of the members' ticks.
-            await Task.Delay(Random.Shared.Next(500, 600));
+            // A failure comes at a random phase of the members' ticks, whereas HealthyAsync returns at a fixed one.
+            await SimulatedDelay.PassAsync(TimeSpan.FromMilliseconds(Random.Shared.Next(500, 600)));
             TimeSpan pause = await (isKilled
                 ? Failover.KillAndPutAsync([survivor.Server], leader.Server, "key", "value")
                 : Failover.FailAndPutAsync(

@@ -4,6 +4,7 @@ using System.Globalization;
 using System.Net;
 using System.Net.Sockets;
 using System.Text.RegularExpressions;
+using EtcdNet.Testing.Load;
 using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Benchmarks;
@@ -82,7 +83,7 @@ internal sealed class DistantLink : IAsyncDisposable
             foreach ((long at, byte[] data) in frames.GetConsumingEnumerable())
             {
                 if ((delay - Stopwatch.GetElapsedTime(at)).TotalMilliseconds is > 0 and var left)
-                    Thread.Sleep((int)Math.Ceiling(left));
+                    SimulatedDelay.Pass(TimeSpan.FromMilliseconds(Math.Ceiling(left)));
                 to.Send(data);
             }
         });
