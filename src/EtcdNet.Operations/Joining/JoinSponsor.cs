@@ -72,7 +72,8 @@ public sealed class JoinSponsor(MemberView view, AutoRecoveryOptions? recovery)
     private async Task ChangeAsync(JoinStep step, JoinCard candidate, ulong term, CancellationToken cancellation)
     {
         var learner = new Member { Id = candidate.CandidateId, PeerUrls = [.. candidate.PeerUrls], IsLearner = true };
-        ReadOnlyMemory<byte> context = MemberJson.WriteContext(learner, learnerLimit: view.Machine.Members.LearnerLimit);
+        int limit = view.Machine.Members.LearnerLimit;
+        ReadOnlyMemory<byte> context = MemberJson.WriteContext(learner, learnerLimit: limit);
         ConfChange change = step is JoinStep.Remove(var old)
             ? new() { Type = ConfChangeType.RemoveNode, NodeId = old }
             : new() { Type = ConfChangeType.AddLearnerNode, NodeId = learner.Id, Context = context };

@@ -52,8 +52,8 @@ public static class MemberJson
     /// <param name="member">The member that the change is about.</param>
     /// <param name="isPromote">Whether the member is a learner that becomes a voter.</param>
     /// <param name="learnerLimit">
-    /// The limit that decides whether a learner is added, so that the outcome does not depend on the flags of whoever
-    /// applies the entry. etcd and EtcdNet 0.3.0 ignore it, and use their own limit.
+    /// The limit that decides whether a learner is added, so that the outcome does not depend on the flags of the
+    /// member that applies the entry. etcd and EtcdNet 0.3.0 ignore it, and use their own limit.
     /// </param>
     public static byte[] WriteContext(Member member, bool isPromote = false, int? learnerLimit = null)
     {
