@@ -214,17 +214,23 @@ internal sealed class Bootstrap(
     {
         string found = string.Join(
             ", ", running.Members.Select(static member => $"{member.Id:x}={string.Join(',', member.PeerUrls)}"));
-        if (running.Members.Count != _cluster.Members.Count)
-            return $"error validating peerURLs: member count is unequal: the cluster {running.ClusterId:x} has "
-                + $"{found}; --initial-cluster={_cluster}";
+        List<Member?> listed = [];
+        string? unmatched = null;
         foreach (IReadOnlyList<EtcdUrl> urls in _cluster.Members.Values)
         {
-            if (await FindAsync(running, urls, cancellation).ConfigureAwait(false) is null)
-                return $"error validating peerURLs: unmatched member while checking PeerURLs "
-                    + $"({string.Join(',', urls)}): the cluster {running.ClusterId:x} has "
-                    + $"{found}{_comparison.Findings}";
+            listed.Add(await FindAsync(running, urls, cancellation).ConfigureAwait(false));
+            unmatched ??= listed[^1] is null ? string.Join(',', urls) : null;
         }
-        return null;
+        // Other learners may be omitted, because a restore would make every listed replica a voter.
+        int omitted = unmatched is null ? running.Members.Count(one => one.IsLearner && !listed.Contains(one)) : 0;
+        if (running.Members.Count - omitted != listed.Count)
+        {
+            return $"error validating peerURLs: member count is unequal: the cluster {running.ClusterId:x} has "
+                + $"{found}; --initial-cluster={_cluster}; use the list that 'etcdnet member add' has printed";
+        }
+        return unmatched is null ? null
+            : $"error validating peerURLs: unmatched member while checking PeerURLs ({unmatched}): the cluster "
+                + $"{running.ClusterId:x} has {found}{_comparison.Findings}";
     }
 
     private void CheckReplica(RunningCluster running, Member self)

@@ -73,7 +73,8 @@ switch (args is [var word, ..] ? word : "rows")
             "distance [MILLISECONDS [LEASES]] | failover | faults [--one-endpoint] [--early-redirect] [ROW...] | " +
             "arbiter [FAILURES [role|priority]] | " +
             $"{RegressionCheck.Usage} | capacity [MIB] | flood | usage [KEYS] | rejoin [MEGABYTES] | " +
-            $"{KubernetesOptions.Usage} | {LargeComparison.Usage} | profile FILE | raft | replicas [ROUNDS] | " +
+            $"{KubernetesOptions.Usage} | {LargeComparison.Usage} | profile FILE | raft | " +
+            "replicas [ROUNDS [ROW...]] | " +
             $"limits [all|{LimitsComparison.Words} [ROUNDS [etcdnet]]]]");
         return 2;
 }

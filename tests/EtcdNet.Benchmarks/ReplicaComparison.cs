@@ -43,21 +43,23 @@ internal static class ReplicaComparison
         Proxy,
     }
 
-    /// <summary>Prints the medians of the given number of rounds, each of which runs all setups.</summary>
+    /// <summary>Prints the medians of the given number of rounds, for all setups or the numbered ones.</summary>
     public static async Task RunAsync(string[] arguments)
     {
-        int rounds = arguments is [var text] ? int.Parse(text, CultureInfo.InvariantCulture) : 3;
+        int[] numbers = [.. arguments.Select(static text => int.Parse(text, CultureInfo.InvariantCulture))];
+        int rounds = numbers is [var first, ..] ? first : 3;
+        Setup[] setups = numbers.Length < 2 ? s_setups : [.. numbers[1..].Select(static n => s_setups[n - 1])];
         List<(Setup Setup, double[] Figures)> results = [];
         for (int round = 0; round < rounds; round++)
         {
-            foreach (Setup setup in s_setups)
+            foreach (Setup setup in setups)
             {
                 results.Add((setup, await MeasureAsync(setup)));
                 await Console.Error.WriteLineAsync($"{setup.Name}: {Row(results[^1].Figures)}");
             }
         }
         Console.WriteLine(
-            "| Setup | Leader's CPU per put, µs | Put p99, ms | CPU per event on own keys, µs | On one prefix, µs |");
+            "| Setup | Leader's CPU per put, µs | Put p99, ms | CPU per event, µs: own keys | One prefix |");
         foreach (var runs in results.GroupBy(static result => result.Setup, static result => result.Figures))
         {
             IEnumerable<double> medians = Enumerable.Range(0, runs.First().Length)

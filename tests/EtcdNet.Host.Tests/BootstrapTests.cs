@@ -117,6 +117,16 @@ public sealed class BootstrapTests : IDisposable
     }
 
     [Fact]
+    public async Task The_flags_may_omit_a_learner_but_not_a_voter()
+    {
+        string listed = $$"""{"id":77,"peerURLs":["{{Own}}"]},{"id":2,"peerURLs":["{{_otherUrl}}"]}""";
+        _members = $$"""[{{listed}},{"id":3,"peerURLs":["http://127.0.0.1:9"],"isLearner":true}]""";
+        Assert.Equal(new WalMetadata(77, 0xabc), (await PrepareAsync("existing")).Joins);
+        _members = $$"""[{{listed}},{"id":3,"peerURLs":["http://127.0.0.1:9"]}]""";
+        Assert.Contains("member count is unequal", await RefusedAsync("existing"), StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task A_newer_cluster_and_a_silent_one_are_refused()
     {
         _members = $$"""[{"id":77,"peerURLs":["{{Own}}"]},{"id":2,"peerURLs":["{{_otherUrl}}"]}]""";

@@ -67,6 +67,12 @@ internal static class RestoreDefaults
         }
         if (!flags.IsGiven(Cluster))
         {
+            if (settings.Values.Text("etcdnet-role").Trim().Equals("replica", StringComparison.OrdinalIgnoreCase))
+            {
+                throw CommandArguments.Wrong($"{settings.File} is the configuration of a replica, but a restore "
+                    + "creates voters. Restore only the voters, or see \"Use a replica as a standby\" in "
+                    + "docs/operations/topologies.md");
+            }
             if (FindDiscovery(settings.Values) is { } discovery)
             {
                 throw CommandArguments.Wrong($"--{Cluster} is required because the server finds its peers by "

@@ -89,7 +89,7 @@ internal sealed class ClusterFolder(string root, DateTimeOffset now)
     /// <summary>
     /// Writes the configuration file with which a member joins, based on its previous one or another member's.
     /// </summary>
-    /// <returns>The members that the file lists. Joining requires all of them, including the replicas.</returns>
+    /// <returns>The members that the file lists. Older versions require the replicas among them.</returns>
     public string WriteJoiningConfiguration(MemberAddress member, string role)
     {
         MemberConfiguration[] others =
@@ -127,7 +127,7 @@ internal sealed class ClusterFolder(string root, DateTimeOffset now)
             throw new IOException($"several {MemberConfiguration.FileName} files have the name \"{twice.Key}\"; "
                 + "copy each member's own file from its host into its folder");
         }
-        // A restore makes every listed member a voter. A replica needs the whole list to join.
+        // A restore makes every listed member a voter. A replica's list must contain the replica.
         string list = MemberConfiguration.ListOf(all.Where(static member => !member.IsReplica));
         string whole = MemberConfiguration.ListOf(all);
         // No file is written unless all can be changed.

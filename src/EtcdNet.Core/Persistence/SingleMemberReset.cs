@@ -47,7 +47,9 @@ internal static class SingleMemberReset
             history.Write(record);
         }
         store.Wal.Save(state, entries);
-        log.ForContext("local-member-id", $"{self:x}").Warning("forcing a new single-member cluster; removed {Removed} other member(s)", entries.Count);
+        log.ForContext("local-member-id", $"{self:x}").Warning(
+            "forcing a new single-member cluster; removed {Removed} other member(s)",
+            voters.Count + learners.Count - 1);
         return store.NewEntryLog(configuration, state, entries);
 
         void Add(ConfChange change) => entries.Add(new Entry(EntryType.ConfChange, term, ++index, ConfChangeCodec.Encode(change)));

@@ -53,6 +53,9 @@ internal static class MemberFacts
     /// <summary>Returns the number of committed entries that the member has not applied; null if unknown.</summary>
     public static ulong? Lag(this MemberReport member, ClusterReport report)
     {
+        // Only a voter knows what a learner has missed.
+        if (!report.Members.Any(static other => other is { Status.IsLearner: false, Member.IsLearner: false }))
+            return null;
         ulong committed = 0;
         foreach (MemberReport other in report.Members)
             committed = Math.Max(committed, other.Status?.RaftIndex ?? 0);

@@ -61,7 +61,7 @@ internal static class RecoveryChecks
         return Finding.Problem("learner-ready",
             Finding.Info, $"The learner {learner.Name()} has caught up but was not promoted.", Why,
             "Promote it, unless it is meant to stay a learner. With --etcdnet-auto-promote on all members, EtcdNet "
-            + "does this itself.", promote);
+            + "does this itself. To serve clients as a learner, it needs --etcdnet-role=replica.", promote);
     }
 
     /// <summary>Returns the leader of the highest term, because a deposed leader may still report itself.</summary>

@@ -23,7 +23,9 @@ internal static class RoleChecks
             .. report.Members.Select(member => Ignored(member, report)),
             NoSlot(replicas.Length, voters, report),
             Leading(voters, report),
-            arbiters.Length * 2 < voters.Length ? null : Finding.Problem("too-many-arbiters", Finding.Warning,
+            // With fewer than three voters, as during a replacement, the remedy is another voter.
+            voters.Length < 3 || arbiters.Length * 2 < voters.Length ? null : Finding.Problem(
+                "too-many-arbiters", Finding.Warning,
                 $"At least half of the voting members are arbiters: {Wording.Names(arbiters)}.",
                 "Every write then waits for an arbiter, and one failure can leave only arbiters to lead.",
                 "Remove --etcdnet-role from enough of them, and restart them one at a time. Then check again.",
@@ -47,8 +49,9 @@ internal static class RoleChecks
 
     private static DoctorFinding? Unavailable(MemberReport replica, ClusterReport report)
     {
-        // Other checks explain these states.
-        if (replica.IsWaiting || replica.IsStalled() || replica.IsDiverged())
+        // Other checks explain these states. Without a leader, the replica may have the last copy of the data.
+        if (replica.IsWaiting || replica.IsStalled() || replica.IsDiverged()
+            || (replica.Responds() && RecoveryChecks.Leader(report) is null))
             return null;
         string behind = replica.Lag(report) is > 0 and var lag ? $", and is {lag:N0} entries behind" : "";
         string? state = !replica.Responds() ? $"is unreachable: {replica.Error ?? "no response"}"
@@ -74,8 +77,10 @@ internal static class RoleChecks
         };
         return state is not var (what, why) ? null : Finding.Problem("role-ignored", Finding.Warning,
             $"{member.Name()} has the role {member.ConfiguredRole()}, which has no effect on {what}.", why,
-            (member.Member.IsLearner ? "Promote it" : "Remove the member and add it again as an empty learner")
-            + ", or restart it without --etcdnet-role. Then check again.", SettingsChecks.CheckAgain(report));
+            "Restart it without --etcdnet-role. " + (member.Member.IsLearner
+                ? "If it is meant to be an arbiter, promote it instead."
+                : "If it is meant to be a replica of other voters, remove it and add it again as an empty learner.")
+            + " Then check again.", SettingsChecks.CheckAgain(report));
     }
 
     private static DoctorFinding? NoSlot(int replicas, MemberReport[] voters, ClusterReport report)

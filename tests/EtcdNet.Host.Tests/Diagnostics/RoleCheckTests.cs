@@ -53,6 +53,22 @@ public sealed class RoleCheckTests
     }
 
     [Fact]
+    public void A_replica_without_voters_has_an_unknown_lag_and_is_not_blamed()
+    {
+        MemberReport replica = Replica(change: static status => status.Leader = 0) with { CanRead = false };
+        ClusterReport report = Of(Down(1), Down(2), Down(3), replica);
+        Assert.Null(replica.Lag(report));
+        Assert.DoesNotContain(Doctor.Examine(report), static finding => finding.Problem == "replica-unavailable");
+    }
+
+    [Fact]
+    public void Too_many_arbiters_are_not_reported_while_a_server_is_being_replaced()
+    {
+        Assert.Equal("", Of(Up(1), Up(2, AsArbiter)).Check("roles").Problem);
+        Assert.Equal("too-many-arbiters", Of(Up(1), Up(2, AsArbiter), Up(3, AsArbiter)).Check("roles").Problem);
+    }
+
+    [Fact]
     public void Only_voters_form_the_majority_of_hashes()
     {
         DoctorFinding odd =
