@@ -24,7 +24,8 @@ internal static class StartupChecks
         // Disable auto TLS, because it writes certificate files.
         EtcdOptions withoutAuto = options with
         {
-            ClientTls = options.ClientTls with { Auto = false }, PeerTls = options.PeerTls with { Auto = false },
+            ClientTls = options.ClientTls with { Auto = false },
+            PeerTls = options.PeerTls with { Auto = false },
         };
         return
         [

@@ -104,15 +104,16 @@ internal sealed class SlowCalls(TimeSpan read, TimeSpan unary, Counter slowReads
     {
         (long requestCount, long requestSize, long responseCount, long responseSize) =
             (context?.Request, call.Answer) switch
-        {
-            (RangeRequest range, var answer) =>
-                (0, range.CalculateSize(), (answer as RangeResponse)?.Count ?? 0, call.ResponseBytes),
-            (PutRequest put, _) => (1, put.CalculateSize(), 0, call.ResponseBytes),
-            (DeleteRangeRequest delete, var answer) =>
-                (0, delete.CalculateSize(), (answer as DeleteRangeResponse)?.Deleted ?? 0, call.ResponseBytes),
-            (TxnRequest txn, TxnResponse done) => Sizes(done.Succeeded ? txn.Success : txn.Failure, call.ResponseBytes),
-            _ => (-1L, -1L, -1L, -1L),
-        };
+            {
+                (RangeRequest range, var answer) =>
+                    (0, range.CalculateSize(), (answer as RangeResponse)?.Count ?? 0, call.ResponseBytes),
+                (PutRequest put, _) => (1, put.CalculateSize(), 0, call.ResponseBytes),
+                (DeleteRangeRequest delete, var answer) =>
+                    (0, delete.CalculateSize(), (answer as DeleteRangeResponse)?.Deleted ?? 0, call.ResponseBytes),
+                (TxnRequest txn, TxnResponse done) =>
+                    Sizes(done.Succeeded ? txn.Success : txn.Failure, call.ResponseBytes),
+                _ => (-1L, -1L, -1L, -1L),
+            };
         _log.With(
             ("start time", ZapFormatter.Timestamp(DateTimeOffset.UtcNow - took)), ("time spent", took),
             ("remote", context?.Remote ?? ""),
