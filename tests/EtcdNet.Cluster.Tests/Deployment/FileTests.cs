@@ -278,8 +278,12 @@ public sealed partial class FileTests
     [Fact]
     public void Alerts_use_series_that_a_member_has()
     {
-        string[] known = DockerFolder.Read("alerts.yml").Split('\n').Where(static line => line.Contains("expr:", StringComparison.Ordinal))
-            .SelectMany(static line => Series().Matches(line).Select(static match => match.Value)).Distinct().ToArray();
+        string[] known =
+        [
+            .. Expression().Matches(DockerFolder.Read("alerts.yml"))
+                .SelectMany(static expression => Series().Matches(expression.Value))
+                .Select(static match => match.Value).Distinct(),
+        ];
         Assert.Contains("etcd_server_has_leader", known);
         // ClusterTests verifies that members export these series.
         Assert.Equal(ClusterTests.SeriesOfAlerts.Order(StringComparer.Ordinal), known.Order(StringComparer.Ordinal));
@@ -343,6 +347,10 @@ public sealed partial class FileTests
 
     [GeneratedRegex(@"\b(etcd|process|etcdnet_disk|etcdnet_limit|etcdnet_log|etcdnet_server)_[a-z_]+")]
     private static partial Regex Series();
+
+    /// <summary>Matches a rule's expression, with the more deeply indented lines that continue it.</summary>
+    [GeneratedRegex(@"(?m)^( +)expr:.*(\n\1 .*)*")]
+    private static partial Regex Expression();
 
     [GeneratedRegex(@"\betcdnet:(?:\$\{ETCD_VERSION:-)?([\w.]+)")]
     private static partial Regex ImageTag();
