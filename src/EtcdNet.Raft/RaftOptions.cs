@@ -101,7 +101,7 @@ public sealed class RaftOptions
 
     /// <summary>
     /// Ticks by which this member campaigns later than the others, so that it rarely leads. It votes as early as they
-    /// do. Once it has rejected a candidate for an outdated log, there is no delay until a leader is known.
+    /// do. Once it has rejected a candidate for an outdated log, it skips the delay until a leader is known.
     /// </summary>
     public int CampaignDelayTicks { get; init; }
 

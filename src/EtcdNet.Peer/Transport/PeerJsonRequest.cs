@@ -9,7 +9,7 @@ internal static class PeerJsonRequest
     private static readonly MediaTypeHeaderValue Json = new("application/json");
 
     /// <summary>
-    /// Returns the parsed response, or the default value if there is no link, or if the request fails, times out or
+    /// Returns the parsed response, or the default value if the link is null, or if the request fails, times out or
     /// gets an invalid response. The default timeout is the one for a response from the peer's current URL.
     /// </summary>
     public static async ValueTask<T?> AskAsync<T>(
