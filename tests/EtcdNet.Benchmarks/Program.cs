@@ -5,14 +5,15 @@ using EtcdNet.Benchmarks.Large;
 using EtcdNet.Benchmarks.Limits;
 using EtcdNet.Benchmarks.Profiles;
 using EtcdNet.Benchmarks.Raft;
+using EtcdNet.Benchmarks.Regression;
 using EtcdNet.Benchmarks.Rows;
 
 switch (args is [var word, ..] ? word : "rows")
 {
     case "rows":
         return await RowsComparison.RunAsync(args is [_, .. var rows] ? rows : []);
-    case "regression":
-        return await RegressionCheck.RunAsync(args[1..]);
+    case "regression" when args is [_]:
+        return await RegressionCheck.RunAsync();
     case "kubernetes":
         return await KubernetesComparison.RunAsync(args[1..]);
     case "costs":
@@ -72,7 +73,7 @@ switch (args is [var word, ..] ? word : "rows")
             $"usage: [{RowsOptions.Usage} | costs [ROW...] | start | scale [KEYS [etcdnet]] | growth [OVERWRITES [KEYS]] | logins [SECONDS [etcd]] | maintenance [KEYS [etcdnet]] | " +
             "distance [MILLISECONDS [LEASES]] | failover | faults [--one-endpoint] [--early-redirect] [ROW...] | " +
             "arbiter [FAILURES [role|priority]] | " +
-            $"{RegressionCheck.Usage} | capacity [MIB] | flood | usage [KEYS] | rejoin [MEGABYTES] | " +
+            "regression | capacity [MIB] | flood | usage [KEYS] | rejoin [MEGABYTES] | " +
             $"{KubernetesOptions.Usage} | {LargeComparison.Usage} | profile FILE | raft | " +
             "replicas [ROUNDS [ROW...]] | " +
             $"limits [all|{LimitsComparison.Words} [ROUNDS [etcdnet]]]]");

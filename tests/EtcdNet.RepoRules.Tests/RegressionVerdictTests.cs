@@ -1,35 +1,33 @@
-using EtcdNet.Benchmarks.Rows;
+using static EtcdNet.Benchmarks.Regression.RegressionRules;
 
 namespace EtcdNet.RepoRules.Tests;
 
-/// <summary>Tests the rule that a release may be at most 10% worse than the previous one.</summary>
+/// <summary>Tests the rules by which a build is compared with the previous release.</summary>
 public sealed class RegressionVerdictTests
 {
+    private const int Rows = 8;
+
     [Theory]
-    [InlineData(50, false, nameof(Verdict.Passed))]
-    [InlineData(110, false, nameof(Verdict.Passed))]
-    [InlineData(111, false, nameof(Verdict.Worse))]
-    [InlineData(200, true, nameof(Verdict.Passed))]
-    [InlineData(91, true, nameof(Verdict.Passed))]
-    [InlineData(89, true, nameof(Verdict.Worse))]
-    public void The_limit_is_ten_percent(double current, bool moreIsBetter, string verdict) =>
-        Assert.Equal(verdict, PairedRatio.Of(Runs(100), Runs(current), moreIsBetter).Verdict.ToString());
+    [InlineData(50, true)]
+    [InlineData(110, true)]
+    [InlineData(111, false)]
+    public void A_count_may_grow_by_ten_percent(double current, bool passes) =>
+        Assert.Equal(passes, PassesCount(Ratio([(100, current)])));
+
+    [Theory]
+    [InlineData(1.05, 1.05, true)]
+    [InlineData(1.07, 1.07, false)]
+    [InlineData(1.14, 1.00, true)]
+    [InlineData(1.16, 0.50, false)]
+    public void The_mean_and_each_row_have_a_limit(double first, double others, bool passes) =>
+        Assert.Equal(passes, PassesCpu([first, .. Enumerable.Repeat(others, Rows - 1)]));
 
     [Fact]
     public void A_change_in_the_speed_of_the_machine_cancels_out() =>
-        Assert.Equal(Verdict.Worse, PairedRatio.Of([10, 50, 20, 90, 10, 30], [12, 60, 24, 108, 12, 36]).Verdict);
+        Assert.Equal(1.2, Ratio([(10, 12), (50, 60), (20, 24), (90, 108)]), precision: 9);
 
     [Fact]
-    public void Noise_is_not_a_pass() =>
-        Assert.Equal(Verdict.Inconclusive, PairedRatio.Of(Runs(100), [70, 130, 80, 120, 100, 100]).Verdict);
-
-    [Fact]
-    public void More_pairs_outweigh_a_stall() =>
-        Assert.Equal(Verdict.Passed, PairedRatio.Of(Runs(100, 12), [9000, .. Runs(100, 11)]).Verdict);
-
-    [Fact]
-    public void Too_few_pairs_are_not_a_pass() =>
-        Assert.Equal(Verdict.Inconclusive, PairedRatio.Of(Runs(100)[1..], Runs(50)[1..]).Verdict);
+    public void A_stall_is_only_one_bad_pair() => Assert.Equal(1, Ratio([(100, 9000), (100, 100), (100, 100)]));
 
     [Theory]
     [InlineData(0)]
@@ -37,45 +35,43 @@ public sealed class RegressionVerdictTests
     [InlineData(double.PositiveInfinity)]
     public void An_invalid_figure_is_not_a_pass(double figure)
     {
-        double[] invalid = [figure, .. Runs(100, 11)];
-        Assert.Equal(Verdict.Unmeasured, PairedRatio.Of(Runs(100, 12), invalid).Verdict);
-        Assert.Equal(Verdict.Unmeasured, PairedRatio.Of(invalid, Runs(100, 12)).Verdict);
+        foreach ((double, double) invalid in new[] { (figure, 100d), (100d, figure) })
+        {
+            double ratio = Ratio([invalid, (100, 100), (100, 100)]);
+            Assert.False(PassesCount(ratio));
+            Assert.False(PassesCpu([ratio, 0.5]));
+        }
+    }
+
+    [Fact]
+    public void Missing_runs_are_not_a_pass()
+    {
+        Assert.False(PassesCount(Ratio([])));
+        Assert.False(PassesCpu([]));
     }
 
     [Theory]
-    [InlineData(0, 0)]
-    [InlineData(12, 11)]
-    public void Missing_runs_are_not_a_pass(int previous, int current) =>
-        Assert.Equal(Verdict.Unmeasured, PairedRatio.Of(Runs(100, previous), Runs(100, current)).Verdict);
-
-    [Theory]
-    [InlineData(6, 1, 6)]
-    [InlineData(12, 3, 10)]
-    [InlineData(30, 10, 21)]
-    [InlineData(100, 40, 61)]
-    public void The_interval_is_that_of_the_sign_test(int pairs, int low, int high) => Assert.Equal(
-        new PairedRatio((pairs + 1) / 2.0, low, high),
-        PairedRatio.Of(Runs(1, pairs), [.. Enumerable.Range(1, pairs).Reverse()]));
-
-    [Theory]
-    [InlineData(1.00, 950, 1000)]
-    [InlineData(1.10, 0, 100)]
-    [InlineData(1.20, 0, 2)]
-    public void Stopping_at_the_first_verdict_rarely_passes_a_slowdown(double ratio, int passesMin, int passesMax)
+    [InlineData(1.00, 1.00, 0, 20)]
+    [InlineData(1.10, 1.10, 970, 1000)]
+    [InlineData(1.20, 1.00, 850, 1000)]
+    public void With_ten_percent_noise_a_slowdown_fails_and_an_equal_build_passes(
+        double first, double others, int failuresMin, int failuresMax)
     {
         var random = new Random(1);
-        int passes = Enumerable.Range(0, 1000).Count(_ =>
+        int failures = Enumerable.Range(0, 1000).Count(_ =>
         {
-            double[] noisy = [.. Runs(ratio, PairedRatio.PairsMax).Select(run => run * Noise() / Noise())];
-            return Enumerable.Range(1, noisy.Length)
-                .Select(pairs => PairedRatio.Of(Runs(1, pairs), noisy[..pairs]).Verdict)
-                .FirstOrDefault(static one => one != Verdict.Inconclusive, Verdict.Inconclusive) == Verdict.Passed;
+            (double Truth, List<(double, double)> Pairs)[] rows =
+                [.. Enumerable.Range(0, Rows).Select(row => row == 0 ? first : others).Select(x => (x, Measure(x)))];
+            (double truth, List<(double, double)> worst) = rows.MaxBy(static row => Ratio(row.Pairs));
+            worst.AddRange(Measure(truth));
+            return !PassesCpu([.. rows.Select(static row => Ratio(row.Pairs))]);
         });
-        Assert.InRange(passes, passesMin, passesMax);
+        Assert.InRange(failures, failuresMin, failuresMax);
 
-        double Noise() => 0.9 + (0.2 * random.NextDouble());
+        List<(double, double)> Measure(double truth) =>
+            [.. Enumerable.Range(0, CpuPairs).Select(_ => (1d, truth * Math.Exp(0.1 * Normal())))];
+
+        // The sum of twelve uniform numbers has the variance 1.
+        double Normal() => Enumerable.Range(0, 12).Sum(_ => random.NextDouble()) - 6;
     }
-
-    private static double[] Runs(double figure, int count = PairedRatio.PairsMin) =>
-        [.. Enumerable.Repeat(figure, count)];
 }

@@ -6,7 +6,7 @@ namespace EtcdNet.Benchmarks.Costs;
 internal static class CostParts
 {
     private const string Rest = "the rest";
-    private const string Rpc = "EtcdNet_Hosting_EtcdNet_Hosting_Rpc_";
+    private const string Rpc = "EtcdNet_AspNetCore_EtcdNet_AspNetCore_Rpc_";
 
     /// <summary>The components and the prefixes of their function names.</summary>
     private static readonly (string Name, string[] Prefixes)[] _parts =
@@ -16,14 +16,14 @@ internal static class CostParts
         ("kernel: waking and switching threads", ["epoll_wait", "do_futex", "eventfd_", "syscall", "__x64_sys_sched_yield", "asm_sysvec_reschedule"]),
         ("allocation, garbage collector", ["WKS::", "RhpNew"]),
         ("HTTP, sockets",
-            ["EtcdNet_Http2_", "EtcdNet_Grpc_EtcdNet_Grpc_Transport", "Microsoft_AspNetCore_Server", "System_Net_"]),
+            ["EtcdNet_Epoll_", "EtcdNet_Grpc_EtcdNet_Grpc_Transport", "Microsoft_AspNetCore_Server", "System_Net_"]),
         // The statistics are partly inlined into the observer, so its other work is counted with them.
         ("client statistics, call observer", [Rpc + "ClientRegistry", Rpc + "ConnectedClient", Rpc + "CallObserver"]),
         ("running a call, JSON, metrics",
-            ["EtcdNet_Grpc_", "EtcdNet_Hosting_", "Grpc_", "Prometheus_", "EtcdNet_Server_EtcdNet_Server_Metrics"]),
+            ["EtcdNet_Grpc_", "EtcdNet_AspNetCore_", "Grpc_", "Prometheus_", "EtcdNet_Core_EtcdNet_Core_Metrics"]),
         ("protobuf", ["Google_Protobuf_", "EtcdNet_Protocol_"]),
-        ("consensus, peers", ["EtcdNet_Raft_", "EtcdNet_Peer_", "EtcdNet_Server_EtcdNet_Server_Consensus"]),
-        ("services, watches, leases", ["EtcdNet_Server_"]),
+        ("consensus, peers", ["EtcdNet_Raft_", "EtcdNet_Peer_", "EtcdNet_Core_EtcdNet_Core_Consensus"]),
+        ("services, watches, leases", ["EtcdNet_Core_"]),
         ("state machine, key index", ["EtcdNet_StateMachine_"]),
         ("log, store", ["EtcdNet_Storage_", "FASTER_"]),
     ];

@@ -1,4 +1,3 @@
-using System.Globalization;
 using EtcdNet.Benchmarks.Rows;
 using EtcdNet.Testing.Processes;
 
@@ -56,30 +55,19 @@ internal static class CostProfile
         await row.Prepare(fleet);
         await row.RunAsync(fleet, 0, row.Requests);
         ServerProcess[] members = [.. fleet.Members.Take(2)];
-        Counts[] before = await Task.WhenAll(members.Select(CountAsync)), after = [];
+        Func<int, Task<Counts>>[] counters =
+            await Task.WhenAll(members.Select(static member => Counts.StartAsync([member])));
+        Counts[] counts = [];
         ILookup<int, string> samples = await Perf.SampleAsync(members.Select(static member => member.Id), async () =>
         {
             for (int round = 1; round <= Rounds; round++)
                 await row.RunAsync(fleet, round, row.Requests);
-            after = await Task.WhenAll(members.Select(CountAsync));
+            counts = await Task.WhenAll(counters.Select(count => count(Rounds * row.Requests)));
         });
         string[] roles = members.Length == 1 ? [""] : [", leader", ", follower"];
         return [.. members.Select((member, i) => new Column(
-            $"`{row.Word}`{roles[i]}", [.. samples[member.Id].Select(CostParts.Of)], after[i].Since(before[i], Rounds * row.Requests)))];
-    }
-
-    private static async Task<Counts> CountAsync(ServerProcess member)
-    {
-        string allocated = (await Fleet.MetricsAsync(member)).Split('\n').First(static line => line.StartsWith("etcdnet_gc_allocated_bytes_total ", StringComparison.Ordinal));
-        ThreadSwitches[] threads = [.. ThreadSwitches.Of(member.Id).Values];
-        long waits = threads.Sum(static thread => thread.Waits);
-        return new Counts(double.Parse(allocated.Split(' ')[1], CultureInfo.InvariantCulture), waits, waits + threads.Sum(static thread => thread.Preemptions));
+            $"`{row.Word}`{roles[i]}", [.. samples[member.Id].Select(CostParts.Of)], counts[i]))];
     }
 
     private sealed record Column(string Title, string[] Samples, Counts Counts);
-
-    private sealed record Counts(double Allocated, double WakeUps, double Switches)
-    {
-        public Counts Since(Counts before, int requests) => new((Allocated - before.Allocated) / requests, (WakeUps - before.WakeUps) / requests, (Switches - before.Switches) / requests);
-    }
 }

@@ -34,7 +34,7 @@ internal static class ProfileRun
             Console.WriteLine($"{row.Title}, {transport}");
             string file = counted.At($"{row.Word}-{transport}");
             Environment.SetEnvironmentVariable("DOTNET_PGODataPath", file);
-            await using Fleet fleet = await Fleet.StartAsync(ServerTarget.EtcdNet, row, transport);
+            await using Fleet fleet = await Fleet.StartAsync(ServerTarget.EtcdNet with { Transport = transport }, row);
             await row.Prepare(fleet);
             await row.RunAsync(fleet, 0, row.Requests);
             await fleet.StopAsync();

@@ -33,14 +33,12 @@ internal sealed class Fleet : IAsyncDisposable
     /// <summary>The leader's plaintext client URL.</summary>
     public Uri Plain => _members[0].ClientUrl;
 
-    /// <summary>
-    /// Starts the members and waits for a leader. <c>transport</c> selects EtcdNet's transport; null means the default.
-    /// </summary>
-    public static Task<Fleet> StartAsync(ServerTarget target, Row row, string? transport = null)
-    {
-        string[] flags = transport is null ? [.. row.Flags] : [.. row.Flags, "--etcdnet-transport", transport];
-        return StartAsync(new Fleet(target, flags, row.IsSecured ? new TestCertificates() : null, null), row.Members);
-    }
+    /// <summary>Selects the optional parts of a measurement.</summary>
+    public RunPlan? Plan { get; set; }
+
+    /// <summary>Starts the members and waits for a leader.</summary>
+    public static Task<Fleet> StartAsync(ServerTarget target, Row row) =>
+        StartAsync(new Fleet(target, [.. row.Flags], row.IsSecured ? new TestCertificates() : null, null), row.Members);
 
     /// <summary>Starts the members, optionally with mutual TLS for peers and for <see cref="Urls"/>.</summary>
     public static Task<Fleet> StartAsync(ServerTarget target, int members, ClusterSecurity? mutualTls) =>
@@ -65,14 +63,25 @@ internal sealed class Fleet : IAsyncDisposable
     public async Task<Measurement> MeasureAsync(int requests, Func<Task<Played>> play)
     {
         await UntilQuietAsync();
-        double cpu = CpuSeconds();
-        Played played = await play();
+        Func<int, Task<Counts>>? count = Plan is { Counts: true } ? await Counts.StartAsync(_members) : null;
+        (double cpu, double calls) = (CpuSeconds(), double.NaN);
+        Played played = null!;
+        if (Plan is { CountsSystemCalls: true })
+            calls = await SystemCallCounter.CountAsync(_members.Select(static member => member.Id), PlayAsync);
+        else
+            await PlayAsync();
         await SimulatedDelay.PassAsync(_afterwards);
         cpu = CpuSeconds() - cpu;
         return new Measurement(
             requests / played.Seconds, played.Within(0.5), played.Within(0.99), cpu * 1e6 / requests,
             _members.Sum(static member => ProcessMeter.ResidentMebibytes(member.Id)),
-            _members.Sum(static member => ProcessMeter.PrivateMebibytes(member.Id)));
+            _members.Sum(static member => ProcessMeter.PrivateMebibytes(member.Id)))
+        {
+            Counts = count is null ? null : await count(requests),
+            SystemCalls = calls / requests,
+        };
+
+        async Task PlayAsync() => played = await play();
     }
 
     /// <summary>

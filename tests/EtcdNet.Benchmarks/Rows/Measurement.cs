@@ -6,4 +6,11 @@ namespace EtcdNet.Benchmarks.Rows;
 /// </summary>
 internal sealed record Measurement(
     double RequestsPerSecond, double P50Milliseconds, double P99Milliseconds, double CpuMicroseconds,
-    double ResidentMebibytes, double PrivateMebibytes);
+    double ResidentMebibytes, double PrivateMebibytes)
+{
+    /// <summary>The counts per request, if the <see cref="RunPlan"/> asks for them.</summary>
+    public Counts? Counts { get; init; }
+
+    /// <summary>The system calls per request, if the <see cref="RunPlan"/> asks for them.</summary>
+    public double SystemCalls { get; init; } = double.NaN;
+}

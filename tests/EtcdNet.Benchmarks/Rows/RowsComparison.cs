@@ -52,8 +52,9 @@ internal static class RowsComparison
     /// </summary>
     private static async Task<Result[][]> MeasureAsync(Row[] rows, ServerTarget etcd, ServerTarget etcdNet, RowsOptions options)
     {
-        List<Measurement>[] runs =
-            await AlternateAsync(rows, [(etcd, null), (etcdNet, "epoll"), (etcdNet, "kestrel")], options);
+        List<Measurement>[] runs = await AlternateAsync(
+            rows, [etcd, etcdNet with { Transport = "epoll" }, etcdNet with { Transport = "kestrel" }],
+            new RunPlan(options.Rounds, options.IsQuick ? QuickShare : 1));
         List<Measurement> Rounds(int server, int row) => runs[(server * rows.Length) + row];
         Bound[] memory = [new(Figure.Resident, MemoryRatioMax), new(Figure.Anonymous, null)];
         return [.. rows.Select((row, i) => row.Bounds.Concat(memory)
@@ -61,22 +62,22 @@ internal static class RowsComparison
     }
 
     /// <summary>Runs the rows on fresh servers in turn. Returns the rounds by server, and then by row.</summary>
-    public static async Task<List<Measurement>[]> AlternateAsync(
-        Row[] rows, (ServerTarget Target, string? Transport)[] servers, RowsOptions options)
+    public static async Task<List<Measurement>[]> AlternateAsync(Row[] rows, ServerTarget[] servers, RunPlan plan)
     {
         var players = new List<Player>();
         try
         {
-            foreach ((ServerTarget target, string? transport) in servers)
+            foreach (ServerTarget target in servers)
             {
                 foreach (Row row in rows)
                 {
-                    Fleet fleet = await Fleet.StartAsync(target, row, transport);
-                    players.Add(new Player(row, fleet, options.IsQuick ? row.Requests / QuickShare : row.Requests));
+                    Fleet fleet = await Fleet.StartAsync(target, row);
+                    fleet.Plan = plan;
+                    players.Add(new Player(row, fleet, row.Requests / plan.Divisor));
                 }
             }
 
-            await PlayAsync(players, options.Rounds);
+            await PlayAsync(players, plan.Rounds);
             return [.. players.Select(static player => player.Rounds)];
         }
         finally

@@ -2,16 +2,16 @@ using System.Globalization;
 
 namespace EtcdNet.Benchmarks.Rows;
 
-/// <summary>The command-line options of the <c>rows</c> and <c>regression</c> commands.</summary>
+/// <summary>The command-line options of the <c>rows</c> command.</summary>
 internal sealed record RowsOptions(IReadOnlyList<Row> Rows, int Rounds, string? Json, string? Svg, bool IsQuick)
 {
     /// <summary>The usage line.</summary>
     public const string Usage = "rows [ROW...] [--rounds N] [--json FILE] [--svg FILE] [--quick]";
 
     /// <summary>Parses the arguments. Prints an error and returns null if they are invalid.</summary>
-    public static RowsOptions? Read(string[] args, TextWriter error, string usage = Usage, int defaultRounds = 5)
+    public static RowsOptions? Read(string[] args, TextWriter error)
     {
-        var options = new RowsOptions([], defaultRounds, null, null, false);
+        var options = new RowsOptions([], 5, null, null, false);
         var words = new List<string>();
         for (int i = 0; i < args.Length; i++)
         {
@@ -34,7 +34,7 @@ internal sealed record RowsOptions(IReadOnlyList<Row> Rows, int Rounds, string? 
                     words.Add(word);
                     continue;
                 default:
-                    error.WriteLine($"{args[i]} is no row and no option with its value\nusage: {usage}\n"
+                    error.WriteLine($"{args[i]} is no row and no option with its value\nusage: {Usage}\n"
                         + "rows, or what several begin with: "
                         + string.Join(' ', RowList.All.Select(static row => row.Word)));
                     return null;
