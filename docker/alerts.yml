@@ -99,6 +99,12 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }} is stalled in its {{ $labels.stage }} stage: run etcdnet doctor"
+      - alert: EtcdMemberLacksCpu
+        expr: etcdnet_server_cpu_saturated{job="etcd"} == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "requests queue on {{ $labels.instance }}, which lacks CPU time: run etcdnet doctor"
       - alert: EtcdRepeatedStalls
         expr: increase(etcdnet_server_stalls_total{job="etcd"}[1h]) > 3.5
         labels: { severity: warning }

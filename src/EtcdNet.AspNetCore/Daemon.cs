@@ -197,6 +197,10 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
             ? null
             : new(new RuntimeHeap(), () => member.Machine.Store.HeapBytes, options.Member.ElectionTimeout,
                 FailureScope.Clock);
+        // The threads of an embedded member cannot be told from those of its application.
+        using SaturationMonitor? saturation = owner.OutlivesMember
+            ? null
+            : SaturationMonitor.Start(options.Transport, registry, FailureScope.Clock, serverLog.Logger);
         MemberMetrics.Bind(registry, metrics, member);
         options.FeatureGates.PublishTo(metrics.Consensus.FeatureEnabled);
 

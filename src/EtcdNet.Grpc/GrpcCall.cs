@@ -56,7 +56,7 @@ public sealed partial class GrpcCall : IServiceProvidersFeature, IServiceProvide
 
     /// <summary>
     /// Like <see cref="Post"/>, but runs the work after the requests that arrived with this one have been read, or
-    /// after a short maximum delay. Use it to batch work across requests.
+    /// after a short maximum delay. Use it to batch work across requests. It may run the work before it returns.
     /// </summary>
     public Action<IThreadPoolWorkItem>? PostLast => _queues.PostLast;
 

@@ -24,10 +24,11 @@ public abstract class GrpcTransport
     /// <summary>Whether the transport works on this system.</summary>
     public virtual bool IsSupported => true;
 
-    /// <summary>
-    /// The work queues of the current thread if it is one of the transport's socket threads; otherwise no queues.
-    /// </summary>
-    public virtual WorkQueues CurrentQueues => default;
+    /// <summary>The work queues for a request whose handler starts on the current thread.</summary>
+    public abstract WorkQueues CurrentQueues { get; }
+
+    /// <summary>The total time in which a thread that runs the requests of its sockets has had no rest.</summary>
+    public virtual TimeSpan FullTime => TimeSpan.Zero;
 
     /// <summary>
     /// The factor for the sessions' part of the memory budget. A transport with larger sessions needs a larger part to

@@ -111,6 +111,19 @@ public static class ProcFile
         Lines("/proc/meminfo").FirstOrDefault("").Split(' ', StringSplitOptions.RemoveEmptyEntries)
             is ["MemTotal:", var kibibytes, ..] ? (long)Number(kibibytes) << 10 : 0;
 
+    /// <summary>Returns the undecoded command line of this process; null if it is unavailable.</summary>
+    public static byte[]? CommandLine()
+    {
+        try
+        {
+            return OperatingSystem.IsLinux() ? File.ReadAllBytes("/proc/self/cmdline") : null;
+        }
+        catch (Exception error) when (error is IOException or UnauthorizedAccessException)
+        {
+            return null;
+        }
+    }
+
     /// <summary>Returns the lines of a kernel file, or none if it cannot be read.</summary>
     internal static string[] Lines(string path)
     {

@@ -4,8 +4,8 @@ namespace EtcdNet.AspNetCore.Platform;
 
 /// <summary>
 /// Gives the thread pool spare threads while its work is delayed, for example by handlers that block on disk reads. The
-/// pool itself adds only about two threads per second. Permanent spare threads would cost up to a tenth more CPU time,
-/// because the pool wakes them for work that a running thread would have taken.
+/// pool itself adds only about two threads per second. At other times it is limited to one thread per processor. More
+/// would cost up to a tenth more CPU time, because the pool wakes them for work that a running thread would have taken.
 /// </summary>
 /// <param name="isDelayed">Returns whether queued work waits too long for a thread.</param>
 /// <param name="setSpareThreads">Sets the number of threads that the pool has above its usual minimum.</param>
@@ -29,7 +29,18 @@ internal sealed class ThreadPoolWatchdog(Func<bool> isDelayed, Action<int> setSp
     public static void Start(TimeSpan heartbeatInterval)
     {
         ThreadPool.GetMinThreads(out int workers, out int ports);
-        void SetSpareThreads(int spare) => ThreadPool.SetMinThreads(Math.Max(workers + spare, ThreadsMin), ports);
+        ThreadPool.GetMaxThreads(out int workersMax, out int portsMax);
+        void SetSpareThreads(int spare)
+        {
+            int threads = Math.Max(workers + spare, ThreadsMin);
+            ThreadPool.SetMaxThreads(workersMax, portsMax);
+            ThreadPool.SetMinThreads(threads, ports);
+            if (spare > 0)
+                return;
+            // The threads that are busy now may be blocked for a long time, so they do not count toward the limit.
+            ThreadPool.GetAvailableThreads(out int available, out _);
+            ThreadPool.SetMaxThreads(threads + (workersMax - available), portsMax);
+        }
 
         SetSpareThreads(0);
         var watchdog = new ThreadPoolWatchdog(IsPoolDelayed, SetSpareThreads);
@@ -39,7 +50,7 @@ internal sealed class ThreadPoolWatchdog(Func<bool> isDelayed, Action<int> setSp
             SetSpareThreads(SpareThreads);
     }
 
-    /// <summary>Adds the spare threads at once, or allows the pool to remove them gradually.</summary>
+    /// <summary>Adds the spare threads if work is delayed, or removes them when the last delay is old.</summary>
     public void Check()
     {
         if (isDelayed())

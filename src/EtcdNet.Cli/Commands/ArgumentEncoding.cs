@@ -2,6 +2,7 @@ using System.Buffers;
 using System.Text;
 using System.Text.Unicode;
 using EtcdNet.AspNetCore.Common;
+using EtcdNet.AspNetCore.Platform;
 using Google.Protobuf;
 
 namespace EtcdNet.Cli.Commands;
@@ -65,20 +66,7 @@ internal static class ArgumentEncoding
 
     /// <summary>Returns the arguments of this process, and whether <see cref="TextOf"/> has produced them.</summary>
     public static (string[] Words, bool AreRaw) WithRawBytes(string[] arguments) =>
-        ReadRawCommandLine() is [.. var raw, 0] && TextOf(raw).Split('\0') is var all && all.Length > arguments.Length
+        ProcFile.CommandLine() is [.. var raw, 0] && TextOf(raw).Split('\0') is var all && all.Length > arguments.Length
             ? (all[^arguments.Length..], true)
             : (arguments, false);
-
-    /// <summary>Returns the undecoded command line of this process; null if it is unavailable.</summary>
-    public static byte[]? ReadRawCommandLine()
-    {
-        try
-        {
-            return OperatingSystem.IsLinux() ? File.ReadAllBytes("/proc/self/cmdline") : null;
-        }
-        catch (Exception error) when (error is IOException or UnauthorizedAccessException)
-        {
-            return null;
-        }
-    }
 }

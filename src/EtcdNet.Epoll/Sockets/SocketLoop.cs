@@ -49,6 +49,7 @@ internal sealed class SocketLoop : IDisposable
     private readonly object _gate = new();
     private readonly List<LoopThread> _threads = [];
     private readonly LoopQueues _queues;
+    private readonly LoopLoad _load;
     private readonly Queue<(IThreadPoolWorkItem Work, long At)> _posted = new();
     private readonly Queue<(IThreadPoolWorkItem Work, long At)> _postedLast = new();
     private bool _isCalled; // the thread in epoll_wait is being woken
@@ -71,6 +72,7 @@ internal sealed class SocketLoop : IDisposable
     {
         (_name, _onError, _time) = (name, onError, time ?? TimeProvider.System);
         _queues = new LoopQueues(Post, PostLast);
+        _load = new LoopLoad(_time);
         lock (_gate)
         {
             StartThread(standsBy: false);
@@ -273,11 +275,13 @@ internal sealed class SocketLoop : IDisposable
         _isAwaited = true;
         bool isPoll = _postedLast.Count > 0;
         Monitor.Exit(_gate);
+        long start = _time.GetTimestamp();
         int count = _epoll.Wait(isPoll);
         Monitor.Enter(_gate);
         _hasBacklog = count == Epoll.ResultsMax && _resultCount == Epoll.ResultsMax;
         (_isAwaited, _isCalled, _resultsTaken, _resultCount, _resultsAt) =
             (false, false, 0, count, _time.GetTimestamp());
+        _load.AddWait(isPoll ? _resultsAt : start, _resultsAt);
     }
 
     /// <summary>

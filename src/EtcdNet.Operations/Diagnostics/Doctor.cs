@@ -27,6 +27,7 @@ internal static class Doctor
         Run("store-integrity", IntegrityCheck.Stores(report), needsMetrics: true);
         Run("peer-latency", TimingChecks.PeerLatency(report), needsMetrics: true);
         Run("fsync-latency", TimingChecks.FsyncLatency(report), needsMetrics: true);
+        Run("cpu", SaturationCheck.Cpu(report));
         Run("clock-offset", TimingChecks.Clocks(report));
         Run("leader-changes", TimingChecks.LeaderChanges(report));
         Run("certificate-expiry", SecurityChecks.Certificates(report), needsMetrics: true);

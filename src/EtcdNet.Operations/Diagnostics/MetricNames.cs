@@ -29,6 +29,7 @@ internal static class MetricNames
     public const string DiskReserve = "etcdnet_disk_reserve_bytes";
     public const string InodesFree = "etcdnet_disk_free_inodes";
     public const string InodeReserve = "etcdnet_disk_reserve_inodes";
+    public const string CpuSaturated = "etcdnet_server_cpu_saturated";
     public const string Stalled = "etcdnet_server_stalled";
     public const string StageWait = "etcdnet_server_stage_wait_seconds";
     public const string Redirecting = "etcdnet_server_redirecting_clients";

@@ -28,7 +28,7 @@ internal sealed class MetricSet
         or MetricNames.AutoDisarmWait or MetricNames.AutoDisarmBlocked
         or MetricNames.JoinEnabled or MetricNames.JoinUnlisted or MetricNames.Role or MetricNames.Replica
         or MetricNames.Keys or MetricNames.Revisions or MetricNames.DiskFree or MetricNames.DiskReserve
-        or MetricNames.InodesFree or MetricNames.InodeReserve
+        or MetricNames.InodesFree or MetricNames.InodeReserve or MetricNames.CpuSaturated
         or MetricNames.Stalled or MetricNames.StageWait or MetricNames.Redirecting or MetricNames.PeerDial
         or MetricNames.StoreCorrupted or MetricNames.History or MetricNames.HistoryConflicts or MetricNames.Diverged
         or MetricNames.CertificateExpiry or MetricNames.BackupInterval or MetricNames.BackupTime

@@ -25,7 +25,7 @@ public sealed class ClusterTests
         "etcdnet_disk_reserve_inodes", "etcdnet_log_dropped_lines_total", "etcdnet_server_diverged",
         "etcdnet_limit_reached_total", "etcdnet_server_history_conflicts", "etcdnet_server_leader_handovers_total",
         "etcdnet_server_redirecting_clients", "etcdnet_server_stalled", "etcdnet_server_stalls_total",
-        "etcdnet_server_restartable", "etcdnet_server_state_mismatches_total",
+        "etcdnet_server_cpu_saturated", "etcdnet_server_restartable", "etcdnet_server_state_mismatches_total",
         "etcd_server_id", "etcd_server_is_leader", "etcd_server_is_learner", "etcdnet_server_role",
         "etcd_server_proposals_applied_total", "etcd_server_proposals_committed_total",
         "process_max_fds", "process_open_fds",

@@ -132,6 +132,8 @@ public sealed partial class FileTests
         AssertFiringAsync($"{metric}{{job=\"etcd\"}}", value, firing);
 
     [Theory]
+    [InlineData("etcdnet_server_cpu_saturated", "0x62 1x7", "")]
+    [InlineData("etcdnet_server_cpu_saturated", "1x70", "EtcdMemberLacksCpu")]
     [InlineData("etcdnet_server_stalled", "0x70", "")]
     [InlineData("etcdnet_server_stalled", "0x64 1", "")]
     [InlineData("etcdnet_server_stalled", "1x70", "EtcdMemberStalled")]

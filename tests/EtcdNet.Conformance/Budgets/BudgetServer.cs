@@ -39,9 +39,7 @@ public abstract class BudgetServer(string? transport, string socketThread) : IAs
     public async Task InitializeAsync()
     {
         ServerTarget.RequireNative(); // A Debug build allocates more.
-        string allowed = File.ReadLines("/proc/self/status").First(static line => line.StartsWith("Cpus_allowed_list:", StringComparison.Ordinal));
-        string processor = allowed.Split(':', ',', '-')[1].Trim();
-        ServerPlace place = ServerPlace.OnLoopback("default") with { Launcher = ["taskset", "-c", processor] };
+        ServerPlace place = ServerPlace.OnLoopback("default").OnOneProcessor();
         ServerTarget target = ServerTarget.EtcdNet with { Transport = transport };
         _server = ServerProcess.Create(target, place, null, "--unsafe-no-fsync");
         await _server.StartAsync();

@@ -14,8 +14,8 @@ public sealed class DoctorClusterTests
     private static readonly string[] s_checks =
     [
         "alarms", "backup-age", "backup-log", "certificate-expiry", "clock-offset", "compaction", "coverage",
-        "divergence", "empty-start", "fault-tolerance", "fsync-latency", "hash", "history", "join", "leader-changes",
-        "learners", "limits", "open-access", "peer-latency", "peer-links", "progress", "quorum", "quota",
+        "cpu", "divergence", "empty-start", "fault-tolerance", "fsync-latency", "hash", "history", "join",
+        "leader-changes", "learners", "limits", "open-access", "peer-latency", "peer-links", "progress", "quorum", "quota",
         "restart", "roles", "shared-files", "slow-watchers", "store-integrity", "version-skew",
     ];
 

@@ -183,6 +183,18 @@ public sealed class DoctorRuleTests(ITestOutputHelper output)
     public void Any_slow_watcher_is_reported(int count, string severity) =>
         Assert.Equal(severity, Of(Up(1, $"{MetricNames.SlowWatchers} {count}")).Check("slow-watchers").Severity);
 
+    [Theory]
+    [InlineData("0", "0", "ok")]
+    [InlineData("0", null, "skipped")]
+    [InlineData(null, null, "skipped")]
+    [InlineData("1", null, "warning")]
+    public void The_CPU_check_passes_only_if_every_member_measures_it(string? first, string? second, string severity)
+    {
+        ClusterReport report =
+            Of(Up(1, $"{MetricNames.CpuSaturated} {first}"), Up(2, $"{MetricNames.CpuSaturated} {second}"));
+        Assert.Equal(severity, report.Check("cpu").Severity);
+    }
+
     [Fact]
     public void Versions_differ_only_if_that_is_known()
     {
@@ -260,7 +272,7 @@ public sealed class DoctorRuleTests(ITestOutputHelper output)
             ClusterReport report = Of([.. Enumerable.Range(1, random.Next(1, 6)).Select(n => RandomMember(n, random))]);
             report = report with { HasQuorum = RandomFlag(random), IsAuthEnabled = RandomFlag(random) };
             IReadOnlyList<DoctorFinding> findings = Doctor.Examine(report);
-            Assert.Equal(29, findings.DistinctBy(static finding => finding.Check).Count());
+            Assert.Equal(30, findings.DistinctBy(static finding => finding.Check).Count());
             Assert.All(findings, static finding => Assert.NotEmpty(finding.Measured));
             Assert.All(findings.Where(static finding => finding.Severity is not ("ok" or "skipped")), static finding =>
                 Assert.True(finding is { Why.Length: > 0, Fix.Length: > 0, Command.Length: > 0 }, finding.Check));

@@ -43,15 +43,27 @@ public sealed class ThreadPoolWatchdogTests
         TimeSpan limit = TimeSpan.FromSeconds(30);
         int usual = MinThreads();
         ProcessTransport.Apply(Starter.Run("--heartbeat-interval=10").Options, long.MaxValue, Logger.None);
+        int usualMax = MaxThreads();
         using var disk = new ManualResetEventSlim();
         Task[] reads = [.. Enumerable.Range(0, 10_000).Select(_ => Task.Factory.StartNew(
             disk.Wait, CancellationToken.None, TaskCreationOptions.PreferFairness, TaskScheduler.Default))];
         bool hadSpares = SpinWait.SpinUntil(() => MinThreads() == usual + ThreadPoolWatchdog.SpareThreads, limit);
+        int delayedMax = MaxThreads();
         disk.Set();
         await Task.WhenAll(reads);
 
         Assert.True(hadSpares);
         Assert.True(SpinWait.SpinUntil(() => MinThreads() == Math.Max(usual, 2), limit));
+        // Only a delayed pool may grow. The limit also leaves room for the threads that were busy when it was set.
+        Assert.InRange(usualMax, usual, 1000);
+        Assert.True(delayedMax > 1000);
+        Assert.True(SpinWait.SpinUntil(() => MaxThreads() <= 1000, limit));
+    }
+
+    private static int MaxThreads()
+    {
+        ThreadPool.GetMaxThreads(out int workers, out _);
+        return workers;
     }
 
     private static int MinThreads()

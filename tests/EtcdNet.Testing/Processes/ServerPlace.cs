@@ -28,6 +28,14 @@ public sealed record ServerPlace(string Name, string Endpoint, string PeerUrl)
         InitialCluster = InitialCluster.Replace("http:", "https:"),
     };
 
+    /// <summary>Returns this place for a server that may use only one processor.</summary>
+    public ServerPlace OnOneProcessor()
+    {
+        string allowed = File.ReadLines("/proc/self/status")
+            .First(static line => line.StartsWith("Cpus_allowed_list:", StringComparison.Ordinal));
+        return this with { Launcher = ["taskset", "-c", allowed.Split(':', ',', '-')[1].Trim(), .. Launcher] };
+    }
+
     /// <summary>Creates a place with free ports on 127.0.0.1.</summary>
     public static ServerPlace OnLoopback(string name)
     {

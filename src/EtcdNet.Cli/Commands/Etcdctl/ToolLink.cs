@@ -27,7 +27,7 @@ internal static class ToolLink
     public static string? NameOfProcess()
     {
         // The runtime resolves links, and a managed build reports its assembly as the first argument.
-        string?[] paths = ArgumentEncoding.ReadRawCommandLine() is { } raw
+        string?[] paths = ProcFile.CommandLine() is { } raw
             ? [ArgumentEncoding.TextOf(raw).Split('\0')[0]]
             : [Environment.GetCommandLineArgs().FirstOrDefault(), Environment.ProcessPath];
         return paths.Select(static path => Path.GetFileNameWithoutExtension(path)?.ToLowerInvariant())

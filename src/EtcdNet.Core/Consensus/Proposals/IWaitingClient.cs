@@ -18,8 +18,8 @@ public interface IWaitingClient
     Action<IThreadPoolWorkItem>? PostCompletion => null;
 
     /// <summary>
-    /// Schedules work to run soon, after the batch of requests that arrived with this one has been read. Null if the
-    /// transport does not track batches.
+    /// Schedules work to run soon, after the batch of requests that arrived with this one has been read. It may run
+    /// the work at once, so the caller must not hold a lock. Null if the transport does not track batches.
     /// </summary>
     Action<IThreadPoolWorkItem>? PostBatch => null;
 }

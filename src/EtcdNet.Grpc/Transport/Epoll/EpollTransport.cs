@@ -19,6 +19,8 @@ internal sealed class EpollTransport() : GrpcTransport("epoll")
     public override WorkQueues CurrentQueues =>
         LoopQueues.Current is { } queues ? new WorkQueues(queues.Post, queues.PostLast) : default;
 
+    public override TimeSpan FullTime => LoopLoad.FullTime;
+
     public override IOutgoingSockets CreateOutgoingSockets(string threadName) => new OutgoingSockets(threadName);
 
     internal override int CallBytes => 7 << 10;

@@ -1,0 +1,46 @@
+using System.Globalization;
+using EtcdNet.Grpc;
+
+namespace EtcdNet.AspNetCore.Platform;
+
+/// <summary>What the threads of this process did in an interval, summed over all of them.</summary>
+/// <param name="Running">Their CPU time.</param>
+/// <param name="Waiting">How long they had work, but waited for a CPU. Omits threads that have exited.</param>
+/// <param name="Full">See <see cref="GrpcTransport.FullTime"/>.</param>
+internal readonly record struct CpuInterval(TimeSpan Running, TimeSpan Waiting, TimeSpan Full);
+
+/// <summary>Reads the scheduler's statistics of this process. Not thread-safe.</summary>
+internal sealed class CpuTimes(GrpcTransport transport)
+{
+    private Dictionary<string, long> _waits = [];
+    private TimeSpan _running;
+    private TimeSpan _full;
+
+    /// <summary>Whether the kernel has these statistics. Only Linux does, and a sandbox may hide them.</summary>
+    public static bool AreAvailable => Fields("/proc/self") is [not "0", _, ..];
+
+    /// <summary>Returns the times since the previous call.</summary>
+    /// <exception cref="IOException">The threads cannot be listed.</exception>
+    public CpuInterval Take()
+    {
+        Dictionary<string, long> waits = new(_waits.Count);
+        long nanoseconds = 0;
+        foreach (string thread in Directory.EnumerateDirectories("/proc/self/task"))
+        {
+            long before = _waits.GetValueOrDefault(thread);
+            long now = waits[thread] =
+                Fields(thread) is [_, var text, ..] && long.TryParse(text, CultureInfo.InvariantCulture, out long wait)
+                    ? wait
+                    : before;
+            // A new thread can have the ID of one that has exited.
+            nanoseconds += Math.Max(0, now - before);
+        }
+        (TimeSpan running, TimeSpan full) = (Environment.CpuUsage.TotalTime, transport.FullTime);
+        var interval = new CpuInterval(running - _running, TimeSpan.FromMicroseconds(nanoseconds / 1000), full - _full);
+        (_waits, _running, _full) = (waits, running, full);
+        return interval;
+    }
+
+    private static string[]? Fields(string thread) =>
+        ProcFile.Lines($"{thread}/schedstat").FirstOrDefault()?.Split(' ');
+}
