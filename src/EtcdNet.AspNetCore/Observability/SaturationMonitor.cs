@@ -62,8 +62,9 @@ internal sealed class SaturationMonitor : IDisposable
     /// <summary>Returns at least 1 for a saturated member. The arguments are average numbers of threads.</summary>
     private static double Pressure(double running, double waiting, double full)
     {
-        // With many running threads, some wait even beside idle CPUs.
-        double ofScheduler = waiting / Math.Max(1, running / 2);
+        // With many running threads, some wait even beside idle CPUs. But a delayed pool gets only a few more
+        // threads than there are CPUs.
+        double ofScheduler = waiting / Math.Clamp(running / 2, 1, ThreadPoolWatchdog.SpareThreads - 2);
         // A socket loop needs no second thread to fall behind. It can also be full because its requests read a disk.
         double ofLoop = Math.Min(full, running + waiting) / 0.75;
         return Math.Max(ofScheduler, ofLoop);

@@ -12,6 +12,7 @@ internal readonly record struct CpuInterval(TimeSpan Running, TimeSpan Waiting, 
 /// <summary>Reads the scheduler's statistics of this process. Not thread-safe.</summary>
 internal sealed class CpuTimes(GrpcTransport transport)
 {
+    private readonly double _nice = ProcFile.NiceValue("/proc/self");
     private Dictionary<string, long> _waits = [];
     private TimeSpan _running;
     private TimeSpan _full;
@@ -32,8 +33,9 @@ internal sealed class CpuTimes(GrpcTransport transport)
                 Fields(thread) is [_, var text, ..] && long.TryParse(text, CultureInfo.InvariantCulture, out long wait)
                     ? wait
                     : before;
-            // A new thread can have the ID of one that has exited.
-            nanoseconds += Math.Max(0, now - before);
+            // Background threads with a lower priority are meant to wait.
+            if (now > before && ProcFile.NiceValue(thread) <= _nice)
+                nanoseconds += now - before;
         }
         (TimeSpan running, TimeSpan full) = (Environment.CpuUsage.TotalTime, transport.FullTime);
         var interval = new CpuInterval(running - _running, TimeSpan.FromMicroseconds(nanoseconds / 1000), full - _full);

@@ -12,7 +12,7 @@ namespace EtcdNet.AspNetCore.Platform;
 internal static partial class Gen0Budget
 {
     /// <summary>The budget that Native.props compiles in. It applies without a memory limit.</summary>
-    public const long DefaultBytes = 16 << 20;
+    public const long DefaultBytes = 14 << 20;
 
     private const string Variable = "DOTNET_GCGen0MaxBudget";
     private const long BytesMin = 10 << 20;
@@ -36,7 +36,9 @@ internal static partial class Gen0Budget
         if (!OperatingSystem.IsLinux() || RuntimeFeature.IsDynamicCodeCompiled
             || Environment.GetEnvironmentVariable(Variable) is not null)
             return;
-        long bytes = For(GC.GetGCMemoryInfo().TotalAvailableMemoryBytes, ProcFile.MachineMemoryBytes());
+        long softLimit = (MemoryCgroup.OfProcess().ReadSoftLimit() ?? long.MaxValue) / 4 * 3;
+        long heapLimit = Math.Min(GC.GetGCMemoryInfo().TotalAvailableMemoryBytes, softLimit);
+        long bytes = For(heapLimit, ProcFile.MachineMemoryBytes());
         if (bytes == DefaultBytes || ProcFile.CommandLine() is not [.., 0] line)
             return;
         fixed (byte* start = line)

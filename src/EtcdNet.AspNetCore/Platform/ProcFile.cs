@@ -10,6 +10,7 @@ public static class ProcFile
 {
     private const int FieldStartTime = 22;
     private const int FieldUserTicks = 14;
+    private const int FieldNice = 19;
     private const int FieldVirtualBytes = 23;
     private const int FieldResidentPages = 24;
 
@@ -58,6 +59,9 @@ public static class ProcFile
         ? (Stat(FieldUserTicks) + Stat(FieldUserTicks + 1)) / TicksPerSecond
         : Environment.CpuUsage.TotalTime.TotalSeconds;
 
+    /// <summary>The nice value of a process or thread, given its directory in /proc.</summary>
+    public static double NiceValue(string directory) => Stat(FieldNice, directory);
+
     /// <summary>Start of the process, in seconds since 1970.</summary>
     public static double StartTimeSeconds()
     {
@@ -99,9 +103,9 @@ public static class ProcFile
     /// Reads a field of /proc/self/stat by its number in proc(5). The second field may contain spaces, so counting
     /// starts after it.
     /// </summary>
-    private static double Stat(int field)
+    private static double Stat(int field, string directory = "/proc/self")
     {
-        var line = Lines("/proc/self/stat").FirstOrDefault("");
+        var line = Lines($"{directory}/stat").FirstOrDefault("");
         var columns = line[(line.LastIndexOf(')') + 1)..].Split(' ', StringSplitOptions.RemoveEmptyEntries);
         return field - 3 < columns.Length ? Number(columns[field - 3]) : 0;
     }

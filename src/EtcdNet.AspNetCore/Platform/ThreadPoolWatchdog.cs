@@ -2,19 +2,35 @@ using EtcdNet.Memory;
 
 namespace EtcdNet.AspNetCore.Platform;
 
+/// <summary>How much work waits for the thread pool.</summary>
+internal enum PoolLoad
+{
+    /// <summary>The pool gets one thread per processor.</summary>
+    Light,
+
+    /// <summary>Several items wait. The pool may add threads as it sees fit.</summary>
+    Queued,
+
+    /// <summary>An item has waited too long. The pool gets spare threads at once.</summary>
+    Delayed,
+}
+
 /// <summary>
-/// Gives the thread pool spare threads while its work is delayed, for example by handlers that block on disk reads. The
-/// pool itself adds only about two threads per second. At other times it is limited to one thread per processor. More
-/// would cost up to a tenth more CPU time, because the pool wakes them for work that a running thread would have taken.
+/// Fits the thread pool to its load. The pool itself adds only about two threads per second when handlers block on disk
+/// reads, but also tries out further threads when it needs none. Those cost up to a tenth more CPU time, because the
+/// pool wakes them for work that a running thread would have taken.
 /// </summary>
-/// <param name="isDelayed">Returns whether queued work waits too long for a thread.</param>
-/// <param name="setSpareThreads">Sets the number of threads that the pool has above its usual minimum.</param>
-internal sealed class ThreadPoolWatchdog(Func<bool> isDelayed, Action<int> setSpareThreads)
+/// <param name="measure">Returns the current load.</param>
+/// <param name="resize">Sets the number of threads for a load.</param>
+internal sealed class ThreadPoolWatchdog(Func<PoolLoad> measure, Action<PoolLoad> resize)
 {
     public const int SpareThreads = 6;
 
     /// <summary>The spare threads hide the cause of a delay, so they stay for this many checks after it.</summary>
-    public const int ChecksToHold = 100;
+    public const int ChecksAfterDelay = 100;
+
+    /// <summary>The pool may grow for this many checks after it had a queue.</summary>
+    public const int ChecksAfterQueue = 10;
 
     /// <summary>With a single thread, every disk read would delay all other calls.</summary>
     private const int ThreadsMin = 2;
@@ -22,7 +38,9 @@ internal sealed class ThreadPoolWatchdog(Func<bool> isDelayed, Action<int> setSp
     private static readonly TimeSpan s_intervalMax = TimeSpan.FromMilliseconds(100);
     private static readonly TimeSpan s_delayMax = TimeSpan.FromMilliseconds(10);
 
-    private int _checksLeft;
+    private PoolLoad _sizedFor;
+    private int _delayChecksLeft;
+    private int _queueChecksLeft;
 
     /// <summary>Watches the pool until the process exits. A timer would not do, because it runs on the pool.</summary>
     /// <param name="heartbeatInterval">The pool sends Raft's heartbeats, so it is checked at least as often.</param>
@@ -30,48 +48,48 @@ internal sealed class ThreadPoolWatchdog(Func<bool> isDelayed, Action<int> setSp
     {
         ThreadPool.GetMinThreads(out int workers, out int ports);
         ThreadPool.GetMaxThreads(out int workersMax, out int portsMax);
-        void SetSpareThreads(int spare)
+        void Resize(PoolLoad load)
         {
-            int threads = Math.Max(workers + spare, ThreadsMin);
+            int threads = Math.Max(workers + (load == PoolLoad.Delayed ? SpareThreads : 0), ThreadsMin);
             ThreadPool.SetMaxThreads(workersMax, portsMax);
             ThreadPool.SetMinThreads(threads, ports);
-            if (spare > 0)
+            if (load != PoolLoad.Light)
                 return;
             // The threads that are busy now may be blocked for a long time, so they do not count toward the limit.
             ThreadPool.GetAvailableThreads(out int available, out _);
             ThreadPool.SetMaxThreads(threads + (workersMax - available), portsMax);
         }
 
-        SetSpareThreads(0);
-        var watchdog = new ThreadPoolWatchdog(IsPoolDelayed, SetSpareThreads);
+        Resize(PoolLoad.Light);
+        var watchdog = new ThreadPoolWatchdog(MeasurePool, Resize);
         TimeSpan interval = heartbeatInterval < s_intervalMax ? heartbeatInterval : s_intervalMax;
         var thread = new Thread(() => watchdog.Run(interval)) { IsBackground = true, Name = "pool-watchdog" };
         if (!FailureScope.TryStartOptional(thread))
-            SetSpareThreads(SpareThreads);
+            Resize(PoolLoad.Delayed);
     }
 
-    /// <summary>Adds the spare threads if work is delayed, or removes them when the last delay is old.</summary>
+    /// <summary>Sizes the pool for the highest load that it has had recently.</summary>
     public void Check()
     {
-        if (isDelayed())
-        {
-            _checksLeft = ChecksToHold;
-            setSpareThreads(SpareThreads);
-        }
-        else if (_checksLeft > 0 && --_checksLeft == 0)
-        {
-            setSpareThreads(0);
-        }
+        PoolLoad now = measure();
+        _delayChecksLeft = now == PoolLoad.Delayed ? ChecksAfterDelay : Math.Max(0, _delayChecksLeft - 1);
+        _queueChecksLeft = now == PoolLoad.Queued ? ChecksAfterQueue : Math.Max(0, _queueChecksLeft - 1);
+        PoolLoad recent =
+            _delayChecksLeft > 0 ? PoolLoad.Delayed : _queueChecksLeft > 0 ? PoolLoad.Queued : PoolLoad.Light;
+        if (recent != _sizedFor)
+            resize(_sizedFor = recent);
     }
 
-    /// <summary>Whether the pool has a backlog that keeps a new work item waiting. Blocks while it finds out.</summary>
-    private static bool IsPoolDelayed()
+    /// <summary>Blocks while it finds out whether the pool's backlog keeps a new work item waiting.</summary>
+    private static PoolLoad MeasurePool()
     {
-        if (ThreadPool.PendingWorkItemCount == 0)
-            return false;
+        long pending = ThreadPool.PendingWorkItemCount;
+        if (pending == 0)
+            return PoolLoad.Light;
         var probe = new TaskCompletionSource();
         FailureScope.Queue(null, static probe => probe.SetResult(), probe);
-        return !probe.Task.Wait(s_delayMax);
+        // A single item usually waits only for a thread to wake up.
+        return !probe.Task.Wait(s_delayMax) ? PoolLoad.Delayed : pending > 1 ? PoolLoad.Queued : PoolLoad.Light;
     }
 
     private void Run(TimeSpan interval)

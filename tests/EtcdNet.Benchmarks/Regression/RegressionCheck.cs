@@ -10,7 +10,7 @@ namespace EtcdNet.Benchmarks.Regression;
 /// </summary>
 internal static class RegressionCheck
 {
-    private const int CountPairs = 3;
+    private const int CountPairs = 5;
 
     private static readonly Figure s_allocated = new("allocated bytes", static run => run.Counts!.Allocated);
     private static readonly Figure s_wakeUps = new("wake-ups", static run => run.Counts!.WakeUps);
@@ -38,6 +38,8 @@ internal static class RegressionCheck
     /// <returns>The exit code: 0 for a pass, 1 for a regression, and 2 if the builds cannot be compared.</returns>
     public static async Task<int> RunAsync()
     {
+        if (Environment.GetEnvironmentVariables().Keys.Cast<string>().FirstOrDefault(IsRuntimeSetting) is { } variable)
+            return Refuse($"unset {variable}, which would override the defaults of both builds");
         ServerTarget current = ServerTarget.EtcdNet with { Transport = null };
         if (await FindPreviousAsync(IsNative(current)) is not { } previous)
             return Refuse("the previous release is missing; set ETCDNET_BASELINE to its executable");
@@ -136,6 +138,10 @@ internal static class RegressionCheck
         Console.Error.Write(built.Error);
         return built.ExitCode == 0 ? ServerTarget.ReleasedAt(built.Output.Trim()) : null;
     }
+
+    private static bool IsRuntimeSetting(string variable) =>
+        variable.StartsWith("DOTNET_GC", StringComparison.Ordinal)
+        || variable.StartsWith("DOTNET_ThreadPool_", StringComparison.Ordinal);
 
     private static bool IsNative(ServerTarget target) => !File.Exists(target.Binary + ".dll");
 

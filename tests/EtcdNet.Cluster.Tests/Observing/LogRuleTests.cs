@@ -17,7 +17,7 @@ public sealed partial class LogRuleTests
     /// <summary>Warnings that are expected on a slow test machine.</summary>
     private static readonly string[] s_slowness =
     [
-        "apply request took too long", "raft loop stalled", "request stats",
+        "apply request took too long", "member lacks CPU time", "raft loop stalled", "request stats",
         "timed out waiting for the ready notification",
     ];
 

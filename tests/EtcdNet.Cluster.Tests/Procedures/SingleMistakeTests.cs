@@ -30,7 +30,7 @@ public sealed partial class SingleMistakeTests(ITestOutputHelper output)
 
     /// <summary>The checks that depend on the machine. A correct run must pass all others.</summary>
     private static readonly string[] s_unrelated =
-        ["fsync-latency", "peer-latency", "clock-offset", "leader-changes", "quota"];
+        ["cpu", "fsync-latency", "peer-latency", "clock-offset", "leader-changes", "quota"];
 
     private static readonly TimeSpan s_patience = TimeSpan.FromSeconds(10);
 

@@ -23,8 +23,8 @@ public sealed class SaturationMonitorTests : IDisposable
     [Theory]
     [InlineData(0.01, 0, 0)]
     [InlineData(2, 0.9, 0)]
-    [InlineData(16, 7, 0)]
-    [InlineData(16, 8, 1)]
+    [InlineData(12, 3, 0)]
+    [InlineData(32, 5, 1)]
     [InlineData(1.4, 1, 1)]
     [InlineData(0.1, 3, 1)]
     public async Task Only_waiting_threads_show_a_saturation(double running, double waiting, int saturated)

@@ -10,30 +10,32 @@ namespace EtcdNet.Host.Tests.Platform;
 public sealed class ThreadPoolWatchdogTests
 {
     [Fact]
-    public void Spare_threads_come_with_a_delay_and_stay_until_the_last_delay_is_old()
+    public void The_pool_grows_at_once_and_shrinks_when_the_last_load_is_old()
     {
-        (bool isDelayed, int spare) = (false, 0);
-        var watchdog = new ThreadPoolWatchdog(() => isDelayed, count => spare = count);
-        int SpareAfter(int checks, bool areDelayed)
+        const int AfterDelay = ThreadPoolWatchdog.ChecksAfterDelay, AfterQueue = ThreadPoolWatchdog.ChecksAfterQueue;
+        (PoolLoad load, PoolLoad size) = (PoolLoad.Light, PoolLoad.Light);
+        var watchdog = new ThreadPoolWatchdog(() => load, next => size = next);
+        PoolLoad SizeAfter(int checks, PoolLoad measured)
         {
-            isDelayed = areDelayed;
+            load = measured;
             for (int i = 0; i < checks; i++)
                 watchdog.Check();
-            return spare;
+            return size;
         }
 
-        for (int episode = 0; episode < 2; episode++)
+        foreach (PoolLoad afterwards in new[] { PoolLoad.Light, PoolLoad.Queued })
         {
-            Assert.Equal(0, SpareAfter(2 * ThreadPoolWatchdog.ChecksToHold, areDelayed: false));
+            Assert.Equal(PoolLoad.Light, SizeAfter(2 * AfterDelay, PoolLoad.Light));
+            Assert.Equal(PoolLoad.Queued, SizeAfter(1, PoolLoad.Queued));
+            Assert.Equal(PoolLoad.Queued, SizeAfter(AfterQueue - 1, PoolLoad.Light));
+            Assert.Equal(PoolLoad.Light, SizeAfter(1, PoolLoad.Light));
             for (int delay = 0; delay < 2; delay++)
             {
-                Assert.Equal(ThreadPoolWatchdog.SpareThreads, SpareAfter(1, areDelayed: true));
-                Assert.Equal(
-                    ThreadPoolWatchdog.SpareThreads,
-                    SpareAfter(ThreadPoolWatchdog.ChecksToHold - 1, areDelayed: false));
+                Assert.Equal(PoolLoad.Delayed, SizeAfter(1, PoolLoad.Delayed));
+                Assert.Equal(PoolLoad.Delayed, SizeAfter(AfterDelay - 1, afterwards));
             }
 
-            Assert.Equal(0, SpareAfter(1, areDelayed: false));
+            Assert.Equal(afterwards, SizeAfter(1, afterwards));
         }
     }
 
@@ -54,7 +56,7 @@ public sealed class ThreadPoolWatchdogTests
 
         Assert.True(hadSpares);
         Assert.True(SpinWait.SpinUntil(() => MinThreads() == Math.Max(usual, 2), limit));
-        // Only a delayed pool may grow. The limit also leaves room for the threads that were busy when it was set.
+        // Only a pool with a queue may grow. The limit also leaves room for the threads that were busy when it was set.
         Assert.InRange(usualMax, usual, 1000);
         Assert.True(delayedMax > 1000);
         Assert.True(SpinWait.SpinUntil(() => MaxThreads() <= 1000, limit));
