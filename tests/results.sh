@@ -91,6 +91,14 @@ count_skips() {
   done < "$skips"
 }
 
+# Prints the record of a whole tier's run, which src/packaging/package adds to a release of the same commit.
+# Usage: describe_tier TIER TOTALS DIRECTORY
+describe_tier() {
+  echo "Commit: $(git describe --always --dirty --abbrev=40 --exclude='*' 2>/dev/null || echo unknown)"
+  echo "Tests of the $1 tier on Linux $(uname -r): $2"
+  awk -F'\t' '{ print "Skipped: " $3 ": " $1 }' "$3/skips.tsv" | LC_ALL=C sort -u
+}
+
 # Prints the time of the run, of each project and of the 20 slowest classes.
 # Usage: describe_times DIRECTORY BUILD_SECONDS
 describe_times() {
