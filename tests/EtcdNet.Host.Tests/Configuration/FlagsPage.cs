@@ -11,42 +11,66 @@ internal static class FlagsPage
     public const string UpdateCommand =
         $"{UpdateVariable}=1 dotnet test tests/EtcdNet.Host.Tests -c Release --filter FlagsPageTests";
 
+    private const int LineLengthMax = 120;
+
     private const string Introduction = $"""
         # Flags
 
         <!-- Generated from FlagTable. To update it, run:
         {UpdateCommand} -->
 
-        These are all flags of the server. [Configuration](configuration.md) explains how flags, variables
-        and files combine, and [Command line](cli.md) covers the commands. Flags that etcd has
-        replaced or removed are under [Deprecated flags](#deprecated-flags).
+        These are all flags of the server. Each except `--version` also has a variable: `ETCD_` and its name in
+        capitals, with underscores for dashes and dots. For example, `--data-dir` is `ETCD_DATA_DIR`, and
+        `--etcdnet-role` is `ETCD_ETCDNET_ROLE`. [Configuration](configuration.md) explains how flags, variables and
+        files combine.
 
-        | Label | Meaning |
-        |---|---|
-        | **Ignored** | The flag is accepted, but has no effect |
-        | **Unsupported** | Only the default is accepted |
-        | **EtcdNet only** | etcd has no such flag |
+        Flags that begin with `--etcdnet-` or `--backup-` exist only in EtcdNet.
+        """;
+
+    private const string DeprecationRules = """
+        A deprecated name logs its replacement. If both names are set, the new one wins. Setting a feature gate both in
+        `--feature-gates` and by its experimental flag is an error, as in etcd.
         """;
 
     public static string Render()
     {
-        List<string> lines = [Introduction];
+        List<string> parts = [Introduction];
         foreach ((FlagGroup group, string title) in Usage.Groups)
         {
-            lines.Add($"\n## {title.TrimEnd(':')}\n\n| Flag and variable | Default | Meaning |\n|---|---|---|");
-            lines.AddRange(FlagTable.All.Where(flag => flag.Group == group).Select(Row));
+            parts.Add($"## {title.TrimEnd(':')}");
+            if (group == FlagGroup.Deprecated)
+                parts.Add(DeprecationRules);
+            parts.Add(Table(FlagTable.All.Where(flag => flag.Group == group && !IsIgnored(flag) && !IsAlias(flag))));
         }
-        lines.Add("\n## Feature gates\n\n| Name in `--feature-gates` | Stage | Default |\n|---|---|---|");
-        foreach ((string name, string stage, bool isOn) in FeatureGates.Known)
-            lines.Add($"| `{name}` | {stage} | `{(isOn ? "true" : "false")}` |");
-        return string.Join('\n', lines) + "\n";
+
+        // The deprecated flags are the last group, so the aliases follow their table.
+        parts.Add(Paragraph(
+            "These are old names of the same flags without `experimental-`:",
+            FlagTable.All.Where(static flag => IsAlias(flag) && !IsIgnored(flag))));
+        parts.Add("## Ignored flags");
+        parts.Add(Paragraph(
+            "These flags are accepted but have no effect. For current flags, `etcdnet --help` gives the reason:",
+            FlagTable.All.Where(IsIgnored)));
+        parts.Add("## Feature gates");
+        parts.Add(FeatureGateTable());
+        return string.Join("\n\n", parts) + "\n";
     }
+
+    private static bool IsAlias(Flag flag) => flag.ReplacedBy is { } name && flag.Name == $"experimental-{name}";
+
+    private static bool IsIgnored(Flag flag)
+    {
+        Flag current = flag.ReplacedBy is { } name ? FlagTable.ByName[name] : flag;
+        return current.Status is FlagStatus.Ignored or FlagStatus.Removed;
+    }
+
+    private static string Table(IEnumerable<Flag> flags) =>
+        "| Flag | Default | Meaning |\n|---|---|---|\n" + string.Join('\n', flags.Select(Row));
 
     private static string Row(Flag flag)
     {
-        // Container images set ETCD_VERSION, so the server does not read it.
-        string variable = flag.Name == "version" ? "" : $"<br>`{flag.EnvironmentName}`";
-        return $"| `--{flag.Name}`{variable} | {DefaultOf(flag)} | {string.Join(' ', MeaningOf(flag))} |";
+        string note = flag.Status == FlagStatus.NotBuilt ? " **Unsupported:** only the default is accepted." : "";
+        return $"| `--{flag.Name}` | {DefaultOf(flag)} | {Escape(flag.Help)}{note} |";
     }
 
     private static string DefaultOf(Flag flag) => flag switch
@@ -56,16 +80,26 @@ internal static class FlagsPage
         _ => $"`{flag.Default}`",
     };
 
-    private static IEnumerable<string> MeaningOf(Flag flag)
+    private static string FeatureGateTable()
     {
-        Flag current = flag.ReplacedBy is { } name ? FlagTable.ByName[name] : flag;
-        if (current.Status is FlagStatus.Ignored or FlagStatus.Removed)
-            yield return "**Ignored.**";
-        if (current.Status == FlagStatus.NotBuilt)
-            yield return "**Unsupported.**";
-        if (flag.Versions == "EtcdNet")
-            yield return "**EtcdNet only.**";
-        yield return Escape(flag.Help);
+        List<string> lines = ["| Name in `--feature-gates` | Stage | Default |", "|---|---|---|"];
+        foreach ((string name, string stage, bool isOn) in FeatureGates.Known)
+            lines.Add($"| `{name}` | {stage} | `{(isOn ? "true" : "false")}` |");
+        return string.Join('\n', lines);
+    }
+
+    private static string Paragraph(string introduction, IEnumerable<Flag> flags)
+    {
+        string names = string.Join(", ", flags.Select(static flag => $"`--{flag.Name}`"));
+        List<string> lines = [];
+        foreach (string word in $"{introduction} {names}.".Split(' '))
+        {
+            if (lines.Count > 0 && lines[^1].Length + 1 + word.Length <= LineLengthMax)
+                lines[^1] = $"{lines[^1]} {word}";
+            else
+                lines.Add(word);
+        }
+        return string.Join('\n', lines);
     }
 
     private static string Escape(string text) =>

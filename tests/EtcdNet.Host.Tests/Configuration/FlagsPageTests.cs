@@ -16,6 +16,12 @@ public sealed class FlagsPageTests
         Assert.True(
             page == FlagsPage.Render().ReplaceLineEndings(),
             $"docs/reference/flags.md is out of date. Run: {FlagsPage.UpdateCommand}");
-        Assert.All(FlagTable.All, flag => Assert.Contains($"\n| `--{flag.Name}`", page, StringComparison.Ordinal));
+        Assert.All(FlagTable.All, flag => Assert.Contains($"`--{flag.Name}`", page, StringComparison.Ordinal));
     }
+
+    [Fact]
+    public void The_prefixes_that_the_page_names_mark_exactly_the_flags_that_etcd_lacks() => Assert.Equal(
+        FlagTable.All.Where(static flag => flag.Versions == "EtcdNet").Select(static flag => flag.Name),
+        FlagTable.All.Select(static flag => flag.Name)
+            .Where(static name => name.Split('-')[0] is "etcdnet" or "backup"));
 }
