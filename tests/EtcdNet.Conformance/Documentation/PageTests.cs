@@ -62,7 +62,11 @@ public sealed class PageTests
         ["docs/operations/security.md except #Create users and roles"],
         "/srv",
         [],
-        new Mark("etcdnet --name") { Until = Ready },
+        new Mark("etcdnet --name")
+        {
+            Before = "etcdnet init node1=127.0.0.1; cp cluster/node1/* cluster/clients/root/client.* .",
+            Until = Ready,
+        },
         new Mark("etcdnet --auth-token") { Until = Ready },
         new Mark("--cert-file")
         {
@@ -73,8 +77,7 @@ public sealed class PageTests
             Instead = "etcdnet --cert-file",
             Until = Ready,
         },
-        new Mark("--etcd-servers") { NotHere = "kube-apiserver has tests of its own" },
-        new Mark("cat > /tmp/page.yml") { Before = "mkdir /etc/etcd; cp ca.crt server.* /etc/etcd" });
+        new Mark("--etcd-servers") { NotHere = "kube-apiserver has tests of its own" });
 
     [Theory]
     [InlineData("    true\n    ls /nowhere", "page:1 exited with 2: ls: cannot access '/nowhere'")]
