@@ -10,7 +10,8 @@ public sealed class RecoveryPageTests
     [Fact]
     public Task Each_procedure_keeps_the_keys_the_owner_of_the_files_and_authentication() => FollowAsync(
         "recover-hosts",
-        "operations/backup-restore", "operations/recovery", "operations/migration", "reference/backups");
+        "operations/backup-restore", "operations/recovery", "operations/migration", "reference/backups",
+        "operations/secure-maintenance");
 
     [Fact]
     public Task An_arbiter_and_a_replica_are_set_up_and_the_replica_becomes_the_cluster() =>

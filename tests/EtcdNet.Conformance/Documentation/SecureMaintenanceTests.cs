@@ -204,7 +204,7 @@ public sealed class SecureMaintenanceTests : IAsyncLifetime, IDisposable
                 string.Join('\n', block.Lines).Replace("10.0.0.", "127.0.0.").Replace(":2380", $":{_ports[1]}")),
     ];
 
-    private string Copy(int member) => Blocks("Copy the files").Single().Replace("etcd1", $"etcd{member}");
+    private string Copy(int member) => string.Join('\n', Blocks("Copy the files")).Replace("etcd1", $"etcd{member}");
 
     private Task<CommandResult> TryAsync(string script) =>
         Command.RunAsync("bash", ["-ec", Shell, ServerTarget.EtcdNet.Binary, _directory.Path, script], limit: s_limit);

@@ -57,8 +57,8 @@ start_members() {
   local n
   for n in 1 2 3; do
     install_package $n
-    here 'Start the members 1' "/^scp/!d; s/1/$n/; s/1:/$n:/"
-    there $n 'Start the members 1' '/^scp/d'
+    here 'Start the members 1' "s/1/$n/; s/1:/$n:/"
+    there $n 'Start the members 2'
   done
   ready
   here 'Enable authentication 1' <<< $'secret\nsecret'
