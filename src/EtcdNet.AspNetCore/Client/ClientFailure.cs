@@ -81,7 +81,8 @@ internal static class ClientFailure
         error.Status.Detail.StartsWith("Bad gRPC response", StringComparison.Ordinal);
 
     private static string NotGrpc(string flag) =>
-        $"the server does not speak gRPC, so {WrongPortAdvice(flag)}";
+        $"the server does not speak gRPC, so {WrongPortAdvice(flag)}. It may also be a member that is waiting to join "
+        + "a cluster, which 'etcdnet status' would report";
 
     private static string WrongPortAdvice(string flag) =>
         $"this is probably a peer port or another service. Set {flag}endpoints to a client URL (port 2379 by default)";

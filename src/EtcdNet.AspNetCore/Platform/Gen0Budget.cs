@@ -39,7 +39,7 @@ internal static partial class Gen0Budget
         long softLimit = (MemoryCgroup.OfProcess().ReadSoftLimit() ?? long.MaxValue) / 4 * 3;
         long heapLimit = Math.Min(GC.GetGCMemoryInfo().TotalAvailableMemoryBytes, softLimit);
         long bytes = For(heapLimit, ProcFile.MachineMemoryBytes());
-        if (bytes == DefaultBytes || ProcFile.CommandLine() is not [.., 0] line)
+        if (bytes == DefaultBytes || ProcFile.RawCommandLine() is not [.., 0] line)
             return;
         fixed (byte* start = line)
         {

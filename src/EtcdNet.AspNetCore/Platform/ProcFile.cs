@@ -116,7 +116,7 @@ public static class ProcFile
             is ["MemTotal:", var kibibytes, ..] ? (long)Number(kibibytes) << 10 : 0;
 
     /// <summary>Returns the undecoded command line of this process; null if it is unavailable.</summary>
-    public static byte[]? CommandLine()
+    public static byte[]? RawCommandLine()
     {
         try
         {

@@ -100,7 +100,7 @@ internal sealed record CommandTerminal(
     public Stream? RawOutput { get; init; }
 
     /// <summary>Returns the undecoded command line; null if it is unavailable.</summary>
-    public Func<byte[]?> ReadRawCommandLine { get; init; } = ProcFile.CommandLine;
+    public Func<byte[]?> ReadRawCommandLine { get; init; } = ProcFile.RawCommandLine;
 
     /// <summary>The DNS settings for SRV lookups; null for the system's settings.</summary>
     public ResolverConfiguration? Resolver { get; init; }

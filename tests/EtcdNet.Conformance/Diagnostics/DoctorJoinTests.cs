@@ -26,6 +26,7 @@ public sealed class DoctorJoinTests
             Assert.Contains("waiting to join a cluster: ", result.Output + result.Error);
         }
 
+        Assert.Contains("a member that is waiting to join", (await doctor.RunAsync("get", "key")).Error);
         await doctor.CureAsync("join-waiting", async fix =>
         {
             await fix.RunAsync();

@@ -27,7 +27,7 @@ internal static class ToolLink
     public static string? NameOfProcess()
     {
         // The runtime resolves links, and a managed build reports its assembly as the first argument.
-        string?[] paths = ProcFile.CommandLine() is { } raw
+        string?[] paths = ProcFile.RawCommandLine() is { } raw
             ? [ArgumentEncoding.TextOf(raw).Split('\0')[0]]
             : [Environment.GetCommandLineArgs().FirstOrDefault(), Environment.ProcessPath];
         return paths.Select(static path => Path.GetFileNameWithoutExtension(path)?.ToLowerInvariant())
