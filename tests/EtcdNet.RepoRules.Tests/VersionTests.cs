@@ -35,6 +35,8 @@ public sealed partial class VersionTests
     [InlineData("etcdnet:1.2.3-drop-in", "1.2.3")]
     [InlineData("etcdnet:${ETCD_VERSION:-1.2.3}", "1.2.3")]
     [InlineData("| `ETCD_VERSION` | 1.2.3 |", "1.2.3")]
+    [InlineData("registry.example.com/etcdnet/etcd:1.2.3-drop-in", "1.2.3")]
+    [InlineData("imageTag: 1.2.3-drop-in", "1.2.3")]
     [InlineData("etcdnet_1.2.3_amd64.deb", "1.2.3")]
     [InlineData("EtcdNet.Daemon.1.2.3.nupkg", "1.2.3")]
     [InlineData("Include=\"EtcdNet\" Version=\"1.2.3\"", "1.2.3")]
@@ -44,6 +46,6 @@ public sealed partial class VersionTests
 
     [GeneratedRegex(
         @"(?:etcdnet[-_:]|EtcdNet\.(?:Daemon\.)?|\bETCD_VERSION\W+|EtcdNet""? Version\W+|artifacts/release/"
-        + @"|current\s+version\s+is\s+)(\d+\.\d+\.\d+)")]
+        + @"|etcdnet/etcd:|imageTag: |current\s+version\s+is\s+)(\d+\.\d+\.\d+)")]
     private static partial Regex CurrentVersion();
 }

@@ -14,15 +14,13 @@ namespace EtcdNet.Grpc.Transport.Kestrel;
 /// </summary>
 internal sealed class KestrelTransport() : GrpcTransport("kestrel")
 {
-    private static readonly WorkQueues s_alone = new(Post: null, PostLast: static work => work.Execute());
-
     public override double SessionScale => 1.4;
 
     /// <summary>
-    /// While nothing waits in the thread pool, no other request could join a batch. The handler then runs the batch
-    /// itself, which saves a wake-up.
+    /// Kestrel does not tell which requests arrived together, so a handler runs its batch at once. It then does work
+    /// for which it would otherwise wake a thread.
     /// </summary>
-    public override WorkQueues CurrentQueues => ThreadPool.PendingWorkItemCount == 0 ? s_alone : default;
+    public override WorkQueues CurrentQueues { get; } = new(Post: null, PostLast: static work => work.Execute());
 
     public override IOutgoingSockets CreateOutgoingSockets(string threadName) => new OutgoingSockets(threadName);
 
