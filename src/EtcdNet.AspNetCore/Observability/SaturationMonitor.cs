@@ -23,7 +23,7 @@ internal sealed class SaturationMonitor : IDisposable
     private readonly TimeProvider _time;
     private readonly ILogger _log;
     private readonly Counter _waiting;
-    private readonly IGauge _saturated;
+    private readonly Gauge.Child _saturated;
     private readonly Lock _gate = new();
     private readonly IDisposable _timer;
     private long _checkedAt;

@@ -66,7 +66,8 @@ internal static class ArgumentEncoding
 
     /// <summary>Returns the arguments of this process, and whether <see cref="TextOf"/> has produced them.</summary>
     public static (string[] Words, bool AreRaw) WithRawBytes(string[] arguments) =>
-        ProcFile.RawCommandLine() is [.. var raw, 0] && TextOf(raw).Split('\0') is var all && all.Length > arguments.Length
+        ProcFile.RawCommandLine() is [.. var raw, 0] && TextOf(raw).Split('\0') is var all
+        && all.Length > arguments.Length
             ? (all[^arguments.Length..], true)
             : (arguments, false);
 }

@@ -15,8 +15,8 @@ public sealed class DoctorClusterTests
     [
         "alarms", "backup-age", "backup-log", "certificate-expiry", "clock-offset", "compaction", "coverage",
         "cpu", "divergence", "empty-start", "fault-tolerance", "fsync-latency", "hash", "history", "join",
-        "leader-changes", "learners", "limits", "open-access", "peer-latency", "peer-links", "progress", "quorum", "quota",
-        "restart", "roles", "shared-files", "slow-watchers", "store-integrity", "version-skew",
+        "leader-changes", "learners", "limits", "open-access", "peer-latency", "peer-links", "progress", "quorum",
+        "quota", "restart", "roles", "shared-files", "slow-watchers", "store-integrity", "version-skew",
     ];
 
     [Theory]
