@@ -144,7 +144,7 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} needs {{ $value }} s to {{ $labels.To }} and back"
+          summary: "{{ $labels.instance }} needs {{ $value | humanizeDuration }} to {{ $labels.To }} and back"
       - alert: EtcdProposalsFail
         expr: rate(etcd_server_proposals_failed_total{job="etcd"}[15m]) > 0.1
         for: 5m

@@ -226,7 +226,8 @@ internal sealed class Bootstrap(
         if (running.Members.Count - omitted != listed.Count)
         {
             return $"error validating peerURLs: member count is unequal: the cluster {running.ClusterId:x} has "
-                + $"{found}; --initial-cluster={_cluster}; use the list that 'etcdnet member add' has printed";
+                + $"{found}; --initial-cluster={_cluster}; add this member with 'etcdnet member add' if you have not, "
+                + "and use the list that it has printed";
         }
         return unmatched is null ? null
             : $"error validating peerURLs: unmatched member while checking PeerURLs ({unmatched}): the cluster "

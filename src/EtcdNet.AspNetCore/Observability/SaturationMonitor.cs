@@ -95,7 +95,7 @@ internal sealed class SaturationMonitor : IDisposable
             else
             {
                 _log.ForContext("cores-used", Math.Round(running / elapsed, 2))
-                    .ForContext("waiting-threads", Math.Round(waiting / elapsed, 2)).ForContext("remedies", _remedies)
+                    .ForContext("waiting-threads", Math.Round(waiting / elapsed, 2)).ForContext("remedy", _remedies)
                     .Warning("member lacks CPU time; requests are queuing");
             }
             _saturated.Set(isSaturated ? 0 : 1);

@@ -41,7 +41,8 @@ internal sealed class RotationCheck(ClusterFolder folder, RotationStage stage)
         string[] unknown =
             [.. Labels(MetricNames.ActivePeers, "Remote").Except(Labels(MetricNames.ServerId, "server_id"))];
         return unknown.Length > skipped.Count
-            ? [$"the members with the IDs {string.Join(", ", unknown)} are running, but have no folder or are revoked"]
+            ? [$"the members with the IDs {string.Join(", ", unknown)} are running, but have no folder or are revoked; "
+                + "if a folder is missing, copy it from the member's host and repeat 'etcdnet cert rotate trust'"]
             : [];
 
         IEnumerable<string> Labels(string metric, string label) => results

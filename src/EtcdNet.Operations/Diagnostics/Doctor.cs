@@ -25,9 +25,10 @@ internal static class Doctor
         Run("roles", UnlessSplit(RoleChecks.Roles(report)));
         Run("alarms", StoreChecks.Alarms(report));
         Run("store-integrity", IntegrityCheck.Stores(report), needsMetrics: true);
+        // A lack of CPU time also raises the latencies below.
+        Run("cpu", SaturationCheck.Cpu(report));
         Run("peer-latency", TimingChecks.PeerLatency(report), needsMetrics: true);
         Run("fsync-latency", TimingChecks.FsyncLatency(report), needsMetrics: true);
-        Run("cpu", SaturationCheck.Cpu(report));
         Run("clock-offset", TimingChecks.Clocks(report));
         Run("leader-changes", TimingChecks.LeaderChanges(report));
         Run("certificate-expiry", SecurityChecks.Certificates(report), needsMetrics: true);

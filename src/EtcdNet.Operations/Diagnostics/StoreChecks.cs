@@ -44,7 +44,8 @@ internal static class StoreChecks
             return [Finding.Pass(measured)];
         return [Finding.Problem("uncompacted", Finding.Warning, measured,
             "Without regular compaction, old versions of keys accumulate until they fill the quota.",
-            "Set --auto-compaction-retention, for example to 1h, on all members. The command compacts once and keeps "
+            "Set --auto-compaction-retention, for example to 1h, on all members. If it is already set, wait until the "
+            + "members have run for that long. Otherwise, the command compacts once and keeps "
             + $"the last {RevisionsToKeep:N0} revisions. {LosesHistory}",
             ShellCommand.Etcdnet(report, $"compaction {revision - RevisionsToKeep}"))];
     }

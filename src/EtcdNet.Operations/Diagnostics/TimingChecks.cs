@@ -85,8 +85,9 @@ internal static class TimingChecks
                 $"On {member.Name()}, {(isError ? stalled : slow):N0} of {total:N0} WAL fsyncs since startup took over "
                 + $"{Wording.Duration(isError ? FsyncErrorLimit : FsyncWarningLimit)} (mean {Wording.Duration(mean)}).",
                 "Every write waits for an fsync on a majority of members. Long fsyncs cause timeouts and elections.",
-                "Move the data directory or --wal-dir to a dedicated SSD. To see whether the disk is saturated, run "
-                + "this on the member's host.", "iostat -dx 1 5").About(member, report));
+                "If the member has lacked CPU time since it started, fix that first, because it also lengthens fsyncs. "
+                + "Otherwise, move the data directory or --wal-dir to a dedicated SSD. To see whether the disk is "
+                + "saturated, run this on the member's host.", "iostat -dx 1 5").About(member, report));
         }
         if (worst < 0)
             return [Finding.Skip($"No member has made {FsyncsMin} WAL fsyncs since startup.")];

@@ -82,7 +82,7 @@ public sealed class SaturationMonitorTests : IDisposable
         Skip.IfNot(OperatingSystem.IsLinux(), "needs Linux");
         using SaturationMonitor monitor = Start(GrpcTransport.Find(transport)!);
         await PassAsync(Enough, 2, 3);
-        Assert.Matches(remedies, Assert.Single(Lines(Warning)));
+        Assert.Matches($"\"remedy\":\"give it {remedies}", Assert.Single(Lines(Warning)));
     }
 
     [Fact]
