@@ -6,6 +6,9 @@ namespace EtcdNet.Operations.Diagnostics;
 internal static class QuorumChecks
 {
     private const string NoQuorum = "Without a quorum, the cluster rejects all writes and linearizable reads.";
+    private const string FixCertificates = "A member that presents a certificate is running. Do not restart it, "
+        + "because it might not rejoin. Check the clocks and --cacert, and renew or reinstall its certificates, which "
+        + "needs no restart. Then check again.";
 
     /// <param name="report">The cluster.</param>
     /// <param name="isSplit">Whether the members belong to different histories, which another finding reports.</param>
@@ -49,6 +52,11 @@ internal static class QuorumChecks
                 + $"on the host of {responding[0].Name()}.", ShellCommand.Log(responding[0]))];
         }
         MemberReport[] down = [.. voters.Where(static member => !member.Responds())];
+        if (down.Any(HasRejectedCertificate))
+        {
+            return [Finding.Problem("majority-down", Finding.Error, measured + Causes(down), NoQuorum, FixCertificates,
+                ShellCommand.Etcdnet(report, "doctor --skip-hash"))];
+        }
         bool isStopped = down.Length == 0 || down.Any(static member => !member.IsWaiting);
         return [Finding.Problem("majority-down", Finding.Error, measured + Causes(down), NoQuorum,
             (isStopped
@@ -164,6 +172,11 @@ internal static class QuorumChecks
                 + "data, stop it and correct --data-dir or mount the volume. If the URL is only wrong from here, add a "
                 + "working one to --endpoints.", ShellCommand.Log(running));
         }
+        if (HasRejectedCertificate(member))
+        {
+            return Finding.Problem("member-silent", severity, measured, why, FixCertificates,
+                ShellCommand.Etcdnet(report, "doctor --skip-hash"));
+        }
         // A removal cannot be undone and needs a quorum, so it is never the command to copy. If the histories differ,
         // this member may be the only one with the right data.
         string replace = spare < 0 || isSplit ? ""
@@ -226,6 +239,9 @@ internal static class QuorumChecks
     private static bool IsConnectedToPeer(MemberReport member, ClusterReport report) =>
         !member.IsUnstarted() && member.Error?.StartsWith("no response", StringComparison.Ordinal) != true
         && report.Members.Any(peer => peer.HasLeader() == true && LinkChecks.Reaches(peer, member));
+
+    private static bool HasRejectedCertificate(MemberReport member) =>
+        member.Error?.Contains("x509:", StringComparison.Ordinal) == true;
 
     private static MemberReport[] Voters(ClusterReport report) =>
         [.. report.Members.Where(static member => !member.Member.IsLearner)];

@@ -81,6 +81,25 @@ public sealed class AvailabilityRuleTests(ITestOutputHelper output)
         Assert.Equal(problem, Problems(Of(members[0], members[1], Down(3) with { Error = error })));
     }
 
+    [Theory]
+    [InlineData(2, "x509: certificate has expired or is not yet valid")]
+    [InlineData(1, "x509: certificate has expired or is not yet valid")]
+    [InlineData(2, "x509: certificate signed by unknown authority")]
+    public void A_member_with_a_rejected_certificate_is_not_restarted_or_given_up(int responding, string error)
+    {
+        MemberReport[] members =
+            [.. Enumerable.Range(1, 3).Select(n => n <= responding ? Up(n) : Down(n) with { Error = error })];
+        DoctorFinding[] findings = [.. Errors(Of(members))];
+        Assert.Equal(responding == 1, findings.Any(static finding => finding.Problem == "majority-down"));
+        Assert.Equal(3 - responding, findings.Count(static finding => finding.Problem == "member-silent"));
+        Assert.All(findings, static finding =>
+        {
+            Assert.Contains("Do not restart", finding.Fix, StringComparison.Ordinal);
+            Assert.StartsWith("etcdnet doctor", finding.Command, StringComparison.Ordinal);
+            Assert.DoesNotMatch("recover|member remove", finding.Fix);
+        });
+    }
+
     [Fact]
     public void The_spare_voters_can_really_fail()
     {
