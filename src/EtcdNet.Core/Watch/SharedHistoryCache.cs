@@ -140,14 +140,9 @@ internal sealed class SharedHistoryCache(IHistory history, WatchOptions options,
         bool keepCursor = false;
         try
         {
-            // The index does not know the size of large values, so a read can turn out not to fit.
-            HistoryChunk piece = cursor.Read(options, job.WantsPrevious);
-            if (piece.Bytes > WatchMemory.GuaranteedBytes && !TryGrow(memory, piece.Bytes))
-            {
-                // Leave room for the revisions that arrive during the wait.
-                job.NeededBytes = piece.Bytes + Math.Min(piece.Bytes, options.CatchUpBytesMax);
+            HistoryChunk? piece = cursor.Read(options, job.WantsPrevious, TryReserve);
+            if (piece is null || (piece.Bytes > WatchMemory.GuaranteedBytes && !TryReserve(piece.Bytes)))
                 return null;
-            }
             memory.Charge(piece.Bytes - memory.Bytes);
             piece.Memory = memory;
             keepCursor = cursor.CanContinue;
@@ -172,6 +167,15 @@ internal sealed class SharedHistoryCache(IHistory history, WatchOptions options,
         {
             if (!keepCursor)
                 cursor.Dispose();
+        }
+
+        bool TryReserve(long bytes)
+        {
+            if (TryGrow(memory, bytes))
+                return true;
+            // Leave room for the revisions that arrive during the wait.
+            job.NeededBytes = bytes + Math.Min(bytes, options.CatchUpBytesMax);
+            return false;
         }
     }
 

@@ -14,6 +14,9 @@ namespace EtcdNet.Core.Watch;
 /// <param name="batch">The batch of a live event; null for an event from the history.</param>
 internal sealed class WatchEvent(StoreEvent source, EventBatch? batch = null)
 {
+    // The event's type, and the prefixes of the event and of its two pairs.
+    private const int FramingBytesMax = 2 + (3 * NestedField.PrefixBytesMax);
+
     private byte[]? _plain;
     private byte[]? _withPrevious;
 
@@ -34,8 +37,27 @@ internal sealed class WatchEvent(StoreEvent source, EventBatch? batch = null)
     {
         if (batch is null || Source.Previous is null || Volatile.Read(ref _withPrevious) is not null)
             return true;
-        return TryCache(NewMessage(history));
+        int size = SizeMax(withPrevious: true);
+        if (!HasRoomFor(size))
+            return false;
+        // The bytes count during the read, because every thread may be reading a previous value.
+        batch.Grow(size);
+        bool isCached = false;
+        try
+        {
+            isCached = Interlocked.CompareExchange(ref _withPrevious, Marshal(NewMessage(history)), null) is null;
+        }
+        finally
+        {
+            if (!isCached)
+                batch.Grow(-size);
+        }
+        return true;
     }
+
+    /// <summary>Returns an upper bound for the length of <see cref="Encode"/>, without reading the store.</summary>
+    public int SizeMax(bool withPrevious) =>
+        FramingBytesMax + Source.KeyValue.CalculateSize() + (withPrevious ? Source.Previous?.Size ?? 0 : 0);
 
     /// <summary>
     /// Returns whether a live event may take this many bytes with its prev_kv. A small prev_kv at most doubles the
@@ -43,17 +65,6 @@ internal sealed class WatchEvent(StoreEvent source, EventBatch? batch = null)
     /// </summary>
     public bool HasRoomFor(int size) =>
         size <= Math.Min(Source.Footprint, WatchMemory.GuaranteedBytes) || batch!.CanGrow(size);
-
-    /// <summary>Like <see cref="TryLoadPrevious"/>, for a live event whose prev_kv was already read.</summary>
-    public bool TryCache(Event message)
-    {
-        int size = message.CalculateSize();
-        if (!HasRoomFor(size))
-            return false;
-        if (Interlocked.CompareExchange(ref _withPrevious, Marshal(message), null) is null)
-            batch!.Grow(size);
-        return true;
-    }
 
     /// <summary>
     /// Serializes the event as a field of a WatchResponse, including tag and length. If <paramref name="previousFrom"/>

@@ -10,6 +10,9 @@ namespace EtcdNet.Core.Watch;
 /// </summary>
 internal sealed class WatchHistoryCursor : IDisposable
 {
+    // Smaller records add little to a chunk, so their memory is reserved only after the read.
+    private const int UnreservedRecordBytesMax = 16 << 10;
+
     private readonly IHistory _history;
     private readonly IHistoryCursor _cursor;
     private readonly long _bytesMax;
@@ -39,13 +42,16 @@ internal sealed class WatchHistoryCursor : IDisposable
     /// <summary>The memory that the cursor holds between reads.</summary>
     public long Bytes => _cursor.Bytes;
 
-    /// <summary>Reads the events of one revision one at a time, again for each enumeration.</summary>
+    /// <summary>
+    /// Reads the events of one revision one at a time, until <paramref name="mayRead"/> rejects the size of a record.
+    /// </summary>
     /// <exception cref="StateMachine.Errors.EtcdException">Compacted.</exception>
-    public static IEnumerable<StoreEvent> Enumerate(IHistory history, WatchRange range, long revision, long bytesMax)
+    public static IEnumerable<StoreEvent> Enumerate(
+        IHistory history, WatchRange range, long revision, long bytesMax, Func<int, bool> mayRead)
     {
         using IHistoryCursor cursor = history.Open(range.Key, range.RangeEnd, revision, revision, bytesMax);
         var read = new List<StoreEvent>(1);
-        for (long done = 0; done < revision; read.Clear())
+        for (long done = 0; done < revision && mayRead(cursor.PeekRecordBytes()); read.Clear())
         {
             done = cursor.ReadNext(read, 1, canSplit: true);
             if (read.Count > 0)
@@ -54,8 +60,12 @@ internal sealed class WatchHistoryCursor : IDisposable
     }
 
     /// <summary>Reads the next complete revisions, and stops before one that is too large for memory.</summary>
+    /// <param name="options">The limits of a chunk.</param>
+    /// <param name="withPrevious">Whether to read the previous values too.</param>
+    /// <param name="tryReserve">Reserves the chunk's total size before a large record is read.</param>
+    /// <returns>Null if <paramref name="tryReserve"/> failed. The cursor must then be disposed.</returns>
     /// <exception cref="StateMachine.Errors.EtcdException">Compacted, when compaction overtook the cursor.</exception>
-    public HistoryChunk Read(WatchOptions options, bool withPrevious)
+    public HistoryChunk? Read(WatchOptions options, bool withPrevious, Func<long, bool> tryReserve)
     {
         var events = new List<WatchEvent>();
         var read = new List<StoreEvent>(1);
@@ -65,6 +75,9 @@ internal sealed class WatchHistoryCursor : IDisposable
         do
         {
             read.Clear();
+            int size = _cursor.PeekRecordBytes();
+            if (size > UnreservedRecordBytesMax && !tryReserve(bytes + (2L * size)))
+                return null;
             last = _cursor.ReadNext(read, 1, canSplit: true);
             if (read is not [var source])
                 break;
@@ -72,8 +85,12 @@ internal sealed class WatchHistoryCursor : IDisposable
                 throw new InvalidOperationException($"reading revisions {Next}-{_end} returned {source.Revision}");
             events.Add(new WatchEvent(source));
             bytes += source.Footprint;
-            if (withPrevious && source.Previous is not null)
+            if (withPrevious && source.Previous is { } previous)
+            {
+                if (previous.Size > UnreservedRecordBytesMax && !tryReserve(bytes + events[^1].SizeMax(withPrevious)))
+                    return null;
                 bytes += events[^1].Encode(_history).Length;
+            }
             if (last >= source.Revision.Main)
                 complete = (events.Count, bytes);
         }

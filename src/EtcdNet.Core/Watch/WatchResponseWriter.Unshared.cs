@@ -10,10 +10,13 @@ namespace EtcdNet.Core.Watch;
 // them and to send them. Only one event is in memory at a time.
 internal sealed partial class WatchResponseWriter
 {
+    /// <summary>Enumerates events. It ends early if it may not read a record of the given size.</summary>
+    private delegate IEnumerable<StoreEvent> EventSource(Func<int, bool> mayRead);
+
     /// <summary>Writes events without caching their previous values. It may wait for memory.</summary>
     public ValueTask WriteUnsharedAsync(
         HubWatcher watcher, IEnumerable<WatchEvent> events, long revision, CancellationToken cancellation) =>
-        WriteInTwoPassesAsync(watcher, events.Select(static one => one.Source), 0, revision, cancellation);
+        WriteInTwoPassesAsync(watcher, _ => events.Select(static one => one.Source), 0, revision, cancellation);
 
     /// <summary>Writes a revision of any size directly from the history. It may wait for memory.</summary>
     /// <returns>False if the revision was compacted before anything was written.</returns>
@@ -21,7 +24,8 @@ internal sealed partial class WatchResponseWriter
         HubWatcher watcher, long revision, long headerRevision, CancellationToken cancellation)
     {
         long cursorBytes = hub.Memory.BytesForCursor(history, idleCursors: 0);
-        IEnumerable<StoreEvent> events = WatchHistoryCursor.Enumerate(history, watcher.Range, revision, cursorBytes);
+        EventSource events =
+            mayRead => WatchHistoryCursor.Enumerate(history, watcher.Range, revision, cursorBytes, mayRead);
         try
         {
             await WriteInTwoPassesAsync(watcher, events, cursorBytes, headerRevision, cancellation);
@@ -37,12 +41,12 @@ internal sealed partial class WatchResponseWriter
     private static EtcdException Overtaken() =>
         new(GrpcStatus.Unavailable, "etcdnet: a compaction removed events while they were being sent; try again");
 
+    private static IEnumerable<WatchEvent> EventsFor(HubWatcher watcher, IEnumerable<StoreEvent> source) =>
+        source.Select(static one => new WatchEvent(one)).Where(one => one.Passes(watcher.Filters));
+
     private async ValueTask WriteInTwoPassesAsync(
-        HubWatcher watcher, IEnumerable<StoreEvent> source, long sourceBytes, long revision,
-        CancellationToken cancellation)
+        HubWatcher watcher, EventSource source, long sourceBytes, long revision, CancellationToken cancellation)
     {
-        IEnumerable<WatchEvent> events =
-            source.Select(static one => new WatchEvent(one)).Where(one => one.Passes(watcher.Filters));
         StreamMemory stream = watcher.Stream.Memory;
         using var memory = new MemoryReservation(stream.Account);
         var sizes = new List<long>();
@@ -54,7 +58,7 @@ internal sealed partial class WatchResponseWriter
             {
                 memory.Release(memory.Bytes);
                 await hub.Memory.WaitAsync(stream, memory, needed, cancellation);
-                needed = await MeasureAsync(watcher, events, sourceBytes, memory, sizes, cancellation);
+                needed = await MeasureAsync(watcher, source, sourceBytes, memory, sizes, cancellation);
             }
         }
         finally
@@ -64,7 +68,7 @@ internal sealed partial class WatchResponseWriter
         memory.IsPacedByClient = true;
         try
         {
-            await WriteMessagesAsync(watcher, events, sizes, revision, cancellation);
+            await WriteMessagesAsync(watcher, EventsFor(watcher, source(static _ => true)), sizes, revision, cancellation);
         }
         catch (EtcdException error) when (error.Code == GrpcStatus.OutOfRange)
         {
@@ -75,25 +79,31 @@ internal sealed partial class WatchResponseWriter
     /// <summary>Computes the sizes of the messages, and grows the reservation to fit the largest event.</summary>
     /// <returns>0 on success, or the memory to wait for before another attempt.</returns>
     private async ValueTask<long> MeasureAsync(
-        HubWatcher watcher, IEnumerable<WatchEvent> events, long sourceBytes, MemoryReservation memory,
-        List<long> sizes, CancellationToken cancellation)
+        HubWatcher watcher, EventSource source, long sourceBytes, MemoryReservation memory, List<long> sizes,
+        CancellationToken cancellation)
     {
         sizes.Clear();
-        long sinceYield = 0;
-        foreach (WatchEvent one in events)
+        long sinceYield = 0, awaited = 0;
+        foreach (WatchEvent one in EventsFor(watcher, source(TryReserve)))
         {
+            if (!TryReserve(one.SizeMax(watcher.PreviousPair)))
+                break;
             int size = one.NewMessage(PreviousFrom(watcher)).CalculateSize();
             AddSize(sizes, watcher, NestedField.PrefixSize(size) + size);
-            // The margin limits the number of attempts if each event is a little larger than the last.
-            long needed = sourceBytes + (2L * size), wanted = needed + (size / 2);
-            if (needed > memory.Bytes && !memory.TryReserve(wanted - memory.Bytes))
-                return wanted;
             if ((sinceYield += size) < hub.Options.CatchUpBytesMax)
                 continue;
             sinceYield = 0;
             await Task.Yield();
             cancellation.ThrowIfCancellationRequested();
         }
-        return 0;
+        return awaited;
+
+        bool TryReserve(int size)
+        {
+            // The margin limits the number of attempts if each event is a little larger than the last.
+            long needed = sourceBytes + (2L * size), wanted = needed + (size / 2);
+            awaited = needed <= memory.Bytes || memory.TryReserve(wanted - memory.Bytes) ? 0 : wanted;
+            return awaited == 0;
+        }
     }
 }

@@ -68,15 +68,11 @@ internal sealed partial class WatchResponseWriter(
         (bytes, length) = ([], 0);
         if (_raw is null || !slice.IsForOne || slice.Events is not [{ Source.Footprint: <= PooledBytesMax } one])
             return false;
-        Event message = one.NewMessage(PreviousFrom(watcher));
-        int size = message.CalculateSize();
-        if (message.PrevKv is not null && (size > PooledBytesMax / 2 || !one.HasRoomFor(size)))
-        {
-            // Avoid a second read of the previous value.
-            one.TryCache(message);
+        if (watcher.PreviousPair && one.Source.Previous is not null && one.SizeMax(withPrevious: true) is var size
+            && (size > PooledBytesMax / 2 || !one.HasRoomFor(size)))
             return false;
-        }
-        bytes = BoundedArrayPool.Instance.Rent(size + NestedField.PrefixBytesMax);
+        Event message = one.NewMessage(PreviousFrom(watcher));
+        bytes = BoundedArrayPool.Instance.Rent(message.CalculateSize() + NestedField.PrefixBytesMax);
         length = WatchEvent.Marshal(message, bytes);
         return true;
     }

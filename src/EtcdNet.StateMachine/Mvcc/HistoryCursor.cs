@@ -33,6 +33,14 @@ internal sealed class HistoryCursor : IHistoryCursor
     public static long BytesWantedFor(long records) => 2 * records * RevisionWindow.RowBytes / ScansMax;
 
     /// <inheritdoc/>
+    public int PeekRecordBytes()
+    {
+        while (NextMain <= _to && _next == _window.Count)
+            FillWindow(_window.End);
+        return NextMain <= _to ? _window[_next].Size : 0;
+    }
+
+    /// <inheritdoc/>
     public long ReadNext(List<StoreEvent> events, int maxEvents, bool canSplit = false)
     {
         // A cursor that waits for its next read must not keep the array of a large record.

@@ -39,6 +39,10 @@ public interface IHistoryCursor : IDisposable
     /// <summary>The memory that the cursor holds between reads.</summary>
     long Bytes { get; }
 
+    /// <summary>Returns the size of the next event's record without reading it, or 0 at the end.</summary>
+    /// <exception cref="Errors.EtcdException">Compacted, if a compaction has passed the cursor.</exception>
+    int PeekRecordBytes();
+
     /// <summary>
     /// Appends events until at least <paramref name="maxEvents"/> have been added or the end is reached. It stops
     /// within a main revision only if <paramref name="canSplit"/> is set.

@@ -13,14 +13,18 @@ public sealed class WatchMemoryLimitTests
 {
     private const int HeapLimitBytes = 96 << 20;
     private const long Lease = 7;
+
+    // A small container without a CPU limit gets a thread for each of the host's processors.
+    private const int ManyProcessors = 32;
     private static readonly TimeSpan s_limit = TimeSpan.FromSeconds(120);
 
     [Theory]
-    [InlineData(1000, 10_000)]
-    [InlineData(8, 1_400_000)]
-    public async Task Thirty_watchers_replay_the_history(int keys, int valueBytes)
+    [InlineData(1000, 10_000, 2)]
+    [InlineData(8, 1_400_000, 2)]
+    [InlineData(8, 1_400_000, ManyProcessors)]
+    public async Task Thirty_watchers_replay_the_history(int keys, int valueBytes, int processors)
     {
-        await using ServerProcess server = await StartAsync();
+        await using ServerProcess server = await StartAsync(processors);
         await FillAsync(server, keys, valueBytes, lease: 0);
         await Task.WhenAll(Enumerable.Range(0, 30).Select(async number =>
         {
@@ -61,6 +65,28 @@ public sealed class WatchMemoryLimitTests
         }
     }
 
+    [Theory]
+    [InlineData(1)]
+    [InlineData(40)]
+    public async Task Large_previous_values_reach_many_live_watchers(int keys)
+    {
+        const int ValueBytes = 1_400_000, Watchers = 120;
+        await using ServerProcess server = await StartAsync(ManyProcessors);
+        await FillAsync(server, keys, ValueBytes, lease: 0);
+        using var client = new EtcdClient(server.ClientUrl);
+        var streams = await Task.WhenAll(Enumerable.Range(0, Watchers).Select(
+            number => WatchAsync(client, Key(number % keys), Key((number % keys) + 1), start: 0)));
+        _ = (await client.DeleteAsync(new DeleteRangeRequest { Key = Key(0), RangeEnd = Key(keys) })).Answer;
+        await Task.WhenAll(streams.Select(async (stream, number) =>
+        {
+            using (stream)
+            {
+                KeyValue previous = Assert.Single((await stream.NextAsync(s_limit)).Events).PrevKv;
+                Assert.Equal((Key(number % keys), ValueBytes), (previous.Key, previous.Value.Length));
+            }
+        }));
+    }
+
     [Fact]
     public async Task A_large_event_reaches_many_gateway_watchers_without_closing_their_connection()
     {
@@ -93,11 +119,15 @@ public sealed class WatchMemoryLimitTests
 
     private static ByteString Key(int number) => ByteString.CopyFromUtf8($"k{number:d6}");
 
-    private static async Task<ServerProcess> StartAsync()
+    private static async Task<ServerProcess> StartAsync(int processors = 2)
     {
         var place = ServerPlace.OnLoopback("default") with
         {
-            Environment = new Dictionary<string, string> { ["DOTNET_GCHeapHardLimit"] = $"{HeapLimitBytes:X}" },
+            Environment = new Dictionary<string, string>
+            {
+                ["DOTNET_GCHeapHardLimit"] = $"{HeapLimitBytes:X}",
+                ["DOTNET_PROCESSOR_COUNT"] = $"{processors}",
+            },
         };
         var server = ServerProcess.Create(ServerTarget.EtcdNet, place);
         await server.StartAsync();
@@ -118,14 +148,14 @@ public sealed class WatchMemoryLimitTests
         }
     }
 
+    private static Task<GrpcStream<WatchRequest, WatchResponse>> WatchAsync(
+        EtcdClient client, string end, long start) => WatchAsync(client, Key(0), ByteString.CopyFromUtf8(end), start);
+
     private static async Task<GrpcStream<WatchRequest, WatchResponse>> WatchAsync(
-        EtcdClient client, string end, long start)
+        EtcdClient client, ByteString key, ByteString end, long start)
     {
         GrpcStream<WatchRequest, WatchResponse> stream = client.Watch();
-        var create = new WatchCreateRequest
-        {
-            Key = Key(0), RangeEnd = ByteString.CopyFromUtf8(end), StartRevision = start, PrevKv = true,
-        };
+        var create = new WatchCreateRequest { Key = key, RangeEnd = end, StartRevision = start, PrevKv = true };
         stream.Send(new WatchRequest { CreateRequest = create });
         Assert.True((await stream.NextAsync(s_limit)).Created);
         return stream;

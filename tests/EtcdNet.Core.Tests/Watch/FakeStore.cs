@@ -138,6 +138,21 @@ internal sealed class FakeStore : IHistory
 
         public long Bytes { get; init; }
 
+        public int PeekRecordBytes()
+        {
+            lock (store._gate)
+            {
+                store.Check(_next);
+                for (long main = _next; main <= to; main++)
+                {
+                    if (store._revisions[(int)main - 2].Skip(main == _next ? _taken : 0)
+                        .FirstOrDefault(one => range.Contains(one.KeyValue.Key.Span)) is { } next)
+                        return next.KeyValue.CalculateSize();
+                }
+                return 0;
+            }
+        }
+
         public long ReadNext(List<StoreEvent> events, int maxEvents, bool canSplit)
         {
             store.BeforeRead?.Invoke();

@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using EtcdNet.Core.Calls;
 using EtcdNet.Core.Locks;
 using EtcdNet.Memory;
@@ -40,6 +41,43 @@ public sealed class WatchMemoryTests : IDisposable
 
         first.Release(DataBytes);
         Assert.Equal(s_large.Length, Assert.Single(await large.EventsAsync()).Kv.Value.Length);
+    }
+
+    [Theory]
+    [InlineData(true, 200_000, 1)]
+    [InlineData(true, 400_000, 1)]
+    [InlineData(false, 200_000, 1)]
+    [InlineData(false, 200_000, 4)]
+    public async Task A_large_previous_value_is_counted_before_it_is_read(bool isLive, int valueBytes, int keys)
+    {
+        string[] names = [.. Enumerable.Range(0, keys).Select(static number => $"k{number}")];
+        _world.Store.Commit([.. names.Select(name => new Change(name, new string('v', valueBytes)))]);
+        ConcurrentQueue<long> reserved = [];
+        _world.Store.BeforeReadValue = () => reserved.Enqueue(_world.Budget.Reserved);
+        Change[] deletions = [.. names.Select(static name => new Change(name, null))];
+        long start = isLive ? 0 : _world.Store.Commit(deletions);
+        WatchCall call = _world.Open();
+        await call.CreateAsync("k", "l", request => (request.StartRevision, request.PrevKv) = (start, true));
+        if (isLive)
+            _world.Store.Commit(deletions);
+        Assert.Equal(keys, (await call.EventsAsync()).Count(one => one.PrevKv.Value.Length == valueBytes));
+        // Live events reach the budget in steps.
+        Assert.InRange(reserved.Min(), valueBytes / 2, DataBytes);
+    }
+
+    [Theory]
+    [InlineData(1)]
+    [InlineData(4)]
+    public async Task A_large_past_event_is_counted_before_it_is_read(int keys)
+    {
+        string value = new('v', 200_000);
+        long start = _world.Store.Commit([.. Enumerable.Range(0, keys).Select(i => new Change($"k{i}", value))]);
+        ConcurrentQueue<long> reserved = [];
+        _world.Store.BeforeRead = () => reserved.Enqueue(_world.Budget.Reserved);
+        WatchCall call = _world.Open();
+        await call.CreateAsync("k", "l", request => request.StartRevision = start);
+        Assert.Equal(keys, (await call.EventsAsync()).Count(one => one.Kv.Value.Length == value.Length));
+        Assert.InRange(reserved.Min(), value.Length, DataBytes);
     }
 
     [Fact]
