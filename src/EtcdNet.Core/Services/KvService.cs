@@ -153,6 +153,7 @@ public sealed partial class KvService
         _guard.ReadAsync(request, call, (this, request, call), static async (state, _, _) =>
         {
             (KvService kv, TxnRequest request, CallContext call) = state;
+            await kv.ReserveComparisonsAsync(request, call).ConfigureAwait(false);
             long bytes = TxnSizes.Of(request, kv._store.View).SmallBytes
                 ?? await kv.EstimateAsync(request, call).ConfigureAwait(false);
             await ResponseMemory.ReserveMessageAsync(call, bytes).ConfigureAwait(false);
@@ -197,6 +198,7 @@ public sealed partial class KvService
         // The errors of the revision and size checks reveal stored data, so only authorized callers may see them.
         if (_guard.IsOn && !await IsAdmittedAsync(request, namesRevision, call).ConfigureAwait(false))
             return;
+        await ReserveComparisonsAsync(request, call).ConfigureAwait(false);
         if (namesRevision)
             _txns.Check(request);
         if (!isLarge)
@@ -234,6 +236,10 @@ public sealed partial class KvService
             return false;
         }
     }
+
+    /// <summary>Reserves the buffer and the copy that a comparison needs to read a value.</summary>
+    private ValueTask ReserveComparisonsAsync(TxnRequest request, CallContext call) =>
+        ResponseMemory.ReserveMessageAsync(call, TxnSizes.OfComparedRecord(request, _store.View));
 
     private static TxnRequest Wrap(RequestOp operation) => new() { Success = { operation } };
 

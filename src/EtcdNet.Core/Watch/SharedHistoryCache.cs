@@ -173,8 +173,8 @@ internal sealed class SharedHistoryCache(IHistory history, WatchOptions options,
         {
             if (TryGrow(memory, bytes))
                 return true;
-            // Leave room for the revisions that arrive during the wait.
-            job.NeededBytes = bytes + Math.Min(bytes, options.CatchUpBytesMax);
+            // Leave room for the rest of the revision, and for the revisions that arrive during the wait.
+            job.NeededBytes = bytes + Math.Min(bytes, Math.Max(options.CatchUpBytesMax, limits.ReadBytesMax));
             return false;
         }
     }

@@ -1,6 +1,7 @@
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.Wire;
 using EtcdNet.StateMachine.Mvcc;
+using EtcdNet.StateMachine.Mvcc.Index;
 using Google.Protobuf.Collections;
 
 namespace EtcdNet.StateMachine.Txn;
@@ -29,6 +30,23 @@ public struct TxnSizes
         .Select(op => op.RequestRange is { } range ? RangeSizes.OfOrdering(range, view)
             : op.RequestTxn is { } nested ? OfOrdering(nested, view) : 0)
         .DefaultIfEmpty().Max();
+
+    /// <summary>Returns the size of the largest record that a comparison of values can read.</summary>
+    public static int OfComparedRecord(TxnRequest request, ReadView view)
+    {
+        int bytes = 0;
+        foreach (Compare compare in request.Compare.AsSpan())
+        {
+            if (compare.Target != Compare.Types.CompareTarget.Value)
+                continue;
+            KeyRange range = KeyRange.Of(compare.Key.Memory, compare.RangeEnd.Memory);
+            foreach (KeyHistory item in view.Index.Keys(range, view.CurrentRevision))
+                bytes = Math.Max(bytes, item.TryGetLive(view.CurrentRevision, out KeyVersion live) ? live.Size : 0);
+        }
+        foreach (RequestOp op in request.Success.Concat(request.Failure))
+            bytes = Math.Max(bytes, op.RequestTxn is { } nested ? OfComparedRecord(nested, view) : 0);
+        return bytes;
+    }
 
     private void Add(TxnRequest request, ReadView view)
     {

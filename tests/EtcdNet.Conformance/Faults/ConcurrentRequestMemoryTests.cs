@@ -26,7 +26,14 @@ public sealed class ConcurrentRequestMemoryTests
         var read = new TxnRequest { Success = { new RequestOp { RequestRange = all } } };
         var write = new TxnRequest(read) { Success = { new RequestOp { RequestPut = new() { Key = Text("x") } } } };
         var swap = new PutRequest { Key = Text("k0"), Value = s_value, PrevKv = true };
+        var differs = new Compare
+        {
+            Key = all.Key, RangeEnd = all.RangeEnd, Value = Text("v"),
+            Target = Compare.Types.CompareTarget.Value, Result = Compare.Types.CompareResult.NotEqual,
+        };
+        var compare = new TxnRequest { Compare = { Enumerable.Repeat(differs, 10) } };
 
+        await BurstAsync(() => client.TxnAsync(compare), values: 0);
         await BurstAsync(() => client.RangeAsync(all), Keys);
         await BurstAsync(() => client.RangeAsync(sorted), Keys);
         await BurstAsync(() => client.TxnAsync(read), Keys);
@@ -103,7 +110,12 @@ public sealed class ConcurrentRequestMemoryTests
 
     private static async Task<ServerProcess> StartAsync(string flag = "--unsafe-no-fsync", string? transport = null)
     {
-        var environment = new Dictionary<string, string> { ["DOTNET_GCHeapHardLimit"] = "6000000" };
+        // A small container without a CPU limit gets a thread for each of the host's processors.
+        var environment = new Dictionary<string, string>
+        {
+            ["DOTNET_GCHeapHardLimit"] = "6000000",
+            ["DOTNET_PROCESSOR_COUNT"] = "64",
+        };
         if (transport is not null)
             environment["ETCD_ETCDNET_TRANSPORT"] = transport;
         var place = ServerPlace.OnLoopback("default") with { Environment = environment };

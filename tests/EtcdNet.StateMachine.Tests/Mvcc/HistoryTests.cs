@@ -136,6 +136,16 @@ public sealed class HistoryTests
         {
         }
         Assert.Equal(sink.Events.Select(Show), events.Select(Show));
+
+        using var peeking = new HistoryCursor(_machine.Store, KeyRange.All, 1, to, bytesMax);
+        events.Clear();
+        while (peeking.PeekRecordBytes() is > 0 and var size)
+        {
+            peeking.ReadNext(events, 1, canSplit: true);
+            Assert.InRange(size, 1, events[^1].KeyValue.CalculateSize());
+            Assert.True(events[^1].Type == Event.Types.EventType.Delete || size == events[^1].KeyValue.CalculateSize());
+        }
+        Assert.Equal(sink.Events.Select(Show), events.Select(Show));
     }
 
     [Fact]
