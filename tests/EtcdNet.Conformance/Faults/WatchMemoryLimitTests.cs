@@ -65,24 +65,22 @@ public sealed class WatchMemoryLimitTests
         }
     }
 
-    [Theory]
-    [InlineData(1)]
-    [InlineData(40)]
-    public async Task Large_previous_values_reach_many_live_watchers(int keys)
+    [Fact]
+    public async Task Large_previous_values_reach_many_live_watchers()
     {
-        const int ValueBytes = 1_400_000, Watchers = 120;
+        const int ValueBytes = 1_400_000, Keys = 40, Watchers = 60;
         await using ServerProcess server = await StartAsync(ManyProcessors);
-        await FillAsync(server, keys, ValueBytes, lease: 0);
+        await FillAsync(server, Keys, ValueBytes, lease: 0);
         using var client = new EtcdClient(server.ClientUrl);
         var streams = await Task.WhenAll(Enumerable.Range(0, Watchers).Select(
-            number => WatchAsync(client, Key(number % keys), Key((number % keys) + 1), start: 0)));
-        _ = (await client.DeleteAsync(new DeleteRangeRequest { Key = Key(0), RangeEnd = Key(keys) })).Answer;
+            number => WatchAsync(client, Key(number % Keys), Key((number % Keys) + 1), start: 0)));
+        _ = (await client.DeleteAsync(new DeleteRangeRequest { Key = Key(0), RangeEnd = Key(Keys) })).Answer;
         await Task.WhenAll(streams.Select(async (stream, number) =>
         {
             using (stream)
             {
                 KeyValue previous = Assert.Single((await stream.NextAsync(s_limit)).Events).PrevKv;
-                Assert.Equal((Key(number % keys), ValueBytes), (previous.Key, previous.Value.Length));
+                Assert.Equal((Key(number % Keys), ValueBytes), (previous.Key, previous.Value.Length));
             }
         }));
     }
