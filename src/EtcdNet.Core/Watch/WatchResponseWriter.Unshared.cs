@@ -68,7 +68,8 @@ internal sealed partial class WatchResponseWriter
         memory.IsPacedByClient = true;
         try
         {
-            await WriteMessagesAsync(watcher, EventsFor(watcher, source(static _ => true)), sizes, revision, cancellation);
+            IEnumerable<WatchEvent> events = EventsFor(watcher, source(static _ => true));
+            await WriteMessagesAsync(watcher, events, sizes, revision, cancellation);
         }
         catch (EtcdException error) when (error.Code == GrpcStatus.OutOfRange)
         {

@@ -240,8 +240,9 @@ internal static class QuorumChecks
         !member.IsUnstarted() && member.Error?.StartsWith("no response", StringComparison.Ordinal) != true
         && report.Members.Any(peer => peer.HasLeader() == true && LinkChecks.Reaches(peer, member));
 
-    private static bool HasRejectedCertificate(MemberReport member) =>
-        member.Error?.Contains("x509:", StringComparison.Ordinal) == true;
+    // A restarted member opens its client port only after it has rejoined, so its peer port counts too.
+    private static bool HasRejectedCertificate(MemberReport member) => member.PeerCertificate is { IsExpired: true }
+        || member.Error?.Contains("x509:", StringComparison.Ordinal) == true;
 
     private static MemberReport[] Voters(ClusterReport report) =>
         [.. report.Members.Where(static member => !member.Member.IsLearner)];

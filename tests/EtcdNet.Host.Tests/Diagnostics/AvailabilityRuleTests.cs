@@ -85,11 +85,15 @@ public sealed class AvailabilityRuleTests(ITestOutputHelper output)
     [InlineData(2, "x509: certificate has expired or is not yet valid")]
     [InlineData(1, "x509: certificate has expired or is not yet valid")]
     [InlineData(2, "x509: certificate signed by unknown authority")]
+    [InlineData(1, "Connection refused")]
     public void A_member_with_a_rejected_certificate_is_not_restarted_or_given_up(int responding, string error)
     {
-        MemberReport[] members =
-            [.. Enumerable.Range(1, 3).Select(n => n <= responding ? Up(n) : Down(n) with { Error = error })];
-        DoctorFinding[] findings = [.. Errors(Of(members))];
+        CertificateExpiry? atPeerPort = error.StartsWith("x509:", StringComparison.Ordinal)
+            ? null
+            : new("CN=peer", DateTimeOffset.UnixEpoch) { IsExpired = true };
+        MemberReport[] members = [.. Enumerable.Range(1, 3)
+            .Select(n => n <= responding ? Up(n) : Down(n) with { Error = error, PeerCertificate = atPeerPort })];
+        DoctorFinding[] findings = [.. Errors(Of(members)).Where(static one => one.Check != "certificate-expiry")];
         Assert.Equal(responding == 1, findings.Any(static finding => finding.Problem == "majority-down"));
         Assert.Equal(3 - responding, findings.Count(static finding => finding.Problem == "member-silent"));
         Assert.All(findings, static finding =>
