@@ -6,9 +6,6 @@ namespace EtcdNet.Operations.Diagnostics;
 internal static class QuorumChecks
 {
     private const string NoQuorum = "Without a quorum, the cluster rejects all writes and linearizable reads.";
-    private const string FixCertificates = "A member that presents a certificate is running. Do not restart it, "
-        + "because it might not rejoin. Check the clocks and --cacert, and renew or reinstall its certificates, which "
-        + "needs no restart. Then check again.";
 
     /// <param name="report">The cluster.</param>
     /// <param name="isSplit">Whether the members belong to different histories, which another finding reports.</param>
@@ -53,10 +50,7 @@ internal static class QuorumChecks
         }
         MemberReport[] down = [.. voters.Where(static member => !member.Responds())];
         if (down.Any(HasRejectedCertificate))
-        {
-            return [Finding.Problem("majority-down", Finding.Error, measured + Causes(down), NoQuorum, FixCertificates,
-                ShellCommand.Etcdnet(report, "doctor --skip-hash"))];
-        }
+            return [Rejected(Finding.Error, measured + Causes(down), NoQuorum, report)];
         bool isStopped = down.Length == 0 || down.Any(static member => !member.IsWaiting);
         return [Finding.Problem("majority-down", Finding.Error, measured + Causes(down), NoQuorum,
             (isStopped
@@ -173,10 +167,7 @@ internal static class QuorumChecks
                 + "working one to --endpoints.", ShellCommand.Log(running));
         }
         if (HasRejectedCertificate(member))
-        {
-            return Finding.Problem("member-silent", severity, measured, why, FixCertificates,
-                ShellCommand.Etcdnet(report, "doctor --skip-hash"));
-        }
+            return Rejected(severity, measured, why, report);
         // A removal cannot be undone and needs a quorum, so it is never the command to copy. If the histories differ,
         // this member may be the only one with the right data.
         string replace = spare < 0 || isSplit ? ""
@@ -195,6 +186,12 @@ internal static class QuorumChecks
                 "Check its host and the network. If the process is stopped or hangs, restart it." + replace,
                 ShellCommand.Service("restart", running));
     }
+
+    private static DoctorFinding Rejected(string severity, string measured, string why, ClusterReport report) =>
+        Finding.Problem("certificate-rejected", severity, measured, why,
+            "A member that presents a certificate is running. Do not restart it, because it might not rejoin. Check "
+            + "the clocks and --cacert, and renew or reinstall its certificates, which needs no restart. Then check "
+            + "again.", ShellCommand.Etcdnet(report, "doctor --skip-hash"));
 
     private static DoctorFinding Reduced(MemberReport[] voters, int spare, ClusterReport report) =>
         Finding.Problem("tolerance-reduced", Finding.Warning,
@@ -240,7 +237,7 @@ internal static class QuorumChecks
         !member.IsUnstarted() && member.Error?.StartsWith("no response", StringComparison.Ordinal) != true
         && report.Members.Any(peer => peer.HasLeader() == true && LinkChecks.Reaches(peer, member));
 
-    // A restarted member opens its client port only after it has rejoined, so its peer port counts too.
+    // A restarted member may not listen for clients yet, so its peer port counts too.
     private static bool HasRejectedCertificate(MemberReport member) => member.PeerCertificate is { IsExpired: true }
         || member.Error?.Contains("x509:", StringComparison.Ordinal) == true;
 

@@ -112,6 +112,48 @@ public sealed class DoctorSecurityTests
         });
     }
 
+    [Fact]
+    public async Task Members_that_were_restarted_with_expired_certificates_need_only_new_ones()
+    {
+        using var authority = new TestCertificates(wishes: ExpiringIn(400));
+        await using var cluster = await ProcessCluster.CreateAsync(new()
+        {
+            Target = ServerTarget.EtcdNet,
+            Configure = static member => member.Place = member.Place.WithPeerTls() with { ClientScheme = "https" },
+        });
+        for (int index = 0; index < 3; index++)
+            await LaunchAsync(index, days: 90);
+        var doctor = new DoctorClient(
+            "--endpoints", cluster[0].ClientUrl.OriginalString, "--cacert", authority.Authority);
+        await doctor.UntilAsync("fault-tolerance", "ok");
+
+        await LaunchAsync(1, days: -1);
+        await LaunchAsync(2, days: -1);
+        await doctor.UntilAsync(static overview => overview.Of("quorum").Problem == "certificate-rejected");
+        await doctor.CureAsync("certificate-rejected", fix =>
+        {
+            Install(1, days: 90);
+            Install(2, days: 90);
+            return fix.RunAsync();
+        });
+
+        string Install(int index, int days)
+        {
+            (string certificate, string key) = authority.Issue($"m{index}", ExpiringIn(days));
+            string file = cluster.At($"{index}.pem");
+            TestCertificates.Replace(file, File.ReadAllText(certificate) + File.ReadAllText(key));
+            return file;
+        }
+
+        Task LaunchAsync(int index, int days)
+        {
+            string file = Install(index, days);
+            return cluster.Members[index].LaunchAsync("--unsafe-no-fsync", "--cert-file", file, "--key-file", file,
+                "--peer-cert-file", file, "--peer-key-file", file, "--peer-client-cert-auth",
+                "--peer-trusted-ca-file", authority.Authority);
+        }
+    }
+
     [Theory]
     [MemberData(nameof(DoctorClient.Products), MemberType = typeof(DoctorClient))]
     public async Task Open_v2_keys_are_reported_although_v3_authentication_is_enabled(string product)

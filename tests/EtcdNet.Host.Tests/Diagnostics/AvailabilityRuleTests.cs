@@ -94,8 +94,8 @@ public sealed class AvailabilityRuleTests(ITestOutputHelper output)
         MemberReport[] members = [.. Enumerable.Range(1, 3)
             .Select(n => n <= responding ? Up(n) : Down(n) with { Error = error, PeerCertificate = atPeerPort })];
         DoctorFinding[] findings = [.. Errors(Of(members)).Where(static one => one.Check != "certificate-expiry")];
-        Assert.Equal(responding == 1, findings.Any(static finding => finding.Problem == "majority-down"));
-        Assert.Equal(3 - responding, findings.Count(static finding => finding.Problem == "member-silent"));
+        Assert.Equal(responding == 1, findings.Any(static finding => finding.Check == "quorum"));
+        Assert.Equal(3 - responding, findings.Count(static finding => finding.Check == "fault-tolerance"));
         Assert.All(findings, static finding =>
         {
             Assert.Contains("Do not restart", finding.Fix, StringComparison.Ordinal);
