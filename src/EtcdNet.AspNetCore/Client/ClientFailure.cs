@@ -80,12 +80,11 @@ internal static class ClientFailure
     private static bool IsNotGrpc(RpcException error) =>
         error.Status.Detail.StartsWith("Bad gRPC response", StringComparison.Ordinal);
 
-    private static string NotGrpc(string flag) =>
-        $"the server does not speak gRPC, so {WrongPortAdvice(flag)}. It may also be a member that is waiting to join "
-        + "a cluster, which 'etcdnet status' would report";
+    private static string NotGrpc(string flag) => $"the server does not speak gRPC, so {WrongPortAdvice(flag)}";
 
     private static string WrongPortAdvice(string flag) =>
-        $"this is probably a peer port or another service. Set {flag}endpoints to a client URL (port 2379 by default)";
+        $"this is probably a peer port or another service. Set {flag}endpoints to a client URL (port 2379 by default). "
+        + "It may also be a member that is waiting to join a cluster, which 'etcdnet status' would report";
 
     /// <summary>Adds advice to the errors of <see cref="ClientTls"/>, which have the wording of Go.</summary>
     private static string? OfCertificate(Exception cause, string flag)

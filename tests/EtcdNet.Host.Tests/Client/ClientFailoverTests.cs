@@ -206,7 +206,9 @@ public sealed class ClientFailoverTests
             await connection.SendAsync(Encoding.Latin1.GetBytes(response));
             connection.LingerState = new LingerOption(resets, 0);
         }
-        Assert.Contains("probably a peer port", (await running).Error, StringComparison.Ordinal);
+        string error = (await running).Error;
+        Assert.Contains("probably a peer port", error, StringComparison.Ordinal);
+        Assert.Contains("a member that is waiting to join", error, StringComparison.Ordinal);
     }
 
     [Theory]
