@@ -41,7 +41,7 @@ public sealed class BoundedArrayPool(Func<long> retainedMax) : ArrayPool<byte>
                     return Remove(i);
             }
         }
-        return GC.AllocateUninitializedArray<byte>(length);
+        return LargeObjects.NewBytes(length);
     }
 
     /// <inheritdoc/>

@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using System.Runtime.ExceptionServices;
 
 namespace EtcdNet.Memory;
@@ -40,21 +41,35 @@ public sealed class FailureScope : IDisposable
     public static TimeProvider Clock => Current is { } scope ? new GuardedClock(scope) : TimeProvider.System;
 
     /// <summary>Starts a thread that the member can work without. Returns false if the system refuses it.</summary>
-    public static bool TryStartOptional(Thread thread)
+    public static bool TryStartOptional(Thread thread) => TryOptional(
+        thread,
+        static optional =>
+        {
+            optional.UnsafeStart();
+            return optional;
+        },
+        out _);
+
+    /// <summary>Calls a function, and returns false if it runs out of memory. That failure is not reported.</summary>
+    internal static bool TryOptional<TState, T>(
+        TState state, Func<TState, T> function, [MaybeNullWhen(false)] out T result)
+        where TState : allows ref struct
     {
+        bool wasTolerant = s_isTolerant;
         s_isTolerant = true;
         try
         {
-            thread.UnsafeStart();
+            result = function(state);
             return true;
         }
         catch (OutOfMemoryException)
         {
+            result = default;
             return false;
         }
         finally
         {
-            s_isTolerant = false;
+            s_isTolerant = wasTolerant;
         }
     }
 

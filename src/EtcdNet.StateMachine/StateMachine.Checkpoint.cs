@@ -1,3 +1,4 @@
+using EtcdNet.Memory;
 using EtcdNet.Protocol.Etcdnetpb;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.StateMachine.Auth;
@@ -100,7 +101,7 @@ public sealed partial class StateMachine
         small.RemovedMembers.AddRange(Members.Removed);
         if (Members.DowngradeTarget is { } target)
             small.Downgrade = new DowngradeInfo { Enabled = true, TargetVersion = target };
-        return small.ToByteArray();
+        return LargeObjects.Create(small.CalculateSize(), small, static message => message.ToByteArray());
     }
 
     private static SmallState ParseSmallState(ReadOnlyMemory<byte> bytes)

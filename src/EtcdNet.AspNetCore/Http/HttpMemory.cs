@@ -51,7 +51,7 @@ internal static class HttpMemory
 
     /// <summary>Returns an uninitialized array of at least this size, to be passed to <see cref="Return"/>.</summary>
     public static byte[] Rent(int bytes) =>
-        bytes <= PooledBytesMax ? BoundedArrayPool.Instance.Rent(bytes) : GC.AllocateUninitializedArray<byte>(bytes);
+        bytes <= PooledBytesMax ? BoundedArrayPool.Instance.Rent(bytes) : LargeObjects.NewBytes(bytes);
 
     public static void Return(byte[] array)
     {

@@ -29,8 +29,7 @@ internal class RuntimeHeap
     public virtual TimeSpan Trim()
     {
         TimeSpan before = GC.GetTotalPauseDuration();
-        BoundedArrayPool.Instance.Clear();
-        GC.Collect(GC.MaxGeneration, GCCollectionMode.Aggressive, blocking: true, compacting: true);
+        LargeObjects.Trim();
         return GC.GetTotalPauseDuration() - before;
     }
 

@@ -1,3 +1,4 @@
+using EtcdNet.Memory;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.Mvccpb;
 using EtcdNet.Protocol.Wire;
@@ -94,7 +95,7 @@ internal sealed class WatchEvent(StoreEvent source, EventBatch? batch = null)
     private static byte[] Marshal(Event message)
     {
         int size = message.CalculateSize();
-        byte[] bytes = GC.AllocateUninitializedArray<byte>(NestedField.PrefixSize(size) + size);
+        byte[] bytes = LargeObjects.NewBytes(NestedField.PrefixSize(size) + size);
         Marshal(message, bytes);
         return bytes;
     }

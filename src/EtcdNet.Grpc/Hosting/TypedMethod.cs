@@ -1,4 +1,5 @@
 using System.Buffers;
+using EtcdNet.Memory;
 using Google.Protobuf;
 using Google.Protobuf.Reflection;
 using Grpc.Core;
@@ -33,11 +34,14 @@ internal abstract class TypedMethod<TRequest, TResponse>(
         return new Method<object, T>(type, Service, Name, requests, responses);
     }
 
+    private TRequest Parse(in ReadOnlySequence<byte> payload) => reader?.Invoke(payload) ?? parser.ParseFrom(payload);
+
     private TRequest Read(in ReadOnlySequence<byte> payload, HostState host)
     {
         try
         {
-            TRequest message = reader?.Invoke(payload) ?? parser.ParseFrom(payload);
+            TRequest message = LargeObjects.Create(
+                payload.Length, (method: this, payload), static state => state.method.Parse(state.payload));
             host.Observer?.MessageReceived(this, (int)payload.Length);
             return message;
         }

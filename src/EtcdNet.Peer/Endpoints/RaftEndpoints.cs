@@ -295,7 +295,7 @@ internal sealed class RaftEndpoints(PeerTransport transport)
             var fits = !HeapCapacity.IsExceededBy(capacity + needed);
             if (fits)
             {
-                Array.Resize(ref body, (int)capacity);
+                LargeObjects.Grow(ref body, (int)capacity);
                 read.Buffer.CopyTo(body.AsSpan(length));
                 length = (int)needed;
             }

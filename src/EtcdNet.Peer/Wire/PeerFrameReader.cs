@@ -57,14 +57,14 @@ internal sealed class PeerFrameReader(Stream stream, Action<bool>? waiting = nul
         // While the block grows for the last time, at least half of it exists twice.
         if (length > MaxFrame || HeapCapacity.IsExceededBy((long)length * 3 / 2))
             throw new InvalidDataException($"a message of {length} bytes");
-        var block = new byte[Math.Min((int)length, FirstBlock)];
+        byte[] block = LargeObjects.NewBytes(Math.Min((int)length, FirstBlock));
         var done = 0;
         while (true)
         {
             done += await FillBlockAsync(block.AsMemory(done), cancellation).ConfigureAwait(false);
             if (done == (int)length)
                 return block;
-            Array.Resize(ref block, (int)Math.Min((long)length, 2L * block.Length));
+            LargeObjects.Grow(ref block, (int)Math.Min((long)length, 2L * block.Length));
         }
     }
 

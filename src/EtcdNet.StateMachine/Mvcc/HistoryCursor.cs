@@ -1,3 +1,4 @@
+using EtcdNet.Memory;
 using EtcdNet.Protocol.Mvccpb;
 using EtcdNet.StateMachine.Mvcc.Index;
 using Google.Protobuf;
@@ -87,7 +88,7 @@ internal sealed class HistoryCursor : IHistoryCursor
         KeyValue pair = _store.Records.Read(ByteString.CopyFrom(fields.Key), version, withValue: false);
         if (version.IsTombstone)
             return new StoreEvent(revision, Event.Types.EventType.Delete, pair, previous);
-        pair.Value = ByteString.CopyFrom(fields.Value);
+        pair.Value = LargeObjects.Create(fields.Value.Length, fields.Value, ByteString.CopyFrom);
         return new StoreEvent(revision, Event.Types.EventType.Put, pair, previous);
     }
 

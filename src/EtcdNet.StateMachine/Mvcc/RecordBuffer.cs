@@ -7,7 +7,7 @@ namespace EtcdNet.StateMachine.Mvcc;
 /// A buffer for one record. It uses pooled arrays, so large records create no garbage. It can be reused after
 /// <see cref="Dispose"/>. Not thread-safe.
 /// </summary>
-internal sealed class RecordBuffer : IBufferWriter<byte>, IDisposable
+public sealed class RecordBuffer : IBufferWriter<byte>, IDisposable
 {
     private const int SmallestCapacity = 1024;
     private byte[] _bytes = [];

@@ -1,3 +1,4 @@
+using EtcdNet.Memory;
 using EtcdNet.Protocol.Mvccpb;
 using Google.Protobuf;
 
@@ -39,7 +40,9 @@ internal sealed class RecordReader(IBackend backend, MvccStore store)
     public KeyValue? TryRead(ReadOnlySpan<byte> key, in RecordLocation record)
     {
         RecordBuffer buffer = TakeBuffer();
-        KeyValue? pair = TryReadPut(key, record, buffer) ? KeyValue.Parser.ParseFrom(buffer.WrittenSpan) : null;
+        KeyValue? pair = TryReadPut(key, record, buffer)
+            ? LargeObjects.Create(buffer.Capacity, buffer.WrittenSpan, static bytes => KeyValue.Parser.ParseFrom(bytes))
+            : null;
         GiveBack(buffer);
         return pair;
     }
@@ -102,7 +105,7 @@ internal sealed class RecordReader(IBackend backend, MvccStore store)
     // Skip zeroing the array, which is a significant cost for megabyte-sized values.
     private static ByteString Copy(ReadOnlySpan<byte> value)
     {
-        byte[] copy = GC.AllocateUninitializedArray<byte>(value.Length);
+        byte[] copy = LargeObjects.NewBytes(value.Length);
         value.CopyTo(copy);
         return UnsafeByteOperations.UnsafeWrap(copy);
     }

@@ -1,5 +1,6 @@
 using System.Buffers;
 using System.Text.Json;
+using EtcdNet.Memory;
 using EtcdNet.Protocol.Etcdnetpb;
 
 namespace EtcdNet.StateMachine.V2;
@@ -159,8 +160,8 @@ public sealed partial class V2Store
     /// <summary>Like <see cref="Save()"/>, but allocates only one buffer, which can be larger than the JSON.</summary>
     public ReadOnlyMemory<byte> SaveToBuffer()
     {
-        var buffer = new ArrayBufferWriter<byte>(
-            (int)Math.Min(SizeWithHistoryInBytes + SaveSlackBytes, Array.MaxLength));
+        int capacity = (int)Math.Min(SizeWithHistoryInBytes + SaveSlackBytes, Array.MaxLength);
+        var buffer = LargeObjects.Create(capacity, capacity, static count => new ArrayBufferWriter<byte>(count));
         using (var json = new Utf8JsonWriter(buffer, StoreJsonWriter.Options))
             Save(json, null);
         return buffer.WrittenMemory;

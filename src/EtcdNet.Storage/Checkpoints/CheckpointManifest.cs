@@ -1,5 +1,6 @@
 using System.Buffers.Binary;
 using System.Globalization;
+using EtcdNet.Memory;
 using EtcdNet.StateMachine;
 
 namespace EtcdNet.Storage.Checkpoints;
@@ -30,7 +31,8 @@ internal static class CheckpointManifest
     internal static byte[] Encode(Checkpoint checkpoint)
     {
         StateImage image = checkpoint.Image;
-        byte[] bytes = new byte[FixedBytes + 4 * checkpoint.PageChecksums.Count + image.SmallState.Length + 4];
+        int length = FixedBytes + 4 * checkpoint.PageChecksums.Count + image.SmallState.Length + 4;
+        byte[] bytes = LargeObjects.Create(length, length, static count => new byte[count]);
         BinaryPrimitives.WriteUInt64LittleEndian(bytes, Magic);
         BinaryPrimitives.WriteUInt32LittleEndian(bytes.AsSpan(8), Version);
         BinaryPrimitives.WriteUInt16LittleEndian(bytes.AsSpan(12), (ushort)checkpoint.PageBits);

@@ -1,4 +1,4 @@
-using System.Buffers;
+using EtcdNet.Memory;
 using EtcdNet.StateMachine;
 using EtcdNet.StateMachine.Mvcc;
 using EtcdNet.Storage.Records;
@@ -18,7 +18,7 @@ public sealed partial class FasterBackend
     private const long WordBytes = 8;
     private static readonly byte[] s_filling = new byte[RecordCodec.PartBytesMax];
     // The buffers take megabytes for large values, so the garbage collector may free them between steps.
-    private readonly WeakReference<ArrayBufferWriter<byte>> _collected = new(new ArrayBufferWriter<byte>());
+    private readonly WeakReference<RecordBuffer> _collected = new(new RecordBuffer());
     private readonly WeakReference<byte[]> _chunk = new([]);
     private Revision? _assembled;
     private StoreVerifier? _verifier;
@@ -117,7 +117,7 @@ public sealed partial class FasterBackend
         long first = from & -StoreDevice.Sector;
         int length = (int)(((to + StoreDevice.Sector - 1) & -StoreDevice.Sector) - first);
         if (!_chunk.TryGetTarget(out byte[]? chunk) || chunk.Length < length)
-            _chunk.SetTarget(chunk = GC.AllocateUninitializedArray<byte>(length));
+            _chunk.SetTarget(chunk = LargeObjects.NewBytes(length));
         _device.ReadVerified(first, chunk.AsSpan(0, length));
         return chunk.AsSpan((int)(from - first), (int)(to - from));
     }
@@ -145,10 +145,10 @@ public sealed partial class FasterBackend
         record = stored[RecordCodec.HeaderBytes..];
         if (RecordCodec.Parts(stored) == 1)
             return true;
-        if (!_collected.TryGetTarget(out ArrayBufferWriter<byte>? whole) || _assembled != key.Revision)
+        if (!_collected.TryGetTarget(out RecordBuffer? whole) || _assembled != key.Revision)
         {
-            _collected.SetTarget(whole ??= new ArrayBufferWriter<byte>());
-            whole.ResetWrittenCount();
+            _collected.SetTarget(whole ??= new RecordBuffer());
+            whole.Clear();
             _assembled = null;
             if (!TryReadParts(Writer, key.Revision, whole, out _))
                 return false;

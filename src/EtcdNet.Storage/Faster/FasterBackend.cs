@@ -1,6 +1,7 @@
 using System.Buffers;
 using System.Buffers.Binary;
 using System.Collections.Concurrent;
+using EtcdNet.Memory;
 using EtcdNet.StateMachine;
 using EtcdNet.StateMachine.Mvcc;
 using EtcdNet.Storage.Checkpoints;
@@ -210,7 +211,7 @@ public sealed partial class FasterBackend : IBackend, IRecordSource, IDisposable
         long pageBytes = 1L << Options.PageBits;
         long from = BeginAddress;
         // Not pooled, because the pool would keep a page for each thread that has scanned.
-        byte[] buffer = GC.AllocateUninitializedArray<byte>((int)pageBytes);
+        byte[] buffer = LargeObjects.NewBytes((int)pageBytes);
         while (from < tail && (from & -pageBytes) + pageBytes <= _device.WrittenUntil)
         {
             long page = from & -pageBytes;

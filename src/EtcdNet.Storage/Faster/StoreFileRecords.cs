@@ -1,4 +1,5 @@
 using System.Buffers;
+using EtcdNet.Memory;
 using EtcdNet.StateMachine;
 using EtcdNet.StateMachine.Slabs;
 using EtcdNet.Storage.Checkpoints;
@@ -39,7 +40,7 @@ internal sealed class StoreFileRecords(
         StoreDevice device, Checkpoint checkpoint, SummarizedPages? summarized, long start, PartVisitor visitor)
     {
         // Not pooled, because the pool would keep a page for each thread that has scanned.
-        byte[] page = GC.AllocateUninitializedArray<byte>(1 << checkpoint.PageBits);
+        byte[] page = LargeObjects.NewBytes(1 << checkpoint.PageBits);
         for (long from = start, end; from < checkpoint.TailAddress; from = end)
         {
             end = Math.Min(checkpoint.TailAddress, ((from >> checkpoint.PageBits) + 1) << checkpoint.PageBits);

@@ -1,3 +1,4 @@
+using EtcdNet.Memory;
 using EtcdNet.Storage.Checkpoints;
 using EtcdNet.Storage.Disk;
 
@@ -21,7 +22,7 @@ internal sealed class SummarizedPages
     internal static SummarizedPages Load(IDisk disk, StoreDevice device, Checkpoint checkpoint, long until)
     {
         var pages = new SummarizedPages(disk, checkpoint);
-        byte[] buffer = GC.AllocateUninitializedArray<byte>(PageSummary.BytesMax(checkpoint.PageBits));
+        byte[] buffer = LargeObjects.NewBytes(PageSummary.BytesMax(checkpoint.PageBits));
         foreach (string path in device.Summaries.Paths())
         {
             try

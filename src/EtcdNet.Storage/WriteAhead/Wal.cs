@@ -1,5 +1,6 @@
 using System.Buffers.Binary;
 using System.Diagnostics;
+using EtcdNet.Memory;
 using EtcdNet.Raft;
 using EtcdNet.Storage.Disk;
 
@@ -321,7 +322,7 @@ public sealed partial class Wal : IDisposable
     private Span<byte> ReserveBytes(int count)
     {
         if (_buffered + count > _buffer.Length)
-            Array.Resize(ref _buffer, Math.Max(_buffer.Length * 2, _buffered + count));
+            LargeObjects.Grow(ref _buffer, Math.Max(_buffer.Length * 2, _buffered + count));
         return _buffer.AsSpan(_buffered, count);
     }
 

@@ -33,7 +33,9 @@ internal sealed class JsonBodyReader(RequestBody body)
         if (_scanner.Objects > objectsMax)
             throw new GatewayBodyTooLargeException(objectsMax, "objects");
         await body.EndMessageAsync(_valueBytes, _scanner.Objects * ObjectBytes, cancellation).ConfigureAwait(false);
-        IMessage? message = json.IsEmpty ? null : JsonMessageParser.Parse(json.Span, type);
+        // A string takes two bytes per character.
+        IMessage? message = json.IsEmpty ? null : LargeObjects.Create(
+            2L * json.Length, (json, type), static state => JsonMessageParser.Parse(state.json.Span, state.type));
         DropValue();
         return message;
     }

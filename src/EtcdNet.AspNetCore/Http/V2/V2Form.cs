@@ -3,6 +3,7 @@ using System.Collections.Frozen;
 using System.Text;
 using EtcdNet.AspNetCore.Http.V2.Auth;
 using EtcdNet.Core.V2;
+using EtcdNet.Memory;
 using EtcdNet.StateMachine.V2;
 using Microsoft.AspNetCore.Http;
 
@@ -64,7 +65,8 @@ internal sealed class V2Form
             ReadOnlySpan<byte> pair = encoded[range];
             int separator = pair.IndexOf((byte)'=');
             string name = UrlDecoder.Decode(separator < 0 ? pair : pair[..separator], plusIsSpace: true);
-            string value = separator < 0 ? "" : UrlDecoder.Decode(pair[(separator + 1)..], plusIsSpace: true);
+            string value = separator < 0 ? "" : LargeObjects.Create(
+                2L * pair.Length, pair[(separator + 1)..], static text => UrlDecoder.Decode(text, plusIsSpace: true));
             if (s_names.Contains(name))
                 _values.TryAdd(name, value);
         }

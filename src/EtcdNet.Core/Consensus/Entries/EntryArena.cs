@@ -1,3 +1,5 @@
+using EtcdNet.Memory;
+
 namespace EtcdNet.Core.Consensus.Entries;
 
 /// <summary>
@@ -18,9 +20,9 @@ public sealed class EntryArena
     public Memory<byte> Take(int bytes)
     {
         if (bytes > SharedMax)
-            return GC.AllocateUninitializedArray<byte>(bytes);
+            return LargeObjects.NewBytes(bytes);
         if (_used + bytes > _array.Length)
-            (_array, _used) = (GC.AllocateUninitializedArray<byte>(ArrayBytes), 0);
+            (_array, _used) = (LargeObjects.NewBytes(ArrayBytes), 0);
         Memory<byte> taken = _array.AsMemory(_used, bytes);
         _used += bytes;
         return taken;

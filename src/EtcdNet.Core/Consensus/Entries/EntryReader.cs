@@ -1,3 +1,4 @@
+using EtcdNet.Memory;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.Wire;
 
@@ -32,9 +33,12 @@ internal static class EntryReader
     /// <exception cref="IOException">
     /// The entry is not a request, or is nested more deeply than any member accepts.
     /// </exception>
-    public static InternalRaftRequest Read(ReadOnlySpan<byte> entry) => V2Entry.IsV2(entry)
-        ? new InternalRaftRequest { V2 = (Request)s_v2Reader.Read(entry) }
-        : (InternalRaftRequest)s_reader.Read(entry);
+    public static InternalRaftRequest Read(ReadOnlySpan<byte> entry) => LargeObjects.Create(
+        entry.Length,
+        entry,
+        static bytes => V2Entry.IsV2(bytes)
+            ? new InternalRaftRequest { V2 = (Request)s_v2Reader.Read(bytes) }
+            : (InternalRaftRequest)s_reader.Read(bytes));
 
     /// <summary>
     /// Returns the request that other members will parse from an entry. This is the original object if a cheap check

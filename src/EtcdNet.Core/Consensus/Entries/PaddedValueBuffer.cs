@@ -1,4 +1,5 @@
 using System.Buffers;
+using EtcdNet.Memory;
 
 namespace EtcdNet.Core.Consensus.Entries;
 
@@ -21,7 +22,7 @@ internal sealed class PaddedValueBuffer : MemoryManager<byte>
     {
         (_start, _length) = (before, checked((int)value.Length));
         // Zeroing the array would cost as much as the copy.
-        _bytes = GC.AllocateUninitializedArray<byte>(checked(before + _length + behind));
+        _bytes = LargeObjects.NewBytes(checked(before + _length + behind));
         value.CopyTo(_bytes.AsSpan(_start, _length));
     }
 
