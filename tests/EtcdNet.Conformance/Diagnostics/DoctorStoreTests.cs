@@ -137,6 +137,11 @@ public sealed class DoctorStoreTests
         {
             await member.Server.TerminateAsync();
             await member.WipeAsync();
+            // The names of backups have whole seconds, so they cannot order histories that begin in the same one.
+            long stopped = DateTimeOffset.UtcNow.ToUnixTimeSeconds();
+            await Deadline.UntilAsync(
+                () => Task.FromResult(DateTimeOffset.UtcNow.ToUnixTimeSeconds() > stopped), DoctorClient.Limit,
+                "the next second");
             await member.StartAsync([.. flags, .. more]);
             await doctor.UntilAsync("empty-start", severity);
         }
