@@ -116,7 +116,9 @@ internal sealed class Proposer : IProposer, IDisposable
         PendingProposal pending = _pending.Add(id, request, data, deadline, isClientDeadline, client);
         if (isClientDeadline)
             _deadlines.Expect(deadline);
-        if (term == 0 && client?.PostBatch is { } post)
+        // A transport without work queues runs the batch at once. That saves a wake-up for a lone write, but would send
+        // concurrent ones to the peers in separate messages.
+        if (term == 0 && client?.PostBatch is { } post && (client.PostCompletion is not null || _pending.Count == 1))
             _batch.Add(pending, post);
         else if (!(term != 0 ? _loop.ProposeAsLeader(id, data, term) : _loop.Propose(id, data)))
             _pending.Remove(id)?.Fail(EtcdError.Stopped.ToException());
