@@ -67,6 +67,17 @@ public sealed class BoundedArrayPool(Func<long> retainedMax) : ArrayPool<byte>
         }
     }
 
+    /// <summary>
+    /// Returns an array and rents another, without copying. If that fails, the reference is left with an empty array,
+    /// so that the caller's cleanup cannot return the old one twice.
+    /// </summary>
+    public void Replace(ref byte[] array, int minimumLength)
+    {
+        Return(array);
+        array = [];
+        array = Rent(minimumLength);
+    }
+
     /// <summary>Drops the unused large arrays.</summary>
     public void Clear()
     {

@@ -94,10 +94,7 @@ internal sealed class WalSegmentWindow : IDisposable
             if (offset + bytes > _capacity)
                 return default;
             if (bytes > _buffer.Length)
-            {
-                BoundedArrayPool.Instance.Return(_buffer);
-                _buffer = BoundedArrayPool.Instance.Rent(bytes);
-            }
+                BoundedArrayPool.Instance.Replace(ref _buffer, bytes);
 
             _start = offset;
             _filled = _file.Read(offset, _buffer);

@@ -336,6 +336,17 @@ public sealed class MemoryBudgetTests
     }
 
     [Fact]
+    public void An_array_is_pooled_only_once_if_its_replacement_cannot_be_allocated()
+    {
+        var pool = new BoundedArrayPool(static () => 4 * MiB);
+        byte[] array = pool.Rent(MiB), original = array;
+        Assert.Throws<OutOfMemoryException>(() => pool.Replace(ref array, int.MaxValue));
+        pool.Return(array);
+        Assert.Same(original, pool.Rent(MiB));
+        Assert.NotSame(original, pool.Rent(MiB));
+    }
+
+    [Fact]
     public void Random_work_stays_within_the_budget_and_leaves_nothing_behind()
     {
         var random = new Random(TestSeed.Next());

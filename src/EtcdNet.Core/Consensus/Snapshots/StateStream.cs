@@ -119,8 +119,7 @@ internal static class StateStream
                 if (length > bytes.Length)
                 {
                     CheckFits(length);
-                    BoundedArrayPool.Instance.Return(bytes);
-                    bytes = BoundedArrayPool.Instance.Rent(length);
+                    BoundedArrayPool.Instance.Replace(ref bytes, length);
                 }
                 stream.ReadExactly(bytes, 0, length);
                 var revision = new Revision(main, BinaryPrimitives.ReadInt32LittleEndian(header.AsSpan(8)));
