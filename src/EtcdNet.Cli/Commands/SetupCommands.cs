@@ -83,8 +83,8 @@ internal static partial class SetupCommands
             throw CommandArguments.Wrong("--output must not be empty");
         var folder = new ClusterFolder(root, DateTimeOffset.UtcNow);
         return isUsable(folder) ? folder : throw new IOException(
-            $"{root} has no CA; set --output to the directory that 'etcdnet init' wrote. If that is lost, see "
-            + "docs/operations/secure-maintenance.md");
+            $"{Path.GetFullPath(root)} {(Directory.Exists(root) ? "has no CA" : "does not exist")}; set --output to "
+            + $"the directory that 'etcdnet init' wrote. If that is lost, see {ClusterFolder.RecoveryPage}");
     }
 
     private static void Init(CommandCall call, ClusterFolder folder)
@@ -298,14 +298,25 @@ internal static partial class SetupCommands
         }
         if (known.Length == 0)
             throw new IOException("there is no folder of a member or client to renew");
-        foreach (string name in call.Words.Count > 0 ? call.Words : known)
+        int days = Days(call);
+        var pending = new Queue<string>(call.Words.Count > 0 ? call.Words : known);
+        try
         {
-            if (folder.Renew(name, Days(call)) is { } end)
-                Print(call, $"Renewed {name} until {end:yyyy-MM-dd}.");
-            else if (call.Words.Count > 0)
-                throw new IOException($"{name} is revoked; replace it with 'etcdnet cert member' or 'cert client'");
-            else
-                Print(call, $"Skipped {name}, which is revoked.");
+            for (; pending.TryPeek(out string? name); pending.Dequeue())
+            {
+                if (folder.Renew(name, days) is { } end)
+                    Print(call, $"Renewed {name} until {end:yyyy-MM-dd}.");
+                else if (call.Words.Count > 0)
+                    throw new IOException($"{name} is revoked; replace it with 'etcdnet cert member' or 'cert client'");
+                else
+                    Print(call, $"Skipped {name}, which is revoked.");
+            }
+        }
+        catch (Exception error) when (pending.Count > 1 && CommandRunner.IsExpected(error))
+        {
+            throw new IOException(
+                $"{error.Message}\nNot renewed: {string.Join(", ", pending)}. Correct the error and repeat the command",
+                error);
         }
         Print(call, "Copy the *.crt files to their members and clients, and import client.p12 again. "
             + "Members need no restart.");

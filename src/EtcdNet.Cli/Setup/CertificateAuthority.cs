@@ -70,7 +70,14 @@ internal sealed partial class CertificateAuthority(string stem, DateTimeOffset n
             return null;
         using X509Certificate2 issuer = ReadIssuer(), old = Read(target + ".crt");
         using X509Certificate2? known = ReadRecord(old.SerialNumber);
-        if (known is null || !known.RawDataMemory.Span.SequenceEqual(old.RawDataMemory.Span))
+        if (known is not null && !known.RawDataMemory.Span.SequenceEqual(old.RawDataMemory.Span))
+        {
+            throw new IOException($"{target}.crt differs from {RecordOf(old.SerialNumber)}, which has the same serial "
+                + $"number, so it is not renewed. Restore the original file from a backup or from {Issued}.\n"
+                + "Unless you signed the certificate yourself, the CA's key may be stolen; see "
+                + ClusterFolder.RecoveryPage);
+        }
+        if (known is null)
         {
             // A rotation would trust the CAs again that were dropped since the records were current.
             string root = ShellCommand.Quote(Path.GetDirectoryName(Path.GetDirectoryName(stem))!);
@@ -78,7 +85,7 @@ internal sealed partial class CertificateAuthority(string stem, DateTimeOffset n
                 + "If this directory is outdated, set --output to the current one. If that is lost, " + (HasSigned(old)
                 ? $"start a rotation, which records the certificates:\n    etcdnet cert rotate trust --output {root}"
                 : "treat this one as lost too, because another CA issued the certificate; see "
-                    + "docs/operations/secure-maintenance.md"));
+                    + ClusterFolder.RecoveryPage));
         }
         var request = new CertificateRequest(old.SubjectName, old.PublicKey, HashAlgorithmName.SHA256);
         foreach (X509Extension extension in old.Extensions)

@@ -7,6 +7,9 @@ namespace EtcdNet.Cli.Setup;
 /// <summary>The output of <c>etcdnet init</c>: the CAs in ca, a folder per member, and clients/NAME.</summary>
 internal sealed class ClusterFolder(string root, DateTimeOffset now)
 {
+    /// <summary>The section of the manual on a lost, outdated or stolen folder.</summary>
+    public const string RecoveryPage = "docs/operations/secure-maintenance.md#if-files-are-lost-or-stolen";
+
     private const string PasswordFile = "client.p12.password";
 
     /// <summary>The names that a member cannot have. Its name is also the user name of its certificate.</summary>

@@ -252,6 +252,43 @@ public sealed partial class SetupCommandTests
         await FailAsync(command, "treat this one as lost");
     }
 
+    [Fact]
+    public async Task A_renewal_that_stops_names_the_certificates_that_it_has_not_renewed()
+    {
+        await SucceedAsync("init a=127.0.0.1 b=127.0.0.2 c=127.0.0.3");
+        string serial = Certificates("b/peer")[0].SerialNumber;
+        await File.WriteAllTextAsync($"{Root}/b/peer.crt", "damaged");
+        await FailAsync("cert renew", "Not renewed: b, c, _prometheus, root");
+        File.Copy($"{Root}/ca/peer-ca.issued/{serial}.crt", $"{Root}/b/peer.crt", overwrite: true);
+        Assert.Contains("Renewed root", await SucceedAsync("cert renew"));
+    }
+
+    [Fact]
+    public async Task A_certificate_with_the_serial_number_of_another_names_a_remedy()
+    {
+        await SucceedAsync("init a=127.0.0.1", "cert client app");
+        X509Certificate2 issued = Certificates("clients/app/client")[0];
+        using X509Certificate2 ca = CertificateAuthority.ReadPair($"{Root}/ca/ca");
+        using X509Certificate2 copy = new CertificateRequest(issued.SubjectName, issued.PublicKey, new("SHA256"))
+            .Create(ca, issued.NotBefore, issued.NotAfter.AddDays(-1), issued.SerialNumberBytes.Span);
+        await File.WriteAllTextAsync($"{Root}/clients/app/client.crt", copy.ExportCertificatePem());
+        await SucceedAsync(Trust);
+        await FailAsync("cert renew app", "Restore the original file");
+        await FailAsync(Reissue, "key may be stolen");
+        File.Copy($"{Root}/ca/ca.issued/{issued.SerialNumber}.crt", $"{Root}/clients/app/client.crt", overwrite: true);
+        await SucceedAsync(Reissue, Drop);
+        Assert.True(IsTrusted(Certificates("clients/app/client")[0], "a/ca"));
+        Assert.False(IsTrusted(copy, "a/ca"));
+    }
+
+    [Fact]
+    public async Task A_missing_folder_is_distinguished_from_one_without_a_CA()
+    {
+        await FailAsync("cert renew", $"{Root} does not exist");
+        Directory.CreateDirectory(Root);
+        await FailAsync("cert renew", $"{Root} has no CA");
+    }
+
     [Theory]
     [InlineData("cert renew later")]
     [InlineData("cert revoke later")]
