@@ -89,7 +89,9 @@ groups:
           (etcd_server_is_learner{job="etcd"} == 1 and ignoring (role) etcdnet_server_role{job="etcd", role="replica"})
         labels: { severity: warning }
         annotations:
-          summary: "member {{ $labels.instance }} saw {{ $value }} leaders in 15 minutes: look at its disk and network"
+          summary: >-
+            member {{ $labels.instance }} saw {{ $value | printf "%.0f" }} leader changes in 15 minutes:
+            look at its disk and network
       - alert: EtcdMemberStalled
         # A stalled member still answers scrapes, so EtcdQuorumAtRisk counts it as up.
         expr: >-
@@ -127,13 +129,15 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "the log of {{ $labels.instance }} needs {{ $value }} s for an fsync"
+          summary: "the log of {{ $labels.instance }} needs {{ $value | humanizeDuration }} for an fsync"
       - alert: EtcdSlowCommits
         expr: histogram_quantile(0.99, sum by (instance, le) (rate(etcd_disk_backend_commit_duration_seconds_bucket{job="etcd"}[5m]))) > 0.25
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} needs {{ $value }} s to write a batch to its store: look at its disk and processor"
+          summary: >-
+            {{ $labels.instance }} needs {{ $value | humanizeDuration }} to write a batch to its store:
+            look at its disk and processor
       - alert: EtcdSlowPeer
         # No write waits for a learner or replica, so it may be far away.
         expr: >-

@@ -35,12 +35,17 @@ internal static class LocalAdvice
         if (finding.Problem.Length == 0 || Running(report) is not [_, ..] members)
             return;
         RenameSettings(finding, members, report.Names);
+        if (!ShellCommand.NeedsService(finding.Command))
+            return;
         // A stopped member reports nothing, so it is assumed to run like the others.
-        if (members.All(static member => member.Settings is { SystemdUnit: "" })
-            && ShellCommand.NeedsService(finding.Command))
+        if (members.All(static member => member.Settings is { SystemdUnit: "" }))
         {
             finding.Fix += " The members are not systemd services, so instead of the command, use the tool that starts "
                 + "them and keeps their logs, such as docker or kubectl.";
+        }
+        else if (members.All(static member => member.Settings is null))
+        {
+            finding.Fix += " The command assumes a systemd service.";
         }
     }
 

@@ -76,13 +76,15 @@ public sealed class SettingsCheckTests
         Assert.Equal(command, LocalAdvice.Change(ClusterOf(sources), ("election-timeout", "5")).Command);
 
     [Theory]
-    [InlineData("file file", "systemctl start store", false)]
-    [InlineData("flags flags", "systemctl start etcdnet", true)]
-    public void A_stopped_member_is_assumed_to_run_like_the_others(string sources, string command, bool hasNote)
+    [InlineData("file file", "systemctl start store", "")]
+    [InlineData("flags flags", "systemctl start etcdnet", "not systemd services")]
+    [InlineData("unknown unknown", "systemctl start etcdnet", "assumes a systemd service")]
+    public void A_stopped_member_is_assumed_to_run_like_the_others(string sources, string command, string note)
     {
         MemberReport stopped = Down(3) with { Error = "Connection refused" };
         DoctorFinding finding = Of([.. ClusterOf(sources).Members, stopped]).Check("fault-tolerance");
-        Assert.Equal((command, hasNote), (finding.Command, finding.Fix.Contains("not systemd services")));
+        Assert.Equal((command, note != ""), (finding.Command, finding.Fix.Contains("systemd")));
+        Assert.Contains(note, finding.Fix);
     }
 
     [Theory]
