@@ -41,10 +41,8 @@ internal sealed class PooledChunks : IPooledBufferWriter, IDisposable
         sizeHint = Math.Max(sizeHint, 1);
         if (_current is not null && _current.Length - _written >= sizeHint)
             return _current.AsMemory(_written);
-        if (_current is not null)
-            _full.Add((_current, _written));
+        FinishChunk();
         _current = BoundedArrayPool.Instance.Rent(Math.Max(ChunkBytes, sizeHint));
-        _written = 0;
         return _current;
     }
 
@@ -54,10 +52,8 @@ internal sealed class PooledChunks : IPooledBufferWriter, IDisposable
     /// <inheritdoc/>
     public void Append(byte[] rented, int count)
     {
-        if (_current is not null)
-            _full.Add((_current, _written));
+        FinishChunk();
         _full.Add((rented, count));
-        (_current, _written) = (null, 0);
         Length += count;
     }
 
@@ -98,5 +94,13 @@ internal sealed class PooledChunks : IPooledBufferWriter, IDisposable
         if (_current is not null)
             BoundedArrayPool.Instance.Return(_current);
         _current = null;
+    }
+
+    // The chunk has only one owner, so Dispose returns it once even if the next allocation fails.
+    private void FinishChunk()
+    {
+        if (_current is not null)
+            _full.Add((_current, _written));
+        (_current, _written) = (null, 0);
     }
 }
