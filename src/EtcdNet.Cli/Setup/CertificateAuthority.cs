@@ -70,11 +70,15 @@ internal sealed partial class CertificateAuthority(string stem, DateTimeOffset n
             return null;
         using X509Certificate2 issuer = ReadIssuer(), old = Read(target + ".crt");
         using X509Certificate2? known = ReadRecord(old.SerialNumber);
-        if (known is not null && !known.RawDataMemory.Span.SequenceEqual(old.RawDataMemory.Span))
+        if (known is not null && !AreEqual(known, old))
         {
+            // After the records were lost, the record itself can be the forged one.
+            string name = Path.GetFileName(Path.GetDirectoryName(target))!, holder = CertificateNames.CommonName(known);
             throw new IOException($"{target}.crt differs from {RecordOf(old.SerialNumber)}, which has the same serial "
-                + $"number, so it is not renewed. Restore the original file from a backup or from {Issued}.\n"
-                + "Unless you signed the certificate yourself, the CA's key may be stolen; see "
+                + "number, so it is not renewed. " + (holder == name
+                    ? $"Restore the original file from a backup or from {Issued}."
+                    : $"Either may be forged, so revoke and replace the certificates of both {name} and {holder}.")
+                + "\nUnless you signed the certificate yourself, the CA's key may be stolen; see "
                 + ClusterFolder.RecoveryPage);
         }
         if (known is null)
@@ -120,10 +124,12 @@ internal sealed partial class CertificateAuthority(string stem, DateTimeOffset n
         return count;
     }
 
-    /// <summary>Marks TARGET.crt as revoked if it exists without a record. Returns 1 if so, otherwise 0.</summary>
+    /// <summary>Marks TARGET.crt as revoked if it exists but is not recorded. Returns 1 if so, otherwise 0.</summary>
     public int RevokeUnrecorded(string target)
     {
-        if (ReadBundle(target + ".crt") is not [var certificate, ..] || File.Exists(RecordOf(certificate.SerialNumber)))
+        if (ReadBundle(target + ".crt") is not [var certificate, ..])
+            return 0;
+        if (ReadRecord(certificate.SerialNumber) is { } known && AreEqual(known, certificate))
             return 0;
         PrivateFile.Write(Path.Combine(Revoked, certificate.SerialNumber), target);
         return 1;
@@ -170,6 +176,10 @@ internal sealed partial class CertificateAuthority(string stem, DateTimeOffset n
     private string RecordOf(string serial) => Path.Combine(Issued, serial.ToUpperInvariant() + ".crt");
 
     private X509Certificate2? ReadRecord(string serial) => ReadBundle(RecordOf(serial)).FirstOrDefault();
+
+    // Equals compares only the issuer and the serial number.
+    private static bool AreEqual(X509Certificate2 first, X509Certificate2 second) =>
+        first.RawDataMemory.Span.SequenceEqual(second.RawDataMemory.Span);
 
     private static X509Certificate2 Read(string path) => Load(path, PemFile.ReadCertificates)[0];
 

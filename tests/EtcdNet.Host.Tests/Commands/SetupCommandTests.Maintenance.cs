@@ -281,6 +281,30 @@ public sealed partial class SetupCommandTests
         Assert.False(IsTrusted(copy, "a/ca"));
     }
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Two_names_with_one_serial_number_are_both_replaced(bool areRecordsLost)
+    {
+        await SucceedAsync("init a=127.0.0.1", "cert client app");
+        X509Certificate2 root = Certificates("clients/root/client")[0], app = Certificates("clients/app/client")[0];
+        using X509Certificate2 ca = CertificateAuthority.ReadPair($"{Root}/ca/ca");
+        using X509Certificate2 forged = new CertificateRequest(app.SubjectName, app.PublicKey, new("SHA256"))
+            .Create(ca, app.NotBefore, app.NotAfter, root.SerialNumberBytes.Span);
+        await File.WriteAllTextAsync($"{Root}/clients/app/client.crt", forged.ExportCertificatePem());
+        if (areRecordsLost)
+            Directory.Delete($"{Root}/ca", recursive: true);
+        await SucceedAsync(Trust);
+        await FailAsync(Reissue, areRecordsLost ? "both root and app" : "both app and root");
+        await SucceedAsync("cert revoke root", "cert revoke app", "cert client root", "cert client app", Reissue, Drop);
+        foreach (string name in (string[])["root", "app"])
+        {
+            X509Certificate2 replaced = Certificates($"clients/{name}/client")[0];
+            Assert.True(IsTrusted(replaced, "a/ca"));
+            Assert.NotEqual(forged.GetPublicKey(), replaced.GetPublicKey());
+        }
+    }
+
     [Fact]
     public async Task A_missing_folder_is_distinguished_from_one_without_a_CA()
     {
