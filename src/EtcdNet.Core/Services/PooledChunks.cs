@@ -81,9 +81,13 @@ internal sealed class PooledChunks : IPooledBufferWriter, IDisposable
     /// <summary>Empties the buffer and keeps one chunk for reuse.</summary>
     public void Clear()
     {
-        foreach ((byte[] bytes, _) in _full)
+        // Returning an array can allocate, so the list must not keep it if a later return fails.
+        for (int last = _full.Count - 1; last >= 0; last--)
+        {
+            byte[] bytes = _full[last].Bytes;
+            _full.RemoveAt(last);
             BoundedArrayPool.Instance.Return(bytes);
-        _full.Clear();
+        }
         (_written, Length, _piece, _copied) = (0, 0, 0, 0);
     }
 
