@@ -73,13 +73,12 @@ internal sealed partial class CertificateAuthority(string stem, DateTimeOffset n
         if (known is not null && !AreEqual(known, old))
         {
             // After the records were lost, the record itself can be the forged one.
-            string name = Path.GetFileName(Path.GetDirectoryName(target))!, holder = CertificateNames.CommonName(known);
+            string[] names = [HolderOf(target), CertificateNames.CommonName(known)];
             throw new IOException($"{target}.crt differs from {RecordOf(old.SerialNumber)}, which has the same serial "
-                + "number, so it is not renewed. " + (holder == name
-                    ? $"Restore the original file from a backup or from {Issued}."
-                    : $"Either may be forged, so revoke and replace the certificates of both {name} and {holder}.")
-                + "\nUnless you signed the certificate yourself, the CA's key may be stolen; see "
-                + ClusterFolder.RecoveryPage);
+                + "number, so it is not renewed. If the file is damaged, restore it from a backup.\n"
+                + "Otherwise either may be forged, so revoke and replace the certificates of "
+                + $"{string.Join(" and ", names.Distinct())}. Unless you signed both yourself, the CA's key may be "
+                + $"stolen; see {ClusterFolder.RecoveryPage}");
         }
         if (known is null)
         {
@@ -125,12 +124,18 @@ internal sealed partial class CertificateAuthority(string stem, DateTimeOffset n
     }
 
     /// <summary>Marks TARGET.crt as revoked if it exists but is not recorded. Returns 1 if so, otherwise 0.</summary>
-    public int RevokeUnrecorded(string target)
+    public int RevokeUnrecorded(string target, TextWriter? warnings)
     {
         if (ReadBundle(target + ".crt") is not [var certificate, ..])
             return 0;
-        if (ReadRecord(certificate.SerialNumber) is { } known && AreEqual(known, certificate))
+        using X509Certificate2? known = ReadRecord(certificate.SerialNumber);
+        if (known is not null && AreEqual(known, certificate))
             return 0;
+        if (known is not null && CertificateNames.CommonName(known) is var other && other != HolderOf(target))
+        {
+            warnings?.WriteLine($"Warning: this also revokes a certificate of {other}, which has the same serial "
+                + $"number as {target}.crt. Revoke and replace {other} too, before you copy the *.crl files.");
+        }
         PrivateFile.Write(Path.Combine(Revoked, certificate.SerialNumber), target);
         return 1;
     }
@@ -176,6 +181,8 @@ internal sealed partial class CertificateAuthority(string stem, DateTimeOffset n
     private string RecordOf(string serial) => Path.Combine(Issued, serial.ToUpperInvariant() + ".crt");
 
     private X509Certificate2? ReadRecord(string serial) => ReadBundle(RecordOf(serial)).FirstOrDefault();
+
+    private static string HolderOf(string target) => Path.GetFileName(Path.GetDirectoryName(target))!;
 
     // Equals compares only the issuer and the serial number.
     private static bool AreEqual(X509Certificate2 first, X509Certificate2 second) =>

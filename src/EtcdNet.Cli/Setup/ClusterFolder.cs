@@ -205,9 +205,9 @@ internal sealed class ClusterFolder(string root, DateTimeOffset now)
         try
         {
             // The records may be from a backup that is older than the name's folder.
-            count += ClientCa.RevokeUnrecorded(OfClient(name, "client"));
+            count += ClientCa.RevokeUnrecorded(OfClient(name, "client"), warnings);
             foreach ((CertificateAuthority authority, string file) in Authorities)
-                count += authority.RevokeUnrecorded(OfMember(name, file));
+                count += authority.RevokeUnrecorded(OfMember(name, file), warnings);
         }
         catch (IOException error) when (count > 0)
         {

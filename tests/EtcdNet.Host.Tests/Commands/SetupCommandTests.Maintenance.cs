@@ -273,10 +273,9 @@ public sealed partial class SetupCommandTests
             .Create(ca, issued.NotBefore, issued.NotAfter.AddDays(-1), issued.SerialNumberBytes.Span);
         await File.WriteAllTextAsync($"{Root}/clients/app/client.crt", copy.ExportCertificatePem());
         await SucceedAsync(Trust);
-        await FailAsync("cert renew app", "Restore the original file");
+        await FailAsync("cert renew app", "revoke and replace the certificates of app. ");
         await FailAsync(Reissue, "key may be stolen");
-        File.Copy($"{Root}/ca/ca.issued/{issued.SerialNumber}.crt", $"{Root}/clients/app/client.crt", overwrite: true);
-        await SucceedAsync(Reissue, Drop);
+        await SucceedAsync("cert revoke app", "cert client app", Reissue, Drop);
         Assert.True(IsTrusted(Certificates("clients/app/client")[0], "a/ca"));
         Assert.False(IsTrusted(copy, "a/ca"));
     }
@@ -295,8 +294,10 @@ public sealed partial class SetupCommandTests
         if (areRecordsLost)
             Directory.Delete($"{Root}/ca", recursive: true);
         await SucceedAsync(Trust);
-        await FailAsync(Reissue, areRecordsLost ? "both root and app" : "both app and root");
-        await SucceedAsync("cert revoke root", "cert revoke app", "cert client root", "cert client app", Reissue, Drop);
+        (string rejected, string recorded) = areRecordsLost ? ("root", "app") : ("app", "root");
+        await FailAsync(Reissue, $"the certificates of {rejected} and {recorded}");
+        Assert.Contains($"also revokes a certificate of {recorded}", await SucceedAsync($"cert revoke {rejected}"));
+        await SucceedAsync($"cert revoke {recorded}", "cert client root", "cert client app", Reissue, Drop);
         foreach (string name in (string[])["root", "app"])
         {
             X509Certificate2 replaced = Certificates($"clients/{name}/client")[0];
