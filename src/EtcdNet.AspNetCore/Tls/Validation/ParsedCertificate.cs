@@ -117,8 +117,10 @@ internal sealed class ParsedCertificate
             case X509KeyUsageExtension { KeyUsages: var usages }:
                 KeyUsageAllowsSigning = usages == 0 || usages.HasFlag(X509KeyUsageFlags.KeyCertSign);
                 return true;
-            case X509EnhancedKeyUsageExtension usages:
-                Purposes = [.. usages.EnhancedKeyUsages.Cast<Oid>().Select(static oid => oid.Value)];
+            case X509EnhancedKeyUsageExtension:
+                // The extension fills its list on first use without a lock, and threads can share the certificate.
+                var copy = new X509EnhancedKeyUsageExtension(extension, extension.Critical);
+                Purposes = [.. copy.EnhancedKeyUsages.Cast<Oid>().Select(static oid => oid.Value)];
                 return true;
             case X509SubjectKeyIdentifierExtension or X509AuthorityKeyIdentifierExtension
                 or X509AuthorityInformationAccessExtension when extension.Critical:
