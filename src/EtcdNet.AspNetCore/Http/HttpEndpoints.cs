@@ -3,6 +3,7 @@ using EtcdNet.AspNetCore.Configuration;
 using EtcdNet.AspNetCore.Http.Gateway;
 using EtcdNet.AspNetCore.Http.V2;
 using EtcdNet.AspNetCore.Http.WebConsole;
+using EtcdNet.AspNetCore.Tls;
 using EtcdNet.Core.Consensus.Peers;
 using EtcdNet.Core.Metrics;
 using EtcdNet.Peer.Wire;
@@ -71,6 +72,12 @@ public sealed class HttpEndpoints
         if (PathCleaner.Of(context.Features.Get<IHttpRequestFeature>()!.RawTarget) is { } place)
         {
             HttpResponseWriter.MovedTo(context, place);
+            return;
+        }
+        if (MonitoringCertificate.Is(context.Features.Get<ITlsConnectionFeature>()?.ClientCertificate))
+        {
+            if (!await TryHandleAsync(context))
+                HttpResponseWriter.Text(context, StatusCodes.Status403Forbidden, MonitoringCertificate.Denial + "\n");
             return;
         }
         if (isConsole)

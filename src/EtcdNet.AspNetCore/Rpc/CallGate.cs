@@ -1,4 +1,5 @@
 using System.Text;
+using EtcdNet.AspNetCore.Tls;
 using EtcdNet.Core;
 using EtcdNet.Core.Calls;
 using EtcdNet.Core.Consensus;
@@ -22,10 +23,12 @@ namespace EtcdNet.AspNetCore.Rpc;
 internal sealed class CallGate(ServerMetrics metrics, RunningMember member, TimeProvider time)
 {
     private const string UnknownVersion = "unknown";
+    private const string HealthServiceName = "grpc.health.v1.Health";
     private static readonly TimeSpan s_reopenDelay = TimeSpan.FromMilliseconds(100);
     private static readonly UTF8Encoding s_utf8 =
         new(encoderShouldEmitUTF8Identifier: false, throwOnInvalidBytes: true);
     private static readonly EtcdError s_overBudget = new(GrpcStatus.Unavailable, MemoryBudgetException.Text);
+    private static readonly EtcdError s_onlyMonitoring = new(GrpcStatus.PermissionDenied, MonitoringCertificate.Denial);
 
     // The Go client repeats a write on its next endpoint only after an error with exactly this message.
     private static readonly EtcdError s_notExecuted = new(GrpcStatus.Unavailable, "there is no connection available");
@@ -75,6 +78,7 @@ internal sealed class CallGate(ServerMetrics metrics, RunningMember member, Time
         ValueTask<TResponse?> Serve(TRequest request, GrpcCall call)
         {
             bool isGoClient = Count(call, isStream: false);
+            RestrictMonitoring(call);
             var context = new GrpcCallContext(call, CertificatesAreUsers)
             { Request = request, Traits = traits(request) };
             call.State = context;
@@ -96,6 +100,7 @@ internal sealed class CallGate(ServerMetrics metrics, RunningMember member, Time
     public async ValueTask<CallContext> EnterStreamAsync(GrpcCall call, RpcTraits traits)
     {
         bool isGoClient = Count(call, isStream: true);
+        RestrictMonitoring(call);
         bool isResumed = isGoClient && (traits & RpcTraits.Resumed) != 0;
         // A client with no other member needs the late responses, and a new stream may need a login, which is a write.
         bool isRedirected = isGoClient && RedirectsEarly && (traits & (RpcTraits.Reopened | RpcTraits.Resumed)) != 0;
@@ -139,6 +144,12 @@ internal sealed class CallGate(ServerMetrics metrics, RunningMember member, Time
             ? Retriable(s_overBudget, traits(), call.Metadata("client-api-version") is not null)
             : s_overBudget;
         return new Status(StatusCode.Unavailable, error.Message);
+    }
+
+    private static void RestrictMonitoring(GrpcCall call)
+    {
+        if (MonitoringCertificate.Is(call.Connection?.ClientCertificate) && call.Method.Service != HealthServiceName)
+            throw s_onlyMonitoring.ToException();
     }
 
     private static EtcdError? Rejection(ServingState state, RpcTraits traits)

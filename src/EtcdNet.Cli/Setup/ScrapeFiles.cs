@@ -1,12 +1,13 @@
 using EtcdNet.AspNetCore.Common;
+using EtcdNet.AspNetCore.Tls;
 
 namespace EtcdNet.Cli.Setup;
 
 /// <summary>The files with which Prometheus scrapes the client ports, in the folder of its certificate.</summary>
 internal static class ScrapeFiles
 {
-    /// <summary>The client's name. No other client or member can have it, so it has no roles by accident.</summary>
-    public const string Client = "_prometheus";
+    /// <summary>The client's name.</summary>
+    public const string Client = MonitoringCertificate.Name;
 
     /// <summary>Returns the path of the list of members.</summary>
     public static string TargetsOf(ClusterFolder folder) => folder.OfClient(Client, "targets.yml");
