@@ -23,7 +23,7 @@ internal static class ClientTls
             CertificateChainPolicy = OfflineChainPolicy.Create(),
         };
         TrustStore? trusted = options.TrustedCaFile.Length > 0
-            ? new TrustStore(ReadCertificates(options.FlagPrefix + "cacert", options.TrustedCaFile))
+            ? Read(options.FlagPrefix + "cacert", options.TrustedCaFile, TrustStore.Read)
             : null;
         if (options.CertFile.Length > 0)
             tls.ClientCertificateContext = ReadIdentity(options);
@@ -50,35 +50,25 @@ internal static class ClientTls
     private static SslStreamCertificateContext ReadIdentity(ClientOptions options)
     {
         // Read the certificate alone first, so that an error in it names the cert flag instead of the key flag.
-        ReadCertificates(options.FlagPrefix + "cert", options.CertFile);
+        Read(options.FlagPrefix + "cert", options.CertFile, PemFile.ReadCertificates);
         string flag = options.FlagPrefix + "key";
-        return Read(flag, options.KeyFile, () => Identity.Read(options.CertFile, options.KeyFile).Context);
+        return Read(flag, options.KeyFile, key => Identity.Read(options.CertFile, key).Context);
     }
 
-    private static X509Certificate2Collection ReadCertificates(string flag, string path)
-    {
-        var certificates = new X509Certificate2Collection();
-        Read(flag, path, () => certificates.ImportFromPemFile(path));
-        return certificates.Count > 0 ? certificates : throw Unusable(flag, path, "it holds no certificate in PEM form");
-    }
-
-    private static void Read(string flag, string path, Action read) => Read(flag, path, () =>
-    {
-        read();
-        return true;
-    });
-
-    private static T Read<T>(string flag, string path, Func<T> read)
+    private static T Read<T>(string flag, string path, Func<string, T> read)
     {
         try
         {
-            return read();
+            return read(path);
         }
         catch (TlsFileException error)
         {
-            throw Unusable(flag, path, error.Reason);
+            // An error in the certificate file can also appear when it is read with its key.
+            throw Unusable(flag, path, error.Message.Contains(path, StringComparison.Ordinal)
+                ? error.Reason
+                : error.Message);
         }
-        catch (Exception error) when (error is IOException or UnauthorizedAccessException or CryptographicException or ArgumentException)
+        catch (Exception error) when (error is CryptographicException or ArgumentException)
         {
             throw Unusable(flag, path, error.Message);
         }

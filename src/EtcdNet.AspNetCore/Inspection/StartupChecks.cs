@@ -1,4 +1,5 @@
 using System.Net;
+using EtcdNet.AspNetCore.Client;
 using EtcdNet.AspNetCore.Common;
 using EtcdNet.AspNetCore.Configuration;
 using EtcdNet.AspNetCore.Configuration.Options;
@@ -32,6 +33,7 @@ internal static class StartupChecks
             .. Try(() => CheckJournal(options)),
             .. Try(() => MemberTls.Load(withoutAuto, TimeProvider.System, log)),
             .. Try(() => TokenKeys.Watch(options.Member.AuthToken, TimeProvider.System, log)),
+            .. Try(() => CheckDiscoveryFiles(options)),
             .. Try(() => MemberPolicy.Validate(options)),
             .. Try(() => StorageCheck.Run(options.DataDir, options.WalDir, log)),
             .. Try(() => CheckAddresses(options)),
@@ -71,6 +73,12 @@ internal static class StartupChecks
     {
         if (options.LogOutputs.Contains(LogOutput.Journal) && JournalSink.Missing(JournalSink.SocketPath) is { } reason)
             throw new ConfigurationException(reason);
+    }
+
+    private static void CheckDiscoveryFiles(EtcdOptions options)
+    {
+        if (options.Discovery is { } service && !DataDirectoryProbe.IsIn(options.DataDir))
+            ClientTls.Load(service);
     }
 
     private static void CheckAddresses(EtcdOptions options)

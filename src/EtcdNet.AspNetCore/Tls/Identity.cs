@@ -2,6 +2,7 @@ using System.Formats.Asn1;
 using System.Net.Security;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
+using EtcdNet.Core.Auth;
 
 namespace EtcdNet.AspNetCore.Tls;
 
@@ -40,11 +41,12 @@ internal sealed class Identity
     public static Identity Read(string certFile, string keyFile)
     {
         X509Certificate2[] certificates = PemFile.ReadCertificates(certFile);
-        byte[] key = ReadKey(keyFile);
+        byte[] key = PemFile.Read(keyFile, Pem.PrivateKey).Data;
         for (int i = 0; i < certificates.Length; i++)
         {
             if (TryJoin(certificates[i], key) is not { } joined)
                 continue;
+            RejectOtherKeys(certFile, certificates[i]);
             try
             {
                 return new Identity(TlsKey.Prepare(joined), certificates, i);
@@ -82,15 +84,14 @@ internal sealed class Identity
         }
     }
 
-    private static byte[] ReadKey(string path)
+    /// <summary>A certificate file may also have the key of its certificate, but no other key.</summary>
+    private static void RejectOtherKeys(string certFile, X509Certificate2 leaf)
     {
-        PemBlock key = PemFile.Blocks(PemFile.ReadBytes(path)).FirstOrDefault(static block => block.IsKey);
-        return key.Label switch
+        foreach (PemBlock key in PemFile.Read(certFile, Pem.Blocks).Where(static block => block.IsKey))
         {
-            null => throw new TlsFileException(path, "the file contains no unencrypted PEM private key"),
-            "ENCRYPTED PRIVATE KEY" => throw new TlsFileException(path, "the private key is encrypted; store it without a password"),
-            _ => key.Data,
-        };
+            using X509Certificate2 joined = TryJoin(leaf, key.Data) ?? throw new TlsFileException(
+                certFile, $"line {key.Line}: the private key is not that of the certificate; remove it");
+        }
     }
 
     private static X509Certificate2? TryJoin(X509Certificate2 certificate, byte[] key)

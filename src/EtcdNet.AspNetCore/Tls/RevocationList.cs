@@ -1,5 +1,6 @@
 using System.Formats.Asn1;
 using System.Security.Cryptography.X509Certificates;
+using EtcdNet.Core.Auth;
 
 namespace EtcdNet.AspNetCore.Tls;
 
@@ -26,33 +27,49 @@ internal sealed class RevocationList
     /// <summary>The revoked serial numbers in upper-case hex.</summary>
     public IReadOnlySet<string> Serials => _serials;
 
-    /// <summary>Reads one CRL in DER format, or one or more in PEM format.</summary>
-    /// <exception cref="TlsFileException">The file has no CRL, or a malformed one.</exception>
-    public static RevocationList Read(string path)
+    /// <summary>Reads one or more CRLs in DER or PEM format.</summary>
+    /// <exception cref="TlsFileException">The file has anything but valid CRLs.</exception>
+    public static RevocationList Read(string path) => PemFile.Read(path, Parse);
+
+    /// <summary>Returns the serial number of a certificate in the format of <see cref="Serials"/>.</summary>
+    public static string SerialOf(X509Certificate2 certificate) =>
+        Convert.ToHexString(certificate.SerialNumberBytes.Span);
+
+    /// <summary>Whether the serial number of the certificate is on the list.</summary>
+    public bool Has(X509Certificate2 certificate) => _serials.Contains(SerialOf(certificate));
+
+    private static RevocationList Parse(byte[] file)
     {
-        byte[] file = PemFile.ReadBytes(path);
-        IReadOnlyList<PemBlock> blocks = PemFile.Blocks(file);
-        byte[][] lists = blocks.Count == 0 ? [file] : [.. blocks.Where(static block => block.Label == "X509 CRL").Select(static block => block.Data)];
-        if (lists.Length == 0)
-            throw new TlsFileException(path, "the file contains no CRL");
+        IReadOnlyList<PemBlock> blocks = Pem.Blocks(file);
+        if (blocks.Count > 0 && !blocks.Any(IsCrl))
+            throw new FormatException("the file contains no CRL");
+        Pem.RequireOnly(blocks, "CRLs", IsCrl);
         var all = new RevocationList();
         try
         {
-            for (int i = 0; i < lists.Length; i++)
-                all.Add(lists[i], i + 1);
+            foreach (byte[] data in blocks.Select(static block => block.Data).DefaultIfEmpty(file))
+            {
+                ReadOnlyMemory<byte> rest = data;
+                do
+                {
+                    ReadOnlyMemory<byte> der = new AsnReader(rest, AsnEncodingRules.DER).ReadEncodedValue();
+                    all.Add(der, all._issues.Count + 1);
+                    rest = rest[der.Length..].TrimStart("\r\n"u8);
+                }
+                while (!rest.IsEmpty);
+            }
         }
         catch (AsnContentException error)
         {
-            throw new TlsFileException(path, $"not a valid CRL: {error.Message}");
+            throw new FormatException($"not a valid CRL: {error.Message}");
         }
         return all;
+
+        static bool IsCrl(PemBlock block) => block.Label == "X509 CRL";
     }
 
-    /// <summary>Whether the serial number of the certificate is on the list.</summary>
-    public bool Has(X509Certificate2 certificate) => _serials.Contains(Convert.ToHexString(certificate.SerialNumberBytes.Span));
-
     /// <summary>Parses one DER-encoded CRL (RFC 5280, section 5.1) and adds its serial numbers.</summary>
-    private void Add(byte[] der, int position)
+    private void Add(ReadOnlyMemory<byte> der, int position)
     {
         AsnReader list = new AsnReader(der, AsnEncodingRules.DER).ReadSequence().ReadSequence();
         if (list.PeekTag().HasSameClassAndValue(Asn1Tag.Integer))
@@ -62,7 +79,10 @@ internal sealed class RevocationList
         var times = new List<ReadOnlyMemory<byte>>();
         while (list.HasData && IsTime(list.PeekTag()))
             times.Add(list.ReadEncodedValue());
-        _issues.Add((issuer.Name, (times is [var first, ..] ? TryDecodeTime(first) : null) ?? default));
+        // A certificate has the same structure up to here, and would read as an empty list.
+        if (times.Count == 0)
+            throw new AsnContentException("it has no date of issue");
+        _issues.Add((issuer.Name, TryDecodeTime(times[0]) ?? default));
         if (times is [_, var encoded] && TryDecodeTime(encoded) is { } nextUpdate)
             _expiries.Add(new Expiry(Expiry.CrlKind, position, Refusal.Short(issuer.Name), "", nextUpdate));
         if (!list.HasData || !list.PeekTag().HasSameClassAndValue(Asn1Tag.Sequence))

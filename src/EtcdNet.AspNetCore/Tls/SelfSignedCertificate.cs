@@ -3,6 +3,7 @@ using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using System.Text;
 using EtcdNet.AspNetCore.Logging;
+using EtcdNet.Core.Auth;
 using EtcdNet.Storage.Disk;
 using Serilog;
 
@@ -81,6 +82,15 @@ internal static class SelfSignedCertificate
     }
 
     /// <summary>etcd and earlier releases do not sync these files, so a crash may have truncated them.</summary>
-    private static bool IsComplete(IDisk disk, string path) =>
-        disk.FileExists(path) && PemFile.Blocks(disk.ReadAll(path, FileBytesMax)).Count > 0;
+    private static bool IsComplete(IDisk disk, string path)
+    {
+        try
+        {
+            return disk.FileExists(path) && Pem.Blocks(disk.ReadAll(path, FileBytesMax)).Count > 0;
+        }
+        catch (FormatException)
+        {
+            return false;
+        }
+    }
 }

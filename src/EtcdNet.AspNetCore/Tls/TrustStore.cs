@@ -1,6 +1,7 @@
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using EtcdNet.AspNetCore.Tls.Validation;
+using EtcdNet.Core.Auth;
 
 namespace EtcdNet.AspNetCore.Tls;
 
@@ -38,8 +39,8 @@ internal sealed class TrustStore
     /// <summary>The same certificates, indexed for validation.</summary>
     public CertificatePool Pool { get; }
 
-    /// <exception cref="TlsFileException">The file has no valid certificates.</exception>
-    public static TrustStore Read(string path) => new(PemFile.ReadCertificates(path));
+    /// <exception cref="TlsFileException">The file has anything but valid certificates.</exception>
+    public static TrustStore Read(string path) => new(PemFile.Read(path, Pem.Authorities));
 
     private static TrustStore ReadSystem()
     {

@@ -1,5 +1,7 @@
+using Amazon.Runtime;
 using EtcdNet.AspNetCore.Configuration.Options;
 using EtcdNet.AspNetCore.Tls;
+using EtcdNet.Operations.Backups.S3;
 
 namespace EtcdNet.Cli.ConfigCheck;
 
@@ -15,7 +17,21 @@ internal static class TlsRisks
         [
             .. clients.Any(static url => url.IsTls) ? Find(options.ClientTls, time) : [],
             .. options.ListenPeerUrls.Any(static url => url.IsTls) ? Find(options.PeerTls, time) : [],
+            .. options.Backups.S3 is null ? [] : CheckS3Bundle(),
         ];
+    }
+
+    private static IEnumerable<Finding> CheckS3Bundle()
+    {
+        try
+        {
+            S3HttpClientFactory.ReadCaBundle();
+            return [];
+        }
+        catch (AmazonClientException error)
+        {
+            return [Finding.Warning($"backups to S3 will fail: {error.Message}")];
+        }
     }
 
     private static IEnumerable<Finding> Find(TlsOptions tls, TimeProvider time) =>

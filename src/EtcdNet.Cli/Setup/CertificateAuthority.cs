@@ -1,6 +1,7 @@
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using EtcdNet.AspNetCore.Tls;
+using EtcdNet.Core.Auth;
 using EtcdNet.Operations.Diagnostics;
 
 namespace EtcdNet.Cli.Setup;
@@ -28,7 +29,9 @@ internal sealed partial class CertificateAuthority(string stem, DateTimeOffset n
     {
         try
         {
-            return X509Certificate2.CreateFromPemFile(stem + ".crt", stem + ".key");
+            using X509Certificate2 certificate = Read(stem + ".crt");
+            PemBlock key = Load(stem + ".key", static path => PemFile.Read(path, Pem.PrivateKey));
+            return X509Certificate2.CreateFromPem(certificate.ExportCertificatePem(), key.Encode());
         }
         catch (Exception error) when (error is CryptographicException or ArgumentException)
         {

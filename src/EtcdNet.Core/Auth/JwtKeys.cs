@@ -1,6 +1,5 @@
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
-using System.Text;
 using Microsoft.IdentityModel.JsonWebTokens;
 using Microsoft.IdentityModel.Tokens;
 
@@ -12,6 +11,9 @@ namespace EtcdNet.Core.Auth;
 /// </summary>
 public sealed class JwtKeys
 {
+    // RFC 7518, 3.3.
+    private const int RsaBitsMin = 2048;
+
     private JwtKeys(string method, SecurityKey? signing, IEnumerable<SecurityKey> accepted, string[] fingerprints)
     {
         Fingerprints = fingerprints;
@@ -44,26 +46,41 @@ public sealed class JwtKeys
     /// <exception cref="FormatException">A key is missing, unreadable or invalid.</exception>
     internal static JwtKeys Read(string method, string publicKeyFile, string privateKeyFile)
     {
-        byte[]? open = ReadFile(publicKeyFile, "pub-key"), secret = ReadFile(privateKeyFile, "priv-key");
+        KeyFile open = new("pub-key", publicKeyFile), secret = new("priv-key", privateKeyFile);
         JwtKeys keys = method[0] switch
         {
-            'H' => OfSecret(method, secret),
-            'E' when method == Ed25519Key.Algorithm => OfPair(method, open, secret, Ed25519Key.OfPublic, Ed25519Key.OfSecret, static key => key.Public, static key => key),
+            'H' => OfSecret(method, open, secret),
+            'E' when method == Ed25519Key.Algorithm => OfPair(
+                method, open, secret, Ed25519Key.OfPublic, Ed25519Key.OfSecret, static key => key.Public,
+                static key => key),
             'E' => OfPair(
-                method, open, secret, static pem => Import(pem, ECDsa.Create, static certificate => certificate.GetECDsaPublicKey()), static pem => Import(pem, ECDsa.Create),
-                static key => key.ExportSubjectPublicKeyInfo(), static key => new ECDsaSecurityKey(key)),
+                method, open, secret, Elliptic, Elliptic, static key => key.ExportSubjectPublicKeyInfo(),
+                static key => new ECDsaSecurityKey(key)),
             _ => OfPair(
-                method, open, secret, static pem => Import(pem, RSA.Create, static certificate => certificate.GetRSAPublicKey()), static pem => Import(pem, RSA.Create),
-                static key => key.ExportSubjectPublicKeyInfo(), static key => new RsaSecurityKey(key)),
+                method, open, secret, Rsa, Rsa, static key => key.ExportSubjectPublicKeyInfo(),
+                static key => new RsaSecurityKey(key)),
         };
         keys.TrySign();
         return keys;
+
+        ECDsa Elliptic(string pem)
+        {
+            (ECCurve curve, string name) = method switch
+            {
+                "ES256" => (ECCurve.NamedCurves.nistP256, "P-256"),
+                "ES384" => (ECCurve.NamedCurves.nistP384, "P-384"),
+                _ => (ECCurve.NamedCurves.nistP521, "P-521"),
+            };
+            return Import(pem, ECDsa.Create(), $"sign-method {method} needs an EC key on the curve {name}",
+                key => key.ExportParameters(includePrivateParameters: false).Curve.Oid?.Value == curve.Oid.Value);
+        }
+
+        RSA Rsa(string pem) => Import(
+            pem, RSA.Create(), $"sign-method {method} needs an RSA key of at least {RsaBitsMin} bits",
+            static key => key.KeySize >= RsaBitsMin);
     }
 
-    /// <summary>
-    /// Signs a test token, so that an unusable key (public, too short or on the wrong curve) fails now instead of at
-    /// the first login.
-    /// </summary>
+    /// <summary>Signs a test token, so that an unusable key fails now instead of at the first login.</summary>
     private void TrySign()
     {
         try
@@ -77,28 +94,29 @@ public sealed class JwtKeys
         }
     }
 
-    private static byte[]? ReadFile(string path, string name)
+    private static JwtKeys OfSecret(string method, KeyFile open, KeyFile file)
     {
-        try
-        {
-            return path.Length == 0 ? null : File.ReadAllBytes(path);
-        }
-        catch (Exception error) when (error is IOException or UnauthorizedAccessException)
-        {
-            throw new FormatException($"JWT {name}: {error.Message}");
-        }
-    }
-
-    private static JwtKeys OfSecret(string method, byte[]? secret)
-    {
-        if (secret is null)
-            throw new FormatException("JWT priv-key is missing");
+        byte[] secret = file.Read(Secret) ?? throw new FormatException("JWT priv-key is missing");
+        open.Read(same => same.AsSpan().SequenceEqual(secret)
+            ? same
+            : throw new FormatException($"{method} uses no public key; remove pub-key, or change sign-method"));
         int bytesMin = int.Parse(method.AsSpan(2), System.Globalization.CultureInfo.InvariantCulture) / 8;
         if (secret.Length < bytesMin)
             throw new FormatException($"JWT priv-key: {method} needs at least {bytesMin} bytes (RFC 7518, 3.2), the file has {secret.Length}");
         var key = new SymmetricSecurityKey(secret);
         // Sixteen bits show a wrong file, but cannot confirm a guess of the secret.
         return new JwtKeys(method, key, [key], [Convert.ToHexString(SHA256.HashData(secret), 0, 2)]);
+
+        byte[] Secret(byte[] bytes)
+        {
+            string text = Pem.Text(bytes);
+            return (Has("PUBLIC KEY") || Has("CERTIFICATE")) && !Has("PRIVATE KEY")
+                ? throw new FormatException($"{method} needs a secret, but anyone who has this public key or "
+                    + "certificate could sign tokens; use random bytes, or change sign-method")
+                : bytes;
+
+            bool Has(string label) => text.Contains(label + "-----", StringComparison.Ordinal);
+        }
     }
 
     /// <summary>
@@ -106,64 +124,88 @@ public sealed class JwtKeys
     /// tokens.
     /// </summary>
     private static JwtKeys OfPair<T>(
-        string method, byte[]? open, byte[]? secret, Func<string, T> readPublic, Func<string, T> readPrivate, Func<T, byte[]> publicPart, Func<T, SecurityKey> use)
+        string method, KeyFile open, KeyFile secret, Func<string, T> readPublic, Func<string, T> readPrivate,
+        Func<T, byte[]> publicPart, Func<T, SecurityKey> use)
         where T : class
     {
-        T[] accepted = open is null ? [] : Named("pub-key", () => Array.ConvertAll(PublicKeys(Text(open)), pem => readPublic(pem)));
-        T? signing = secret is null ? null : Named("priv-key", () => readPrivate(Text(secret)));
+        T[] accepted = open.Read(file => PublicKeys(file).Select(readPublic).ToArray()) ?? [];
+        T? signing = secret.Read(file => readPrivate(Pem.PrivateKey(file).Encode()));
         if (signing is null && accepted.Length == 0)
             throw new FormatException("JWT pub-key or priv-key is missing");
         if (signing is not null && accepted.Length > 0 && !accepted.Any(key => publicPart(key).AsSpan().SequenceEqual(publicPart(signing))))
-            throw new FormatException("JWT pub-key and priv-key do not match");
+            throw new FormatException($"JWT pub-key and priv-key do not match: {open.Path}, {secret.Path}");
         T[] verifying = accepted.Length > 0 ? accepted : [signing!];
         return new JwtKeys(method, signing is null ? null : use(signing), verifying.Select(use),
             Array.ConvertAll(verifying, key => Convert.ToHexString(SHA256.HashData(publicPart(key)))));
     }
 
-    private static string Text(byte[] file) => Encoding.UTF8.GetString(file).TrimStart('\uFEFF');
+    /// <summary>Returns each key of a file, also those of its certificates, as a PEM block of its own.</summary>
+    private static string[] PublicKeys(byte[] file)
+    {
+        IReadOnlyList<PemBlock> blocks = Pem.Blocks(file);
+        Pem.RequireOnly(
+            blocks, "public keys", static block => IsKey(block) || block.IsCertificate || block.IsParameters);
+        X509Certificate2[] certificates =
+            blocks.Any(static block => block.IsCertificate) ? Pem.Certificates(blocks, static _ => true) : [];
+        string[] keys =
+        [
+            .. blocks.Where(IsKey).Select(static block => block.Encode()),
+            .. Signers(certificates).Select(static signer =>
+                PemEncoding.WriteString("PUBLIC KEY", signer.PublicKey.ExportSubjectPublicKeyInfo())),
+        ];
+        return keys.Length > 0 ? keys : throw new FormatException("the file contains no PEM public key or certificate");
 
-    private static T Named<T>(string name, Func<T> read)
+        static bool IsKey(PemBlock block) => block.Label.EndsWith(" KEY", StringComparison.Ordinal);
+    }
+
+    /// <summary>Leaves out the CAs in the chains of other certificates, because they must not sign tokens.</summary>
+    private static X509Certificate2[] Signers(X509Certificate2[] all)
+    {
+        // A certificate from "openssl req -x509" is a self-signed CA, even if it is meant only to hold a key.
+        X509Certificate2[] issued = Array.FindAll(all, static each => each.Subject != each.Issuer || !IsCa(each));
+        X509Certificate2[] signers = Array.FindAll(all, each => !issued.Any(other =>
+            other.Issuer == each.Subject && (IsCa(each) || other.Subject != other.Issuer)));
+        return issued.Length > 0 && signers.Except(all.Take(1)).FirstOrDefault(IsCa) is { } stray
+            ? throw new FormatException($"the CA \"{stray.Subject}\" has issued no certificate in the file; remove "
+                + "it, or replace it with its public key if it signs tokens")
+            : signers;
+
+        static bool IsCa(X509Certificate2 certificate) => certificate.Extensions
+            .OfType<X509BasicConstraintsExtension>().Any(static kind => kind.CertificateAuthority);
+    }
+
+    private static T Import<T>(string pem, T key, string requirement, Func<T, bool> fits)
+        where T : AsymmetricAlgorithm
     {
         try
         {
-            return read();
+            key.ImportFromPem(pem);
         }
-        catch (Exception error) when (error is CryptographicException or ArgumentException or DllNotFoundException or EntryPointNotFoundException)
+        catch (Exception error) when (error is CryptographicException or ArgumentException)
         {
-            throw new FormatException($"JWT {name}: {error.Message}");
+            throw new FormatException($"{requirement}, but a key is of another type or damaged");
         }
+        return fits(key) ? key : throw new FormatException(requirement);
     }
 
-    /// <summary>
-    /// Returns every key in a PEM file and its first certificate. Later certificates belong to CAs, which must not sign
-    /// tokens. If nothing is found, returns the entire text, so that the key parser reports the error.
-    /// </summary>
-    private static string[] PublicKeys(string pem)
+    /// <summary>A file with the name of its option. The path is empty if the option is not set.</summary>
+    private readonly record struct KeyFile(string Option, string Path)
     {
-        var found = new List<string>();
-        bool hasCertificate = false;
-        ReadOnlySpan<char> rest = pem;
-        while (PemEncoding.TryFind(rest, out PemFields fields))
+        public T? Read<T>(Func<byte[], T> parse)
+            where T : class
         {
-            bool isCertificate = rest[fields.Label].SequenceEqual("CERTIFICATE");
-            if (isCertificate ? !hasCertificate : rest[fields.Label].EndsWith("KEY"))
-                found.Add(rest[fields.Location].ToString());
-            hasCertificate |= isCertificate;
-            rest = rest[fields.Location.End..];
+            try
+            {
+                return Path.Length == 0 ? null : parse(File.ReadAllBytes(Path));
+            }
+            catch (Exception error) when (error is IOException or UnauthorizedAccessException)
+            {
+                throw new FormatException($"JWT {Option}: {error.Message}");
+            }
+            catch (Exception error) when (error is FormatException or CryptographicException or ArgumentException)
+            {
+                throw new FormatException($"JWT {Option}: {Path}: {error.Message}");
+            }
         }
-        return found.Count > 0 ? [.. found] : [pem];
-    }
-
-    private static T Import<T>(string pem, Func<T> create, Func<X509Certificate2, T?>? ofCertificate = null)
-        where T : AsymmetricAlgorithm
-    {
-        if (ofCertificate is not null && pem.StartsWith("-----BEGIN CERTIFICATE", StringComparison.Ordinal))
-        {
-            using X509Certificate2 certificate = X509Certificate2.CreateFromPem(pem);
-            return ofCertificate(certificate) ?? throw new CryptographicException("wrong key type in the certificate");
-        }
-        T key = create();
-        key.ImportFromPem(pem);
-        return key;
     }
 }

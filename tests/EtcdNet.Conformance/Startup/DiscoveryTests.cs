@@ -174,7 +174,9 @@ public sealed class DiscoveryTests
         await TriesInVainAsync(
             "certificate signed by unknown authority", [.. identity, "--discovery-cacert", strangers.Authority]);
         await TriesInVainAsync("set --discovery-cert and --discovery-key", ["--discovery-cacert", certificates.Authority]);
-        await RefusedAsync(service, "tls", $"--discovery-cacert {key}: it holds no certificate", [.. identity, "--discovery-cacert", key]);
+        await RefusedAsync(
+            service, "tls", $"--discovery-cacert {key}: the file contains a private key",
+            [.. identity, "--discovery-cacert", key]);
         await using (var careless = Member("tls", [.. identity, "--discovery-insecure-skip-tls-verify"]))
             await careless.StartAsync();
         await service.SetSizeAsync("tls2", "1");

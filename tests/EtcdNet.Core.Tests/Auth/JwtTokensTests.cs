@@ -47,7 +47,7 @@ public sealed class JwtTokensTests : IDisposable
         string[] parts = good.Split('.');
         (_, string other) = Keys("RS256");
         // Algorithm confusion attack: the public key is used as an HMAC secret.
-        string confused = new JwtTokens(Options($"jwt,sign-method=HS256,priv-key={open}"), _time).Issue("root", 7, "");
+        string confused = SignWithHmac(open, """{"username":"root","revision":7}""");
         string[] forged =
         [
             "", "x", "a.b.c", $"{parts[0]}.{parts[1]}.", $"{parts[0]}.{parts[1]}.{parts[2][..^4]}AAAA",
@@ -126,12 +126,30 @@ public sealed class JwtTokensTests : IDisposable
         (_, string secret) = Keys("RS256");
         (string elliptic, _) = Keys("ES256");
         string shortSecret = Write("short", "x");
-        Assert.Equal("JWT pub-key and priv-key do not match", Wrong($"jwt,sign-method=RS256,pub-key={open},priv-key={secret}"));
-        Assert.StartsWith("JWT priv-key cannot sign with RS256: ", Wrong($"jwt,sign-method=RS256,priv-key={open}"), StringComparison.Ordinal);
-        Assert.StartsWith("JWT pub-key: ", Wrong($"jwt,sign-method=RS256,pub-key={elliptic}"), StringComparison.Ordinal);
-        Assert.StartsWith("JWT priv-key: HS256 needs at least 32 bytes", Wrong($"jwt,sign-method=HS256,priv-key={shortSecret}"), StringComparison.Ordinal);
+        using var weak = RSA.Create(1024);
+        using var ca = new TestCertificates();
+        string small = Write("small", weak.ExportSubjectPublicKeyInfoPem());
+        string two = Write("two", File.ReadAllText(secret) + weak.ExportRSAPrivateKeyPem());
+        string cut = Write("cut", File.ReadAllText(open) + File.ReadAllText(open)[..100]);
+        string list = Write("list", File.ReadAllText(open) + File.ReadAllText(ca.Revoke()));
+        Wrong($"RS256,pub-key={open},priv-key={secret}", $"pub-key and priv-key do not match: {open}, {secret}");
+        Wrong($"RS256,priv-key={open}", $"priv-key: {open}: the file contains no unencrypted PEM private key");
+        Wrong($"RS256,priv-key={two}", "the RSA PRIVATE KEY block has no effect");
+        Wrong($"RS256,pub-key={elliptic}", $"pub-key: {elliptic}: sign-method RS256 needs an RSA key");
+        Wrong($"PS256,pub-key={small}", $"pub-key: {small}: sign-method PS256 needs an RSA key of at least 2048 bits");
+        Wrong($"ES384,pub-key={elliptic}", $"{elliptic}: sign-method ES384 needs an EC key on the curve P-384");
+        Wrong($"ES256,priv-key={Keys("ES512").Secret}", "sign-method ES256 needs an EC key on the curve P-256");
+        Wrong($"RS256,pub-key={cut}", "a PEM block is cut off");
+        Wrong($"RS256,pub-key={list}", "the X509 CRL block has no effect");
+        Wrong($"HS256,priv-key={shortSecret}", "priv-key: HS256 needs at least 32 bytes");
+        Wrong($"HS256,priv-key={open}", $"priv-key: {open}: HS256 needs a secret");
+        Wrong($"HS256,priv-key={ca.Authority}", "HS256 needs a secret");
+        Wrong($"HS256,pub-key={open},priv-key={secret}", $"pub-key: {open}: HS256 uses no public key");
+        Assert.Single(Options($"jwt,sign-method=HS256,pub-key={secret},priv-key={secret}").Keys().Fingerprints);
 
-        static string Wrong(string text) => Assert.Throws<FormatException>(() => Parse(text)).Message;
+        static void Wrong(string text, string cause) => Assert.Contains(
+            cause, Assert.Throws<FormatException>(() => Parse($"jwt,sign-method={text}")).Message,
+            StringComparison.Ordinal);
     }
 
     [Theory]
@@ -150,7 +168,10 @@ public sealed class JwtTokensTests : IDisposable
         Assert.Equal((true, true), await AcceptedAsync($"pub-key={both},priv-key={newSecret}"));
         Assert.Equal((false, true), await AcceptedAsync($"pub-key={newOpen},priv-key={newSecret}"));
         (_, string third) = Keys(method);
-        Assert.Equal("JWT pub-key and priv-key do not match", Assert.Throws<FormatException>(() => Parse($"jwt,sign-method={method},pub-key={both},priv-key={third}")).Message);
+        Assert.Equal(
+            $"JWT pub-key and priv-key do not match: {both}, {third}",
+            Assert.Throws<FormatException>(() => Parse($"jwt,sign-method={method},pub-key={both},priv-key={third}"))
+                .Message);
 
         JwtTokens Signer(string secret) => new(Options($"jwt,sign-method={method},priv-key={secret}"), _time);
 
@@ -162,7 +183,7 @@ public sealed class JwtTokensTests : IDisposable
     }
 
     [Fact]
-    public async Task Of_certificates_only_the_first_one_counts()
+    public async Task The_CAs_in_a_chain_cannot_sign_tokens()
     {
         using var authority = new TestCertificates();
         using var middle = new TestCertificates("middle", authority);
@@ -172,6 +193,25 @@ public sealed class JwtTokensTests : IDisposable
         string ofAuthority = Write("authority", middle.Certificate.GetECDsaPrivateKey()!.ExportPkcs8PrivateKeyPem());
         Assert.NotNull(await tokens.IdentifyAsync(new JwtTokens(Options($"jwt,sign-method=ES256,priv-key={secret}"), _time).Issue("bob", 7, ""), 9, default));
         Assert.Null(await tokens.IdentifyAsync(new JwtTokens(Options($"jwt,sign-method=ES256,priv-key={ofAuthority}"), _time).Issue("bob", 7, ""), 9, default));
+    }
+
+    [Fact]
+    public void Every_certificate_is_a_key_or_part_of_a_chain()
+    {
+        using TestCertificates root = new("same"), twin = new("same"), middle = new("middle", root);
+        (string old, string next) = (middle.Issue("old").Certificate, middle.Issue("next").Certificate);
+        string alone = middle.Issue("alone", new CertificateWishes { WithIntermediates = false }).Certificate;
+        Assert.Equal(2, Count(old, next, root.Authority));
+        Assert.Equal(2, Count(root.Authority, twin.Authority));
+        Assert.Contains(
+            "the CA \"O=same\" has issued no certificate in the file",
+            Assert.Throws<FormatException>(() => Count(alone, root.Authority)).Message, StringComparison.Ordinal);
+
+        int Count(params string[] files)
+        {
+            string joined = Write("joined", string.Concat(files.Select(File.ReadAllText)));
+            return Options($"jwt,sign-method=ES256,pub-key={joined}").Keys().Fingerprints.Count;
+        }
     }
 
     [Fact]
@@ -205,17 +245,18 @@ public sealed class JwtTokensTests : IDisposable
         (string otherOpen, string otherSecret) = Keys("EdDSA");
         (string rsa, string rsaSecret) = Keys("RS256");
         Assert.NotEmpty(new JwtTokens(Options($"jwt,sign-method=EdDSA,pub-key={open},priv-key={secret}"), _time).Issue("bob", 7, ""));
-        Assert.Equal("JWT pub-key and priv-key do not match", Wrong($"pub-key={otherOpen},priv-key={secret}"));
-        Assert.StartsWith("JWT pub-key: not an Ed25519 key (algorithm 1.2.840.113549.1.1.1)", Wrong($"pub-key={rsa}"), StringComparison.Ordinal);
-        Assert.StartsWith("JWT priv-key: the file has \"RSA PRIVATE KEY\"", Wrong($"priv-key={rsaSecret}"), StringComparison.Ordinal);
-        Assert.StartsWith("JWT priv-key: the file has \"PUBLIC KEY\"", Wrong($"priv-key={open}"), StringComparison.Ordinal);
+        Assert.Contains("do not match", Wrong($"pub-key={otherOpen},priv-key={secret}"), StringComparison.Ordinal);
+        Assert.Contains($"{rsa}: not an Ed25519 key", Wrong($"pub-key={rsa}"), StringComparison.Ordinal);
+        Assert.Contains("the file has \"RSA PRIVATE KEY\"", Wrong($"priv-key={rsaSecret}"), StringComparison.Ordinal);
+        Assert.Contains("but a PUBLIC KEY block", Wrong($"priv-key={open}"), StringComparison.Ordinal);
         Assert.StartsWith("JWT priv-key: ", Wrong($"priv-key={Write("empty", "")}"), StringComparison.Ordinal);
         Assert.StartsWith("JWT priv-key: ", Wrong($"priv-key={Write("torn", EdwardsSecret(new byte[31]))}"), StringComparison.Ordinal);
         Assert.Equal("JWT pub-key or priv-key is missing", Wrong("ttl=1m"));
         var tokens = new JwtTokens(Options($"jwt,sign-method=EdDSA,pub-key={open}"), _time);
         Assert.Null(await tokens.IdentifyAsync(new JwtTokens(Options($"jwt,sign-method=EdDSA,priv-key={otherSecret}"), _time).Issue("root", 7, ""), 9, CancellationToken.None));
         // A token that uses the public key as an HMAC secret is rejected too.
-        Assert.Null(await tokens.IdentifyAsync(new JwtTokens(Options($"jwt,sign-method=HS256,priv-key={open}"), _time).Issue("root", 7, ""), 9, CancellationToken.None));
+        Assert.Null(await tokens.IdentifyAsync(
+            SignWithHmac(open, """{"username":"root","revision":7}"""), 9, CancellationToken.None));
 
         static string Wrong(string text) => Assert.Throws<FormatException>(() => Parse($"jwt,sign-method=EdDSA,{text}")).Message;
     }
@@ -245,9 +286,7 @@ public sealed class JwtTokensTests : IDisposable
     {
         (_, string secret) = Keys("HS256");
         var tokens = new JwtTokens(Options($"jwt,sign-method=HS256,priv-key={secret}"), _time);
-        string signed = $"{Base64("""{"alg":"HS256","typ":"JWT"}""")}.{Base64(payload)}";
-        byte[] signature = HMACSHA256.HashData(await File.ReadAllBytesAsync(secret), System.Text.Encoding.ASCII.GetBytes(signed));
-        Assert.Null(await tokens.IdentifyAsync($"{signed}.{Convert.ToBase64String(signature).TrimEnd('=').Replace('+', '-').Replace('/', '_')}", 9, CancellationToken.None));
+        Assert.Null(await tokens.IdentifyAsync(SignWithHmac(secret, payload), 9, CancellationToken.None));
     }
 
     [Fact]
@@ -265,6 +304,13 @@ public sealed class JwtTokensTests : IDisposable
         text, lifetime, static duration => duration switch { "10m" => TimeSpan.FromMinutes(10), "1m" => TimeSpan.FromMinutes(1), "0s" => TimeSpan.Zero, _ => null });
 
     private static JwtOptions Options(string text) => Assert.IsType<JwtOptions>(Parse(text).Jwt);
+
+    private static string SignWithHmac(string keyFile, string payload)
+    {
+        string signed = $"{Base64("""{"alg":"HS256","typ":"JWT"}""")}.{Base64(payload)}";
+        byte[] signature = HMACSHA256.HashData(File.ReadAllBytes(keyFile), System.Text.Encoding.ASCII.GetBytes(signed));
+        return $"{signed}.{Base64UrlEncoder.Encode(signature)}";
+    }
 
     private static string Base64(string json) => Convert.ToBase64String(System.Text.Encoding.UTF8.GetBytes(json)).TrimEnd('=').Replace('+', '-').Replace('/', '_');
 

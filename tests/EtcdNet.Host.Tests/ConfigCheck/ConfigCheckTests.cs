@@ -262,6 +262,26 @@ public sealed class ConfigCheckTests : IDisposable
         Assert.Contains($"error: {oldKey}: the private key does not match the public key of {cert}", output, StringComparison.Ordinal);
     }
 
+    [Theory]
+    [InlineData("--peer-trusted-ca-file=")]
+    [InlineData("--peer-crl-file=")]
+    [InlineData("--discovery-cacert=")]
+    [InlineData("--auth-token=jwt,sign-method=ES256,pub-key=")]
+    public async Task A_PEM_block_that_is_cut_off_is_an_error(string flag)
+    {
+        using var root = new TestCertificates();
+        (string cert, string key) = root.Issue("server");
+        string file = _directory.At("cut.pem");
+        await File.WriteAllTextAsync(file, $"{root.Certificate.ExportCertificatePem()}\n-----BEGIN CERTIFICATE-----");
+        (int code, string output, _) = await RunAsync(
+            [], "--data-dir", _directory.At("data"), "--peer-cert-file", cert, "--peer-key-file", key,
+            "--listen-peer-urls=https://127.0.0.1:1", "--initial-advertise-peer-urls=https://127.0.0.1:1",
+            "--discovery-token=t", "--discovery-endpoints=https://127.0.0.1:2",
+            $"--peer-trusted-ca-file={root.Authority}", flag + file);
+        Assert.Equal(1, code);
+        Assert.Matches(@"error: .*cut\.pem: line \d+: a PEM block is cut off", output);
+    }
+
     [Fact]
     public async Task Expiring_CAs_are_reported_but_a_current_CRL_is_not()
     {

@@ -1,6 +1,7 @@
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using EtcdNet.AspNetCore.Tls;
+using EtcdNet.Core.Auth;
 using EtcdNet.Testing.Certificates;
 
 namespace EtcdNet.Host.Tests.Tls;
@@ -81,7 +82,7 @@ public sealed class IdentityTests : IDisposable
         string[] revoked = [_root.Issue("a").Certificate, _root.Issue("b").Certificate];
         string list = _root.Revoke(revoked);
         if (!isPem)
-            File.WriteAllBytes(list, PemFile.Blocks(File.ReadAllBytes(list))[0].Data);
+            File.WriteAllBytes(list, Pem.Blocks(File.ReadAllBytes(list))[0].Data);
         RevocationList read = RevocationList.Read(list);
         Assert.All(revoked, file => Assert.True(read.Has(Load(file))));
         Assert.False(read.Has(Load(_root.Issue("c").Certificate)));
@@ -95,6 +96,48 @@ public sealed class IdentityTests : IDisposable
         File.WriteAllText(file, "nothing");
         Assert.Contains("not a valid CRL", Assert.Throws<TlsFileException>(() => RevocationList.Read(file)).Message, StringComparison.Ordinal);
         Assert.Contains("the file contains no CRL", Assert.Throws<TlsFileException>(() => RevocationList.Read(_root.Authority)).Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void Joined_revocation_lists_all_apply()
+    {
+        (string a, string b) = (_root.Issue("a").Certificate, _root.Issue("b").Certificate);
+        byte[][] lists = [File.ReadAllBytes(_root.Revoke(a)), File.ReadAllBytes(_root.Revoke(b))];
+        byte[][] binary = Array.ConvertAll(lists, static list => Pem.Blocks(list)[0].Data);
+        Assert.Equal(2, Read([.. lists[0], .. lists[1]]).Serials.Count);
+        Assert.Equal(2, Read([.. binary[0], .. binary[1]]).Serials.Count);
+        Assert.Throws<TlsFileException>(() => Read([.. binary[0], .. binary[1][..^1]]));
+        Assert.Throws<TlsFileException>(() => Read([.. binary[0], 10, .. lists[1]]));
+        Assert.Throws<TlsFileException>(() => Read([.. lists[0], 10, .. binary[1]]));
+        Assert.Throws<TlsFileException>(() => Read(_root.Certificate.RawData));
+
+        RevocationList Read(byte[] file)
+        {
+            File.WriteAllBytes(_root.At("joined"), file);
+            return RevocationList.Read(_root.At("joined"));
+        }
+    }
+
+    [Fact]
+    public void A_block_that_would_have_no_effect_is_an_error()
+    {
+        (string certificate, string key) = _root.Issue("server");
+        (string otherKey, string list) = (_root.Issue("other").Key, _root.Revoke());
+        Refused("X509 CRL block has no effect", TrustStore.Read, _root.Authority, list);
+        Refused("PRIVATE KEY block has no effect", TrustStore.Read, _root.Authority, key);
+        Refused("CERTIFICATE block has no effect", RevocationList.Read, list, certificate);
+        Refused("X509 CRL block has no effect", file => Identity.Read(file, key), certificate, list);
+        Refused("the private key is not that of", file => Identity.Read(file, key), certificate, otherKey);
+        Refused("PRIVATE KEY block has no effect", file => Identity.Read(certificate, file), key, otherKey);
+
+        void Refused(string cause, Func<string, object> read, params string[] parts)
+        {
+            string file = _root.At("joined");
+            File.WriteAllText(file, string.Concat(parts.Select(File.ReadAllText)));
+            string message = Assert.Throws<TlsFileException>(() => read(file)).Message;
+            Assert.StartsWith($"{file}: line ", message, StringComparison.Ordinal);
+            Assert.Contains(cause, message, StringComparison.Ordinal);
+        }
     }
 
     [Fact]

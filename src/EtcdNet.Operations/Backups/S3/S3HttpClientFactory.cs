@@ -1,9 +1,9 @@
-using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using System.Text.RegularExpressions;
 using Amazon.Runtime;
 using Amazon.Runtime.Endpoints;
 using Amazon.S3.Model;
+using EtcdNet.Core.Auth;
 using EtcdNet.Peer.Transport;
 
 namespace EtcdNet.Operations.Backups.S3;
@@ -31,8 +31,7 @@ internal sealed class S3HttpClientFactory(S3Options options, Action<string> regi
             PooledConnectionLifetime = TimeSpan.FromMinutes(10),
         };
         // Apply AWS_CA_BUNDLE here, because the SDK applies it only to the HTTP clients that it creates itself.
-        if (Environment.GetEnvironmentVariable("AWS_CA_BUNDLE") is { Length: > 0 } bundle)
-            handler.SslOptions.CertificateChainPolicy = Trust(bundle);
+        handler.SslOptions.CertificateChainPolicy = ReadCaBundle();
         var listing = new ServiceOperationEndpointParameters(new ListObjectsV2Request { BucketName = options.Bucket });
         string bucketUrl = new Uri(clientConfig.DetermineServiceOperationEndpoint(listing).URL).AbsoluteUri;
         var corrected = new LeadingSlashHandler(handler, bucketUrl.TrimEnd('/') + "/", options.Prefix);
@@ -42,8 +41,12 @@ internal sealed class S3HttpClientFactory(S3Options options, Action<string> regi
         };
     }
 
-    private static X509ChainPolicy Trust(string path)
+    /// <summary>Returns a policy that trusts only <c>AWS_CA_BUNDLE</c>; null if that is not set.</summary>
+    /// <exception cref="AmazonClientException">The file is not usable.</exception>
+    public static X509ChainPolicy? ReadCaBundle()
     {
+        if (Environment.GetEnvironmentVariable("AWS_CA_BUNDLE") is not { Length: > 0 } path)
+            return null;
         var policy = new X509ChainPolicy
         {
             TrustMode = X509ChainTrustMode.CustomRootTrust,
@@ -51,15 +54,13 @@ internal sealed class S3HttpClientFactory(S3Options options, Action<string> regi
         };
         try
         {
-            policy.CustomTrustStore.ImportFromPemFile(path);
+            policy.CustomTrustStore.AddRange(Pem.Authorities(File.ReadAllBytes(path)));
         }
-        catch (Exception error) when (error is IOException or UnauthorizedAccessException or CryptographicException)
+        catch (Exception error) when (error is IOException or UnauthorizedAccessException or FormatException)
         {
-            throw new AmazonClientException($"AWS_CA_BUNDLE cannot be read: {error.Message}", error);
+            throw new AmazonClientException($"AWS_CA_BUNDLE cannot be read: {path}: {error.Message}", error);
         }
-        return policy.CustomTrustStore.Count > 0
-            ? policy
-            : throw new AmazonClientException($"AWS_CA_BUNDLE has no certificate in it ({path})");
+        return policy;
     }
 
     private static Regex RegionElement => field ??= new("<Region>([^<]*)</Region>");
