@@ -6,6 +6,7 @@ using System.Net.Sockets;
 using System.Security.Authentication;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
+using EtcdNet.Peer.Transport;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Connections.Features;
 using Microsoft.AspNetCore.Http.Features;
@@ -43,7 +44,8 @@ internal sealed class TlsListener(TransportSecurity security, bool comparesAddre
     private async Task ServeAsync(ConnectionContext connection, ConnectionDelegate next, List<SslApplicationProtocol> protocols)
     {
         IDuplexPipe outer = connection.Transport;
-        await using var tls = new SslStream(new DuplexStream(outer));
+        await using var tls = new AbortableSslStream(
+            new DuplexStream(outer), connection.RemoteEndPoint?.ToString() ?? "", connection.Abort);
         if (!await IsAdmittedAsync(connection, tls, protocols).ConfigureAwait(false))
             return;
         var feature = new SecuredConnection(tls);

@@ -2,6 +2,8 @@ using System.Net.Security;
 using System.Security.Authentication;
 using System.Security.Cryptography.X509Certificates;
 using EtcdNet.AspNetCore.Configuration.Options;
+using EtcdNet.Memory;
+using EtcdNet.Peer.Transport;
 using Serilog;
 
 namespace EtcdNet.AspNetCore.Tls;
@@ -16,6 +18,7 @@ internal sealed class TransportSecurity
     private readonly ReloadedFiles<Identity>? _callerIdentity;
     private readonly ReloadedFiles<TrustStore>? _trusted;
     private readonly ReloadedFiles<RevocationList>? _revoked;
+    private readonly RevocableConnections? _connections;
     private readonly CipherSuitesPolicy? _cipherSuites;
     private readonly SslProtocols _versions;
     private readonly bool _isSelfSigned;
@@ -26,10 +29,11 @@ internal sealed class TransportSecurity
     /// <param name="cipherSuites">The result of <see cref="CipherSuites.Policy"/>.</param>
     /// <param name="log">Receives a line for every reload.</param>
     /// <param name="roles">The roles in which the certificates are tested with a handshake.</param>
+    /// <param name="time">The clock that checks open connections for revocations.</param>
     /// <exception cref="TlsFileException">A file is unusable.</exception>
     public TransportSecurity(
         TlsOptions options, SslProtocols versions, CipherSuitesPolicy? cipherSuites, ILogger log,
-        TlsRoles roles = TlsRoles.None)
+        TlsRoles roles = TlsRoles.None, TimeProvider? time = null)
     {
         (Options, _versions, _cipherSuites, _isSelfSigned) = (options, versions, cipherSuites, options.Auto);
         // A certificate that is unusable as a client certificate is an error only if this member requires client
@@ -47,6 +51,8 @@ internal sealed class TransportSecurity
             () => check.Read(callerCertFile, options.ClientKeyFile, roles & TlsRoles.Client)) ?? _identity;
         _trusted = Watch(options.TrustedCaFile, [options.TrustedCaFile], () => TrustStore.Read(options.TrustedCaFile));
         _revoked = Watch(options.CrlFile, [options.CrlFile], () => RevocationList.Read(options.CrlFile));
+        if (_revoked is not null)
+            _connections = new(_revoked, time ?? FailureScope.Clock, log.ForContext<RevocableConnections>());
 
         ReloadedFiles<T>? Watch<T>(string isGiven, string[] files, Func<T> read)
             where T : class => isGiven.Length > 0 ? new ReloadedFiles<T>(files, read, log.ForContext<TransportSecurity>()) : null;
@@ -107,10 +113,10 @@ internal sealed class TransportSecurity
             AllowTlsResume = !Options.RequiresCertificate,
             ClientCertificateRequired = Options.RequiresCertificate,
             CertificateChainPolicy = OfflineChainPolicy.Create(),
-            RemoteCertificateValidationCallback = !Options.RequiresCertificate ? null : (_, certificate, chain, _) =>
+            RemoteCertificateValidationCallback = !Options.RequiresCertificate ? null : (tls, certificate, chain, _) =>
             {
                 Refusal? refusal = certificate is X509Certificate2 shown
-                    ? Judge(shown, chain, CertificateChain.ClientPurpose)
+                    ? Judge(tls, shown, chain, CertificateChain.ClientPurpose)
                     : new Refusal("tls: client didn't provide a certificate", null);
                 judged(refusal);
                 return refusal is null;
@@ -127,20 +133,21 @@ internal sealed class TransportSecurity
         AllowTlsResume = false,
         CertificateChainPolicy = OfflineChainPolicy.Create(),
         RemoteCertificateValidationCallback = (connection, certificate, chain, _) =>
-            ValidateServer(((SslStream)connection).TargetHostName, otherName, certificate as X509Certificate2, chain) is { } refusal
+            ValidateServer((SslStream)connection, otherName, certificate as X509Certificate2, chain) is { } refusal
                 // An exception is the only way to pass the reason to the dialler.
                 ? throw new AuthenticationException(refusal.ToString())
                 : true,
     };
 
-    private Refusal? ValidateServer(string host, string otherName, X509Certificate2? certificate, X509Chain? chain)
+    private Refusal? ValidateServer(SslStream tls, string otherName, X509Certificate2? certificate, X509Chain? chain)
     {
+        string host = tls.TargetHostName;
         if (certificate is null)
             return new Refusal("tls: server didn't provide a certificate", null);
         // With auto-TLS, a member has no way to verify the certificates of its peers.
         if (_isSelfSigned)
             return null;
-        if (Judge(certificate, chain, CertificateChain.ServerPurpose) is { } refusal)
+        if (Judge(tls, certificate, chain, CertificateChain.ServerPurpose) is { } refusal)
             return refusal;
         return CertificateNames.Covers(certificate, host) || (otherName.Length > 0 && CertificateNames.Covers(certificate, otherName))
             ? null
@@ -148,13 +155,15 @@ internal sealed class TransportSecurity
     }
 
     /// <summary>Checks the chain (CA, validity and key usage), then the allowed names, then revocation.</summary>
-    private Refusal? Judge(X509Certificate2 certificate, X509Chain? chain, string purpose)
+    private Refusal? Judge(object tls, X509Certificate2 certificate, X509Chain? chain, string purpose)
     {
         X509Certificate2Collection sent = CertificateChain.Sent(chain);
         if (CertificateChain.Judge(certificate, sent, _trusted?.Current, purpose) is { } refusal)
             return refusal;
         if (!IsAllowed(certificate))
             return new Refusal("client certificate authentication failed", certificate);
+        if (tls is AbortableSslStream connection)
+            _connections?.Add(connection, certificate, sent);
         return _revoked?.Current is { } revoked && sent.Prepend(certificate).FirstOrDefault(revoked.Has) is { } found
             ? new Refusal($"transport: certificate serial {found.SerialNumber.ToLowerInvariant()} revoked", found)
             : null;

@@ -331,7 +331,7 @@ internal static partial class SetupCommands
         }
         Print(call, $"""
             Added the certificates of {call.Words[0]} to the *.crl files in the members' folders. A member rejects them
-            once you have copied those files to it. Open connections remain until the member restarts.
+            once you have copied those files to it, and closes their open connections.
             """);
     }
 

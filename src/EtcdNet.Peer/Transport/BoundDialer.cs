@@ -1,6 +1,7 @@
 using System.Net;
 using System.Net.Security;
 using System.Net.Sockets;
+using System.Runtime.CompilerServices;
 using EtcdNet.Core.Membership;
 
 namespace EtcdNet.Peer.Transport;
@@ -20,6 +21,9 @@ public sealed class BoundDialer(
     Func<Socket, Stream>? open = null,
     ConnectTimeouts? timeouts = null)
 {
+    // The socket of each stream, until a TLS handshake takes it.
+    private static readonly ConditionalWeakTable<Stream, Socket> s_sockets = [];
+
     private bool DialsPeers { get; init; }
 
     /// <summary>Creates an HTTP handler that opens its connections to other members with this dialer.</summary>
@@ -115,7 +119,8 @@ public sealed class BoundDialer(
         string host = socket is null ? to.Host : Path.GetFileName(socket).Split(':')[0];
         return await LimitAsync(
             "TLS handshake", timeouts is null ? null : ConnectTimeouts.Handshake,
-            token => SecureAsync(stream, host, tls(), token), cancellation).ConfigureAwait(false);
+            token => SecureAsync(stream, socket ?? $"{to.Host}:{to.Port}", host, tls(), token), cancellation)
+            .ConfigureAwait(false);
 
         Task<Stream> DialAsync(CancellationToken token) => socket is not null ? ConnectPathAsync(socket, token).AsTask()
             : ConnectHostAsync(to, token);
@@ -141,9 +146,12 @@ public sealed class BoundDialer(
     }
 
     /// <summary>Runs the TLS handshake. The HTTP handler does not add TLS to a stream that already has it.</summary>
-    private static async Task<Stream> SecureAsync(Stream stream, string host, SslClientAuthenticationOptions options, CancellationToken cancellation)
+    private static async Task<Stream> SecureAsync(
+        Stream stream, string remote, string host, SslClientAuthenticationOptions options,
+        CancellationToken cancellation)
     {
-        var secured = new SslStream(stream);
+        s_sockets.Remove(stream, out Socket? socket);
+        var secured = new AbortableSslStream(stream, remote, () => Shutdown(socket!));
         try
         {
             // The settings may require another server name than the host in the URL.
@@ -211,7 +219,23 @@ public sealed class BoundDialer(
     private Stream Opened(Socket socket)
     {
         _ = socket.RemoteEndPoint;
-        return open is null ? new NetworkStream(socket, ownsSocket: true) : open(socket);
+        Stream stream = open is null ? new NetworkStream(socket, ownsSocket: true) : open(socket);
+        if (tls is not null)
+            s_sockets.Add(stream, socket);
+        return stream;
+    }
+
+    /// <summary>Ends a connection as if the peer had closed it, which every reader and writer expects.</summary>
+    private static void Shutdown(Socket socket)
+    {
+        try
+        {
+            socket.Shutdown(SocketShutdown.Both);
+        }
+        catch (Exception error) when (error is SocketException or ObjectDisposedException)
+        {
+            // The connection has already ended.
+        }
     }
 
     private static void Bind(Socket socket, IPAddress local)

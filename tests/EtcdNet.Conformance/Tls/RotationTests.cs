@@ -28,7 +28,8 @@ public sealed class RotationTests
                 ServerTarget.UnderTest, authority, "--cert-file", certificate, "--key-file", key, "--trusted-ca-file", bundle, "--client-cert-auth", "--client-crl-file", list);
             var client = new Identity(authority.Issue("client"));
             int opened = 0;
-            using HttpClient staying = Client(() => client, () => Interlocked.Increment(ref opened));
+            var lasting = new Identity(authority.Issue("lasting"));
+            using HttpClient staying = Client(() => lasting, () => Interlocked.Increment(ref opened));
             await PutAsync(staying, server);
 
             using var stop = new CancellationTokenSource();
