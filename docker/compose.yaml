@@ -12,7 +12,6 @@ services:
     ports:
       # Published on localhost only, because a new store has no password unless ETCD_ROOT_PASSWORD is set.
       - "127.0.0.1:${ETCD_CLIENT_PORT_OVERRIDE:-2379}:2379"
-      - "127.0.0.1:${ETCD_PEER_PORT_OVERRIDE:-2380}:2380"
     environment:
       TZ: ${TZ:-UTC}
       ETCD_NAME: ${ETCD_NAME:-etcd}

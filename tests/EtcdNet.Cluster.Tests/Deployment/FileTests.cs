@@ -207,6 +207,18 @@ public sealed partial class FileTests
 
     [Theory]
     [MemberData(nameof(ComposeFiles))]
+    public void Ports_are_published_only_on_localhost_and_never_for_peers(string file)
+    {
+        var services = (YamlMappingNode)DockerFolder.Compose(file, new Dictionary<string, string>()).Under("services");
+        string[] ports = [.. services.Children.Values.Cast<YamlMappingNode>()
+            .Where(static service => service.Children.ContainsKey("ports"))
+            .SelectMany(static service => (YamlSequenceNode)service["ports"]).Select(static port => $"{port}")];
+        Assert.NotEmpty(ports);
+        Assert.All(ports, static port => Assert.Matches(@"^127\.0\.0\.1:\d+:(?!2380)\d+$", port));
+    }
+
+    [Theory]
+    [MemberData(nameof(ComposeFiles))]
     public void Every_variable_is_documented_with_its_default(string file)
     {
         string[] readme = DockerFolder.Read("README.md").Split('\n');
