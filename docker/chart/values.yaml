@@ -77,9 +77,10 @@ recovery: ""
 # The content of the policy file, with limits and quotas.
 policy: {}
 
-# Admits only members to the peer port.
+# Admits only members to the peer port, and by default only this namespace to the client port.
 networkPolicy:
-  enabled: false
+  # Unset means true, but an upgrade that would add the policy stops until you set this or change "clients".
+  # enabled: true
   # Who may use the client port and the metrics port, as in a rule's "from". An empty list admits only members.
   clients:
     - podSelector: {}

@@ -18,9 +18,39 @@ public sealed class ChartTests
     [Fact]
     public async Task An_upgrade_without_hooks_renders_the_same_as_an_installation()
     {
-        Assert.Equal(await Helm.RenderAsync(), await Helm.RenderAsync("--is-upgrade", "--no-hooks"));
+        Assert.Equal(
+            await Helm.RenderAsync(),
+            await Helm.RenderAsync("--is-upgrade", "--no-hooks", "--set=networkPolicy.enabled=true"));
         Assert.Equal(
             await Helm.RenderAsync(s_options), await Helm.RenderAsync(s_options, "--is-upgrade", "--no-hooks"));
+    }
+
+    [Fact]
+    public async Task A_new_release_admits_its_namespace_as_clients_and_only_members_as_peers() => Assert.EndsWith(
+        """
+          ingress:
+            - from:
+                - podSelector:
+                    matchLabels: {"app.kubernetes.io/instance":"etcdnet","app.kubernetes.io/name":"etcdnet"}
+            - from: [{"podSelector":{}}]
+              ports: [{port: 2379}]
+            - from: [{"namespaceSelector":{}}]
+              ports: [{port: 2381}]
+        """,
+        (await Helm.RenderAsync()).Split("---\n").Single(static text => text.Contains("kind: NetworkPolicy")).Trim());
+
+    [Theory]
+    [InlineData("--is-upgrade")]
+    [InlineData("--set=image.repository=registry.example.com/etcdnet")]
+    public async Task What_may_be_an_upgrade_stops_until_the_clients_are_chosen(string release)
+    {
+        const string Policy = "kind: NetworkPolicy";
+        CommandResult stopped = await Helm.TryRenderAsync(release);
+        Assert.NotEqual(0, stopped.ExitCode);
+        Assert.Contains("outside the namespace test. Set networkPolicy.enabled=true", stopped.Error);
+        Assert.Contains(Policy, await Helm.RenderAsync(release, "--set=networkPolicy.enabled=true"));
+        Assert.Contains(Policy, await Helm.RenderAsync(release, "--set=networkPolicy.clients[0].ipBlock.cidr=::/0"));
+        Assert.DoesNotContain(Policy, await Helm.RenderAsync(release, "--set=networkPolicy.enabled=false"));
     }
 
     [Fact]

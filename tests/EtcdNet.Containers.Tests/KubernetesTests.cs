@@ -14,8 +14,8 @@ public sealed class KubernetesTests(DockerEngine engine, ITestOutputHelper outpu
     {
         ["short"] =
         [
-            "validate_options", "install_with_a_replica", "lose_volume_beside_a_replica", "remove_the_last_replica",
-            "lose_quorum", "restart_all", "scale_up 4", "scale_down_to_three",
+            "validate_options", "upgrade_without_a_policy", "install_with_a_replica", "lose_volume_beside_a_replica",
+            "remove_the_last_replica", "lose_quorum", "restart_all", "scale_up 4", "scale_down_to_three",
         ],
         ["ipv6"] = ["install_with_defaults", "has_no_ipv4", "clone", "add_tls"],
         ["full"] =

@@ -45,6 +45,11 @@ metadata:
 {{- end }}
 {{- end }}
 
+{{/* Empty only if the policy is turned off. */}}
+{{- define "etcdnet.hasNetworkPolicy" -}}
+{{ if ne (toJson .Values.networkPolicy.enabled) "false" }}true{{ end }}
+{{- end }}
+
 {{- define "etcdnet.scheme" -}}
 http{{ if include "etcdnet.tlsSecret" . }}s{{ end }}
 {{- end }}
@@ -164,6 +169,31 @@ ETCD_BACKUP_S3_{{ upper $key }}: {{ quote $value }}
 {{- range $flag, $_ := .Values.flags }}
 {{- if or (regexMatch $reserved $flag) (hasKey $environment (print "ETCD_" ($flag | upper | replace "-" "_"))) }}
 {{- fail (printf "flags.%s conflicts with the settings of the chart" $flag) }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{/* Stops where the default policy could cut off the clients of an existing release. */}}
+{{- define "etcdnet.validateNetworkPolicy" -}}
+{{- $policy := .Values.networkPolicy }}
+{{- if and (not (kindIs "bool" $policy.enabled)) (eq (toJson $policy.clients) `[{"podSelector":{}}]`) }}
+{{- $name := include "etcdnet.name" . }}
+{{- $namespace := .Release.Namespace }}
+{{- $cause := "" }}
+{{- /* With a cluster, even an empty list is an object. */}}
+{{- if lookup "apps/v1" "StatefulSet" $namespace "" }}
+{{- $exists := or .Release.IsUpgrade (lookup "apps/v1" "StatefulSet" $namespace $name) }}
+{{- if and $exists (not (lookup "networking.k8s.io/v1" "NetworkPolicy" $namespace $name)) }}
+{{- $cause = "this release has no NetworkPolicy yet" }}
+{{- end }}
+{{- /* GitOps tools render each upgrade as an installation. No registry has the default image, so theirs is another. */}}
+{{- else if or .Release.IsUpgrade (ne .Values.image.repository "etcdnet") }}
+{{- $cause = "without access to the cluster, the chart cannot tell whether this release already has clients" }}
+{{- end }}
+{{- if $cause }}
+{{- fail (print $cause ", and the default policy would reject clients outside the namespace " $namespace ". "
+  "Set networkPolicy.enabled=true to accept that, list all clients in networkPolicy.clients, "
+  "or set networkPolicy.enabled=false to let every pod reach the client and peer ports") }}
 {{- end }}
 {{- end }}
 {{- end }}

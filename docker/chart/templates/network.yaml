@@ -1,3 +1,4 @@
+{{- include "etcdnet.validateNetworkPolicy" . }}
 {{- include "etcdnet.network" . }}
 
 {{- define "etcdnet.network" }}
@@ -21,7 +22,7 @@ spec:
   ports:
     - {name: client, port: 2379, targetPort: client}
     - {name: peer, port: 2380, targetPort: peer}
-{{- if .Values.networkPolicy.enabled }}
+{{- if include "etcdnet.hasNetworkPolicy" . }}
 ---
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy

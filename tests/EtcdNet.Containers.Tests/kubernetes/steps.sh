@@ -76,8 +76,29 @@ validate_options() {
   define_kind PodMonitor monitoring.coreos.com
   define_kind PrometheusRule monitoring.coreos.com
   dry_run -f "$here/options.yaml"
-  dry_run --set replicas=0,tls.existingSecret=tls,networkPolicy.enabled=true,monitoring.enabled=true
+  dry_run --set replicas=0,tls.existingSecret=tls,monitoring.enabled=true
   says 'would violate PodSecurity' dry_run --set podSecurityContext.runAsUser=0
+}
+
+# The older chart is this one with the policy off by default. No pod has to run.
+upgrade_without_a_policy() {
+  local upgrade=(helm upgrade etcdnet docker/chart) stop='has no NetworkPolicy yet'
+  cp -rL docker/chart "$state/older"
+  sed -i 's/^  # enabled: true$/  enabled: false/' "$state/older/values.yaml"
+  helm install etcdnet "$state/older" --set replicas=0,image.repository=registry.example.com/etcdnet
+  says "$stop" "${upgrade[@]}" --set replicas=0
+  says "$stop" "${upgrade[@]}" --reset-then-reuse-values
+  says 'Every pod can reach' "${upgrade[@]}" --reuse-values
+  says NotFound kubectl get networkpolicy etcdnet
+  says "$stop" "${upgrade[@]}" --reset-then-reuse-values
+  block 'Network access' > "$state/clients.yaml"
+  "${upgrade[@]}" --reset-then-reuse-values -f "$state/clients.yaml"
+  says 'metadata.name: shop' kubectl get networkpolicy etcdnet -o yaml
+  helm uninstall etcdnet --wait
+  helm install etcdnet docker/chart --set replicas=0,image.repository=registry.example.com/etcdnet
+  "${upgrade[@]}" --reset-then-reuse-values
+  kubectl get networkpolicy etcdnet
+  helm uninstall etcdnet --wait
 }
 
 install_with_defaults() {
