@@ -139,7 +139,7 @@ internal sealed class AutomaticJoin(EtcdOptions options, MemberTls tls, TimeProv
         int connections = Listeners.ConnectionsMax();
         await using PeerListener peers = Listeners.ForPeers(options, addresses, connections, serverLog);
         await using GrpcHost probes =
-            Listeners.ForProbes(options, addresses, connections, serverLog, reporter.HandleAsync);
+            Listeners.ForProbes(options, addresses, tls, connections, serverLog, reporter.HandleAsync);
         await peers.ServeAsync(peerHandler).ConfigureAwait(false);
         await probes.StartAsync().ConfigureAwait(false);
         // The other members may be started only after this one has reported that it is ready.

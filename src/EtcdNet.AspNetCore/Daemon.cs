@@ -206,7 +206,7 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
 
         using var files = new SettingsReporter(withKeys, Source, tls, member, registry, serverLog.Logger);
         await using var listeners = new Listeners(
-            options, addresses, peers, connections, tls.ForPeer, member, files, backups, registry, metrics,
+            options, addresses, peers, connections, tls, member, files, backups, registry, metrics,
             export?.Tracing, serverLog);
         await using JoinedMember? joined = mode.Attach(member, registry);
         bool isRemoved = await new ServePhase(options, owner, _fatal.Task, Ready, Time, _lifecycle)

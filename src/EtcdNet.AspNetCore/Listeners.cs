@@ -1,4 +1,3 @@
-using System.Net.Security;
 using EtcdNet.AspNetCore.Common;
 using EtcdNet.AspNetCore.Configuration.Options;
 using EtcdNet.AspNetCore.Http;
@@ -13,6 +12,7 @@ using EtcdNet.AspNetCore.Platform;
 using EtcdNet.AspNetCore.Policies;
 using EtcdNet.AspNetCore.Rpc;
 using EtcdNet.AspNetCore.Tls;
+using EtcdNet.AspNetCore.Tls.Validation;
 using EtcdNet.Core;
 using EtcdNet.Core.Metrics;
 using EtcdNet.Grpc;
@@ -52,7 +52,7 @@ internal sealed class Listeners : IAsyncDisposable
     /// <param name="addresses">The bound addresses. The listeners close the ones that they serve.</param>
     /// <param name="peerListener">From <see cref="ForPeers"/>; it may be running already.</param>
     /// <param name="connections">From <see cref="ConnectionsMax"/>.</param>
-    /// <param name="peerTls">Creates the TLS settings of a peer connection.</param>
+    /// <param name="tls">The certificates and the TLS settings of peer connections.</param>
     /// <param name="member">The member to serve.</param>
     /// <param name="settings">Reports the member's settings and files.</param>
     /// <param name="backups">Lists the member's backups.</param>
@@ -62,7 +62,7 @@ internal sealed class Listeners : IAsyncDisposable
     /// <param name="serverLog">The log of the process.</param>
     public Listeners(
         EtcdOptions options, ListenAddresses addresses, PeerListener peerListener, int connections,
-        Func<SslClientAuthenticationOptions> peerTls, RunningMember member, SettingsReporter settings,
+        MemberTls tls, RunningMember member, SettingsReporter settings,
         BackupListing backups, CollectorRegistry registry, ServerMetrics metrics, CallTracing? tracing,
         ServerLog serverLog)
     {
@@ -79,8 +79,9 @@ internal sealed class Listeners : IAsyncDisposable
         };
         var clients = new ClientRegistry(gate.CertificatesAreUsers, TimeProvider.System);
         IReadOnlyList<GrpcMethod> methods = new RpcTable(gate, member.Memory).Build(member.Services);
+        AccessControl access = AccessControlOf(options, tls, log);
         var http = new HttpEndpoints(
-            new AccessControl(options.Cors, options.HostWhitelist), registry, metrics, new HealthProbe(member),
+            access, registry, metrics, new HealthProbe(member),
             () => ClusterVersions.Of(member.Machine.Members.ClusterVersion), log);
         if (options.EnableGrpcGateway)
             http.Add(new JsonGateway(methods, log) { Limits = limits });
@@ -91,7 +92,7 @@ internal sealed class Listeners : IAsyncDisposable
             settings, backups, clients, metrics.Disk, TimeProvider.System));
         methods = [.. methods, .. InspectionMethods.Of(gate, member, _inspection)];
         if (options.EnableConsole)
-            http.Add(new ConsoleEndpoint(methods, ConsoleHostNames(options), log));
+            http.Add(new ConsoleEndpoint(methods, log));
         if (options.EnableGrpcReflection)
             methods = [.. methods, .. ReflectionMethods.Of(gate, methods)];
         http.Add(new DebugVars(() => member.Status.Current));
@@ -102,7 +103,7 @@ internal sealed class Listeners : IAsyncDisposable
                 log, _stopping.Token)
             { DrainIfRedirecting = gate.DrainIfRedirecting });
         _peers = new PeerNetwork(
-            options, peerTls, member, http.PeerVersionJson, registry, _v2?.PeerObserver, reporter.ReportAsync, log);
+            options, tls.ForPeer, member, http.PeerVersionJson, registry, _v2?.PeerObserver, reporter.ReportAsync, log);
         var slow = new SlowCalls(
             options.Member.SlowApply, options.WarningUnaryRequestDuration, metrics.Consensus.SlowReads, log);
         var observer = new CallObserver(
@@ -117,7 +118,7 @@ internal sealed class Listeners : IAsyncDisposable
         {
             GrpcServerOptions monitoring =
                 HttpOptions(options, connections, Limit.MetricsConnections, serverLog) with { Memory = member.Memory };
-            _others.Add(new GrpcHost(monitoring, addresses.Metrics, [], http.HandleMetricsAsync));
+            _others.Add(new GrpcHost(monitoring, addresses.Metrics, [], access.ForMonitoring(http.HandleMetricsAsync)));
         }
     }
 
@@ -132,16 +133,19 @@ internal sealed class Listeners : IAsyncDisposable
         {
             ReadTimeout = options.RaftReadTimeout,
             SendsInline = true,
-        });
+        },
+        AccessControl.ForPeers(log.Logger));
 
     /// <summary>Creates the server for the client and metrics URLs of a member that waits to join.</summary>
     public static GrpcHost ForProbes(
-        EtcdOptions options, ListenAddresses addresses, int connections, ServerLog log, RequestDelegate handler) => new(
+        EtcdOptions options, ListenAddresses addresses, MemberTls tls, int connections, ServerLog log,
+        RequestDelegate handler) => new(
         HttpOptions(options, connections, Limit.ClientConnections, log) with
         {
             Memory = new MemoryBudget(ProbeBudgetBytes, requiresVerification: static () => false, FailureScope.Clock),
         },
-        [.. addresses.Clients, .. addresses.Metrics], [], handler);
+        [.. addresses.Clients, .. addresses.Metrics], [],
+        AccessControlOf(options, tls, log.Logger).ForMonitoring(handler));
 
     /// <summary>
     /// Starts the peer and metrics listeners. They run before the member is ready, because it needs its peers to become
@@ -185,13 +189,12 @@ internal sealed class Listeners : IAsyncDisposable
         _stopping.Dispose();
     }
 
-    /// <summary>
-    /// Returns the host names that the console accepts without TLS, or null for any name. With the JSON gateway off,
-    /// a web page cannot reach the v3 API through DNS rebinding, and the console must not make that possible.
-    /// </summary>
-    private static IEnumerable<string>? ConsoleHostNames(EtcdOptions options) => options.EnableGrpcGateway
-        ? null
-        : options.HostWhitelist.Concat(options.AdvertiseClientUrls.Select(static url => url.Host));
+    private static AccessControl AccessControlOf(EtcdOptions options, MemberTls tls, ILogger log) => new(
+        options.Cors, options.HostWhitelist,
+        host => options.AdvertiseClientUrls.Concat(options.InitialAdvertisePeerUrls)
+                .Any(url => DnsName.Matches(url.Host.TrimEnd('.'), host))
+            || tls.Ports.Any(port => port.Security.Certificate is { } own && CertificateNames.Covers(own, host)),
+        log);
 
     private static GrpcServerOptions ClientOptions(
         EtcdOptions options, int maxConnections, CallObserver observer, ServerLog log) => new()

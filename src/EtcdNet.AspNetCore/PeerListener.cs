@@ -9,7 +9,10 @@ namespace EtcdNet.AspNetCore;
 /// </summary>
 /// <param name="endpoints">The bound addresses.</param>
 /// <param name="options">The limits of the server.</param>
-internal sealed class PeerListener(IReadOnlyList<GrpcEndpoint> endpoints, GrpcServerOptions options) : IAsyncDisposable
+/// <param name="tryReject">Responds to a request that no handler may see, and then returns true.</param>
+internal sealed class PeerListener(
+    IReadOnlyList<GrpcEndpoint> endpoints, GrpcServerOptions options, Func<HttpContext, bool> tryReject)
+    : IAsyncDisposable
 {
     private GrpcHost? _host;
     private volatile RequestDelegate? _handler;
@@ -21,7 +24,8 @@ internal sealed class PeerListener(IReadOnlyList<GrpcEndpoint> endpoints, GrpcSe
         _handler = handler;
         if (_host is not null || endpoints.Count == 0)
             return Task.CompletedTask;
-        _host = new GrpcHost(options, endpoints, [], context => _handler(context));
+        _host = new GrpcHost(
+            options, endpoints, [], context => tryReject(context) ? Task.CompletedTask : _handler(context));
         return _host.StartAsync();
     }
 

@@ -33,6 +33,23 @@ public abstract class EtcdMemberTests
         await Remains.AssertNoThreadsAsync();
     }
 
+    [Theory]
+    [InlineData(null, 403)]
+    [InlineData("http://page.test", 200)]
+    public async Task A_web_page_needs_the_cors_flag(string? cors, int status)
+    {
+        var options = new EtcdMemberOptions();
+        if (cors is not null)
+            options.Flags["cors"] = cors;
+        await using EtcdMember member = await EtcdMember.StartAsync(options);
+        using var http = new HttpClient();
+        http.DefaultRequestHeaders.Add("Origin", "http://page.test");
+        http.DefaultRequestHeaders.Add("Sec-Fetch-Site", "cross-site");
+        using var body = new StringContent("""{"key":"aw=="}""");
+        using HttpResponseMessage response = await http.PostAsync($"{member.ClientUrl}/v3/kv/put", body);
+        Assert.Equal(status, (int)response.StatusCode);
+    }
+
     [Fact]
     public async Task A_member_goes_on_with_the_data_of_its_directory()
     {

@@ -97,8 +97,8 @@ public static class OptionsReader
             CompactHashCheckTime = values.Duration("compact-hash-check-time"),
             WarningUnaryRequestDuration = values.Duration("warning-unary-request-duration"),
             ExtensiveMetrics = values.Text("metrics") == "extensive",
-            Cors = AllWhenEmpty(values.List("cors")),
-            HostWhitelist = AllWhenEmpty(values.List("host-whitelist")),
+            Cors = values.List("cors").ToHashSet(StringComparer.Ordinal),
+            HostWhitelist = values.List("host-whitelist").ToHashSet(StringComparer.Ordinal),
             LogLevel = Level(values),
             LogFormat = values.Text("log-format") == "console" ? LogFormat.Console : LogFormat.Json,
             LogOutputs = values.List("log-outputs"),
@@ -151,7 +151,4 @@ public static class OptionsReader
     /// <summary>Clamps the timeout silently, as etcd does.</summary>
     private static TimeSpan RaftTimeout(TimeSpan value) =>
         TimeSpan.FromTicks(Math.Clamp(value.Ticks, RaftTimeoutMin.Ticks, RaftTimeoutMax.Ticks));
-
-    private static HashSet<string> AllWhenEmpty(IReadOnlyList<string> list) =>
-        list.Count == 0 ? ["*"] : list.ToHashSet(StringComparer.Ordinal);
 }

@@ -68,7 +68,7 @@ public sealed class HttpEndpoints
     {
         // The console is for its own origin only, so --cors does not apply to it.
         bool isConsole = console is not null && ConsoleEndpoint.Owns(context.Request.Path);
-        if (isConsole ? access.TryRejectHost(context) : access.TryRespond(context)) return;
+        if (isConsole ? access.TryRejectForConsole(context) : access.TryRespond(context)) return;
         if (PathCleaner.Of(context.Features.Get<IHttpRequestFeature>()!.RawTarget) is { } place)
         {
             HttpResponseWriter.MovedTo(context, place);
@@ -107,8 +107,7 @@ public sealed class HttpEndpoints
     }
 
     /// <summary>
-    /// Handles a request on <c>--listen-metrics-urls</c>. As in etcd, it serves only metrics and health, without access
-    /// control.
+    /// Handles a request on <c>--listen-metrics-urls</c>. As in etcd, it serves only metrics and health.
     /// </summary>
     public async Task HandleMetricsAsync(HttpContext context)
     {

@@ -61,6 +61,9 @@ internal sealed class TransportSecurity
     /// <summary>The client or peer section of the configuration.</summary>
     public TlsOptions Options { get; }
 
+    /// <summary>The certificate for incoming connections, or null.</summary>
+    public X509Certificate2? Certificate => _identity?.Current.Context.TargetCertificate;
+
     /// <summary>The certificate for outgoing connections, or null. Every reload yields a new object.</summary>
     public SslStreamCertificateContext? CallerCertificate => _callerIdentity?.Current.Context;
 

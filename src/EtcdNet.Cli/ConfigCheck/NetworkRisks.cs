@@ -15,6 +15,7 @@ internal static class NetworkRisks
             .. Plain(clients, "clients", "--cert-file and --key-file"),
             .. Plain(options.ListenPeerUrls, "other members", "--peer-cert-file and --peer-key-file"),
             .. UnauthenticatedPeers(options),
+            .. OpenToPages(options, clients),
             .. Unreachable(options.AdvertiseClientUrls, clients, "--advertise-client-urls"),
             .. Unreachable(options.InitialAdvertisePeerUrls, options.ListenPeerUrls, "--initial-advertise-peer-urls"),
             .. LocalListeners(options.AdvertiseClientUrls, clients, "--listen-client-urls", "clients connect to"),
@@ -30,6 +31,21 @@ internal static class NetworkRisks
         options.PeerTls.RequiresCertificate
             ? [] : options.ListenPeerUrls.Where(static url => url.IsTls && !IsLocal(url))
             .Select(static url => Finding.Warning($"{url} accepts any host as a member; set --peer-client-cert-auth and --peer-trusted-ca-file"));
+
+    private static IEnumerable<Finding> OpenToPages(EtcdOptions options, IReadOnlyList<EtcdUrl> clients)
+    {
+        // A page cannot use a client certificate through either wildcard.
+        if (clients.All(url => url.IsUnix || (url.IsTls && options.ClientTls.RequiresCertificate)))
+            yield break;
+        if (options.Cors.Contains("*"))
+            yield return Finding.Warning("--cors has *, so any web page can call the member; list the origins instead");
+        if (options.HostWhitelist.Contains("*") && clients.Any(static url => !url.IsTls && !url.IsUnix))
+        {
+            yield return Finding.Warning(
+                "--host-whitelist has *, so any web page can call the member through DNS rebinding; remove the "
+                + "setting, or list the names instead");
+        }
+    }
 
     private static IEnumerable<Finding> Unreachable(IReadOnlyList<EtcdUrl> advertised, IEnumerable<EtcdUrl> listening, string flag)
     {

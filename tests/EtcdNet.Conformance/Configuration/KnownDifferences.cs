@@ -33,6 +33,10 @@ internal static class KnownDifferences
                 Arguments = [.. InstallerShapes.PodArguments, "--feature-gates=InitialCorruptCheck=true", "--watch-progress-notify-interval=5s"],
             }),
         new(
+            "Web pages are rejected unless they are allowed; etcd allows all by default.",
+            static one => one is { Setting: "cors" or "host-whitelist", Etcd: "*", EtcdNet: "" },
+            UrlCases.Member("default origins and host names")),
+        new(
             "Browsers send an origin without the default port; etcd does not take such a one.",
             static one => Refuses(one, ".example") && Refuses(one, "URL address does not have the form"),
             UrlCases.Member("origin without a port", more: ["--cors=https://a.example"])),

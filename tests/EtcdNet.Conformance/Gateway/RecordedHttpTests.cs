@@ -30,7 +30,8 @@ public sealed class RecordedHttpTests(ITestOutputHelper output)
     [Fact]
     public async Task Curl_gets_what_etcd_answered()
     {
-        await using var server = await ServerProcess.StartAsync();
+        // This is etcd's default.
+        await using var server = await ServerProcess.StartAsync(null, null, "--cors=*");
         using var http = new HttpClient();
         var met = new HashSet<string>();
         var differences = new List<string>();

@@ -67,7 +67,9 @@ public sealed class ConsoleApiTests
         Assert.Equal(HttpStatusCode.Forbidden, form.StatusCode);
 
         http.DefaultRequestHeaders.Host = "other.example";
-        Assert.Equal(HttpStatusCode.MisdirectedRequest, (await PostAsync(http, "kv/range", null)).Status);
+        http.DefaultRequestHeaders.Add("Origin", "http://other.example");
+        http.DefaultRequestHeaders.Add("User-Agent", "Mozilla/5.0");
+        Assert.Equal(HttpStatusCode.Forbidden, (await PostAsync(http, "kv/range", null)).Status);
     }
 
     [Fact]

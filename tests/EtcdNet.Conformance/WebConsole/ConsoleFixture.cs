@@ -29,6 +29,9 @@ public sealed class ConsoleFixture : IAsyncLifetime
         _playwright?.Dispose();
     }
 
+    /// <summary>Opens an empty page. In this browser, every name under <c>.test</c> resolves to 127.0.0.1.</summary>
+    internal Task<IPage> NewPageAsync() => _browser!.NewPageAsync(new() { IgnoreHTTPSErrors = true });
+
     /// <summary>Runs a test in a new page, and then checks that the page reported no problem.</summary>
     internal async Task VisitAsync(Uri member, string path, Func<ConsolePage, Task> test)
     {
@@ -70,7 +73,7 @@ public sealed class ConsoleFixture : IAsyncLifetime
             Args =
             [
                 "--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking",
-                "--disable-component-update", "--disable-sync",
+                "--disable-component-update", "--disable-sync", "--host-resolver-rules=MAP *.test 127.0.0.1",
             ],
         });
     }

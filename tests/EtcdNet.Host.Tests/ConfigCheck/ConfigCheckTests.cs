@@ -98,6 +98,8 @@ public sealed class ConfigCheckTests : IDisposable
     [InlineData("http://0.0.0.0:2380 serves other members without TLS", "--listen-peer-urls=http://0.0.0.0:2380")]
     [InlineData("--advertise-client-urls has http://0.0.0.0:2379, which is not a connectable address", "--listen-client-urls=http://0.0.0.0:2379", "--advertise-client-urls=http://0.0.0.0:2379")]
     [InlineData("--advertise-client-urls has only http://localhost:2379, which other machines cannot reach", "--listen-client-urls=http://10.0.0.1:2379", "--advertise-client-urls=http://localhost:2379")]
+    [InlineData("--cors has *, so any web page", "--cors=*")]
+    [InlineData("--host-whitelist has *, so any web page", "--host-whitelist=*")]
     [InlineData("has 2 members, an even number", "--name=a", "--initial-cluster=a=http://localhost:2380,b=http://127.0.0.1:1")]
     [InlineData("--election-timeout is only 5 times --heartbeat-interval", "--election-timeout=500")]
     [InlineData("--force-new-cluster removes all other members at every start", "--force-new-cluster")]

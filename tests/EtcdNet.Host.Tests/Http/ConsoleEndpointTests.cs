@@ -18,8 +18,6 @@ public sealed class ConsoleEndpointTests
     // The endpoint under test has no methods, so the gateway responds to an accepted API request with this error.
     private const string GatewayNotFound = """{"code":5,"message":"Not Found"}""";
 
-    private static readonly (string, string) s_marker = (ConsoleEndpoint.RequiredHeader, "1");
-
     private HttpEndpoints _endpoints = Create();
 
     [Fact]
@@ -79,7 +77,7 @@ public sealed class ConsoleEndpointTests
     [InlineData("POST", "1", "none", 403)]
     [InlineData("GET", "1", "same-origin", 405)]
     [InlineData("PUT", "1", "same-origin", 405)]
-    [InlineData("OPTIONS", "", "cross-site", 405)]
+    [InlineData("OPTIONS", "", "cross-site", 403)]
     public async Task The_api_accepts_only_marked_posts_from_its_origin(
         string method, string marker, string site, int status)
     {
@@ -87,22 +85,8 @@ public sealed class ConsoleEndpointTests
             method, Api, (ConsoleEndpoint.RequiredHeader, marker), ("Sec-Fetch-Site", site));
 
         Assert.Equal((status, status == 404), (reply.Status, reply.Body == GatewayNotFound));
-        Assert.Equal("no-store", reply.Header("Cache-Control"));
+        Assert.True(status == 403 || reply.Header("Cache-Control") == "no-store");
         Assert.Empty(reply.Header("Access-Control-Allow-Origin"));
-    }
-
-    [Theory]
-    [InlineData("127.0.0.1:2379", true)]
-    [InlineData("[::1]:2379", true)]
-    [InlineData("LocalHost", true)]
-    [InlineData("Node1.example:2379", true)]
-    [InlineData("other.example:2379", false)]
-    [InlineData("127.0.0.1.other.example", false)]
-    [InlineData("localhost.other.example", false)]
-    public async Task With_a_list_of_names_other_names_are_rejected(string host, bool isAccepted)
-    {
-        _endpoints = Create(hostNames: ["*", "node1.example"]);
-        Assert.Equal(isAccepted ? 404 : 421, (await SendAsync("POST", Api, s_marker, ("Host", host))).Status);
     }
 
     [Fact]
@@ -113,13 +97,13 @@ public sealed class ConsoleEndpointTests
         Assert.Equal(200, (await SendAsync("GET", "/console/", ("Host", "node1.example"))).Status);
     }
 
-    private static HttpEndpoints Create(string[]? hostNames = null, string whitelist = "*")
+    private static HttpEndpoints Create(string whitelist = "*")
     {
         var registry = new CollectorRegistry();
         var endpoints = new HttpEndpoints(
             new AccessControl(new HashSet<string> { "*" }, new HashSet<string> { whitelist }), registry,
             new ServerMetrics(registry.Factory()), new HealthyProbe(), static () => new(null, null), Logger.None);
-        endpoints.Add(new ConsoleEndpoint([], hostNames, Logger.None));
+        endpoints.Add(new ConsoleEndpoint([], Logger.None));
         return endpoints;
     }
 

@@ -171,12 +171,12 @@ public sealed class HttpEndpointsTests : IDisposable
     [InlineData("http://x", "POST", "http://member:8080", "Mozilla/5.0", true)]
     [InlineData("http://x", "CONNECT", "http://other", "Mozilla/5.0", true)]
     [InlineData("http://x", "UPGRADE", "http://other", "Mozilla/5.0", true)]
-    [InlineData("http://x", "GET", "http://other", "Mozilla/5.0", false)]
+    [InlineData("http://x", "GET", "http://other", "Mozilla/5.0", true)]
     [InlineData("http://x", "POST", "http://x", "Mozilla/5.0", false)]
     [InlineData("http://x", "POST", "http://member:2379", "Mozilla/5.0", false)]
     [InlineData("http://x", "UPGRADE", "http://other", "Go-http-client/1.1", false)]
     [InlineData("*", "POST", "http://other", "Mozilla/5.0", false)]
-    public async Task A_cors_list_stops_writes_and_websockets_of_other_pages(
+    public async Task A_cors_list_stops_other_pages(
         string allowed, string method, string origin, string agent, bool isRejected)
     {
         foreach (string path in (string[])["/v3/watch", "/v2/keys/k"])

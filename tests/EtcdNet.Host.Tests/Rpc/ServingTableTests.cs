@@ -246,7 +246,7 @@ public sealed class ServingTableTests
         var endpoints = new HttpEndpoints(
             new AccessControl(any, any), registry, new ServerMetrics(registry.Factory()), new HealthProbe(member),
             () => ClusterVersions.Of(member.Machine.Members.ClusterVersion), Logger.None);
-        endpoints.Add(new ConsoleEndpoint(methods, hostNames: null, Logger.None));
+        endpoints.Add(new ConsoleEndpoint(methods, Logger.None));
         return endpoints;
     }
 

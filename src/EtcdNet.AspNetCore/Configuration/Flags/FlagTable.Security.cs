@@ -54,10 +54,12 @@ public static partial class FlagTable
             "Minimum TLS version: TLS1.2 or TLS1.3."),
         new("tls-max-version", FlagKind.Text, "", FlagGroup.Security, FlagStatus.Built,
             "Maximum TLS version: TLS1.2 or TLS1.3; the latest if empty."),
-        new("cors", FlagKind.List, "*", FlagGroup.Security, FlagStatus.Built,
-            "Allowed CORS origins (* or empty: all). A page that uses a client certificate must be listed by name."),
-        new("host-whitelist", FlagKind.List, "*", FlagGroup.Security, FlagStatus.Built,
-            "Host names accepted in requests without TLS (* or empty: all)."),
+        new("cors", FlagKind.List, "", FlagGroup.Security, FlagStatus.Built,
+            "Other origins whose web pages may use the member (*: all). A page that uses a client certificate must be "
+            + "listed by name."),
+        new("host-whitelist", FlagKind.List, "", FlagGroup.Security, FlagStatus.Built,
+            "Host names accepted in HTTP requests without TLS (*: all). If empty, only browsers are restricted: to IP "
+            + "addresses, localhost, advertised names and names in the member's certificates."),
         new("auth-token", FlagKind.Text, "simple", FlagGroup.Auth, FlagStatus.Built,
             "Authentication token type: 'simple', or 'jwt,sign-method=…,pub-key=FILE,priv-key=FILE,ttl=…'. Must be the same on all members. The key files are reloaded when they change.") { EmptyIsDefault = true },
         new("bcrypt-cost", FlagKind.UInt, "10", FlagGroup.Auth, FlagStatus.Built,

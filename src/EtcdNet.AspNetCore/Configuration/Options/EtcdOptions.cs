@@ -177,10 +177,10 @@ public sealed record EtcdOptions
     /// <summary>The path of the file with client limits and prefix quotas; empty for none.</summary>
     public string PolicyFile { get; init; } = "";
 
-    /// <summary>The allowed CORS origins; contains <c>*</c> to allow all.</summary>
+    /// <summary>The other origins whose pages may use the member; contains <c>*</c> to allow all.</summary>
     public required IReadOnlySet<string> Cors { get; init; }
 
-    /// <summary>The host names accepted without TLS; contains <c>*</c> to allow all.</summary>
+    /// <summary>The accepted host names; empty for the default rule, and contains <c>*</c> to allow all.</summary>
     public required IReadOnlySet<string> HostWhitelist { get; init; }
 
     /// <summary>The minimum log level.</summary>

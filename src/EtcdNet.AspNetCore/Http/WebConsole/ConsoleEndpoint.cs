@@ -1,4 +1,3 @@
-using System.Net;
 using EtcdNet.AspNetCore.Http.Gateway;
 using EtcdNet.Grpc;
 using EtcdNet.Protocol;
@@ -12,11 +11,8 @@ namespace EtcdNet.AspNetCore.Http.WebConsole;
 /// and the API are set up on first use.
 /// </summary>
 /// <param name="methods">The methods of the client port.</param>
-/// <param name="hostNames">
-/// The host names that a plaintext request may use in addition to localhost and IP addresses; null allows any name.
-/// </param>
 /// <param name="log">The log of the process.</param>
-internal sealed class ConsoleEndpoint(IReadOnlyList<GrpcMethod> methods, IEnumerable<string>? hostNames, ILogger log)
+internal sealed class ConsoleEndpoint(IReadOnlyList<GrpcMethod> methods, ILogger log)
 {
     /// <summary>
     /// The header that every API request must carry. A page from another origin cannot send it without a CORS
@@ -41,7 +37,7 @@ internal sealed class ConsoleEndpoint(IReadOnlyList<GrpcMethod> methods, IEnumer
     public static bool TryRedirectBrowser(HttpContext context)
     {
         HttpRequest request = context.Request;
-        if (request.Path.Value != "/" || !IsRead(request)
+        if (request.Path.Value != "/" || !BrowserRequest.IsRead(request)
             || !request.Headers.Accept.ToString().Contains("text/html", StringComparison.OrdinalIgnoreCase))
             return false;
         context.Response.Headers.Vary = "Accept";
@@ -59,11 +55,9 @@ internal sealed class ConsoleEndpoint(IReadOnlyList<GrpcMethod> methods, IEnumer
         headers["Cross-Origin-Resource-Policy"] = "same-origin";
         headers.CacheControl = "no-store";
         string path = context.Request.Path.Value!;
-        if (!IsHostAllowed(context.Request))
-            AccessControl.RejectHost(context);
-        else if (path.StartsWith(ConsoleRoutes.Root, StringComparison.Ordinal))
+        if (path.StartsWith(ConsoleRoutes.Root, StringComparison.Ordinal))
             return CallAsync(context);
-        else if (!IsRead(context.Request))
+        else if (!BrowserRequest.IsRead(context.Request))
             RejectMethod(context, "GET, HEAD");
         else if (path.Length < Root.Length)
             RedirectToRoot(context);
@@ -79,25 +73,10 @@ internal sealed class ConsoleEndpoint(IReadOnlyList<GrpcMethod> methods, IEnumer
             RejectMethod(context, "POST");
         else if (headers[RequiredHeader] != "1")
             Forbid(context, $"the request has no {RequiredHeader}: 1 header");
-        else if (headers["Sec-Fetch-Site"].ToString() is not ("" or "same-origin"))
-            Forbid(context, "the request comes from another origin");
         else
             return (_api ??= new JsonGateway(ConsoleRoutes.For(methods), log)).HandleHttpAsync(context);
         return Task.CompletedTask;
     }
-
-    // DNS rebinding makes another site's page same-origin, but the Host header then has that site's name.
-    private bool IsHostAllowed(HttpRequest request)
-    {
-        if (hostNames is null || request.IsHttps)
-            return true;
-        string host = request.Host.Host;
-        return IPAddress.TryParse(host, out _) || host.Equals("localhost", StringComparison.OrdinalIgnoreCase)
-            || hostNames.Contains(host, StringComparer.OrdinalIgnoreCase);
-    }
-
-    private static bool IsRead(HttpRequest request) =>
-        HttpMethods.IsGet(request.Method) || HttpMethods.IsHead(request.Method);
 
     private static void RedirectToRoot(HttpContext context)
     {
