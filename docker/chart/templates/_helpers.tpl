@@ -186,7 +186,7 @@ ETCD_BACKUP_S3_{{ upper $key }}: {{ quote $value }}
 {{- if and $exists (not (lookup "networking.k8s.io/v1" "NetworkPolicy" $namespace $name)) }}
 {{- $cause = "this release has no NetworkPolicy yet" }}
 {{- end }}
-{{- /* GitOps tools render each upgrade as an installation. No registry has the default image, so theirs is another. */}}
+{{- /* GitOps tools render an upgrade as an installation, but need another image than the unpublished default. */}}
 {{- else if or .Release.IsUpgrade (ne .Values.image.repository "etcdnet") }}
 {{- $cause = "without access to the cluster, the chart cannot tell whether this release already has clients" }}
 {{- end }}
