@@ -30,8 +30,10 @@ internal sealed class ServePhase(
         Task<Task> outcome = Task.WhenAny(started, removed, fatal);
         bool isSlow = await Task.WhenAny(outcome, Task.Delay(s_readyTimeout, time, owner.Token)).ConfigureAwait(false)
             != outcome;
+        await Task.WhenAny(outcome, member.AccessReplayed).ConfigureAwait(false);
         WarnIfClusterIsIgnored(settings, member);
-        bool servesEarly = isSlow && MayServeEarly(settings, member) && !owner.Token.IsCancellationRequested;
+        bool servesEarly = isSlow && !outcome.IsCompleted && !owner.Token.IsCancellationRequested
+            && MayServeEarly(settings, member);
         if (servesEarly)
         {
             _log.Warning(
@@ -64,9 +66,16 @@ internal sealed class ServePhase(
     /// Whether to serve clients although no leader has appeared, so that they get status, local reads and useful
     /// errors. A joining member lacks the data and the users until it has applied its own addition, even if restarted.
     /// </summary>
-    private static bool MayServeEarly(MemberOptions settings, RunningMember member) =>
-        settings.Joins is null && !settings.InitialCorruptCheck && !member.AwaitsRoot
-        && member.Machine.Members.Members.Any(one => one.Id == member.Status.Current.MemberId);
+    private bool MayServeEarly(MemberOptions settings, RunningMember member)
+    {
+        string? pending = member.MayLackAccessChange
+            ? "only a leader can confirm the last change of access in the log; start a majority of the members"
+            : member.AwaitsRoot ? "the root password has yet to enable authentication" : null;
+        if (pending is not null)
+            _log.Warning("not serving clients yet: {Reason:l}", pending);
+        return pending is null && settings.Joins is null && !settings.InitialCorruptCheck
+            && member.Machine.Members.Members.Any(one => one.Id == member.Status.Current.MemberId);
+    }
 
     /// <summary>
     /// Waits for the outcome of a slow startup. Meanwhile it reports readiness, or systemd would time out the startup

@@ -100,10 +100,19 @@ public sealed class RunningMember : IAsyncDisposable
     public IReadIndexGate Reads => _core.Reads;
 
     /// <summary>
-    /// Whether a new cluster still needs its root user. If so, do not serve clients until <see cref="StartAsync"/> has
-    /// completed.
+    /// Whether the configured root user has yet to enable authentication. If so, do not serve clients until
+    /// <see cref="StartAsync"/> has completed.
     /// </summary>
     public bool AwaitsRoot => Parts.Auth.RootUserBootstrap is { IsDue: true };
+
+    /// <summary>Completes when <see cref="MayLackAccessChange"/> is false, or only a leader can clear it.</summary>
+    public Task AccessReplayed => _core.AccessRecovery.Replayed;
+
+    /// <summary>
+    /// Whether the member may have enforced a change of access before its restart that it has not applied again. If so,
+    /// its users and roles must not authorize anyone.
+    /// </summary>
+    public bool MayLackAccessChange => !_core.AccessRecovery.IsComplete && !History.IsCurrent;
 
     /// <summary>Authorizes administrative requests that are not RPCs.</summary>
     public IAdminAuthorizer Administration => Parts.Auth.Guard;

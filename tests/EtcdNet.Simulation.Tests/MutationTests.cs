@@ -26,6 +26,12 @@ public sealed class MutationTests
             failure => failure.Contains(symptom, StringComparison.Ordinal));
 
     [Fact]
+    public void A_restart_that_undoes_a_change_of_access_fails_the_check_that_concerns_it() => Assert.StartsWith(
+        "access:",
+        MutationTable.FirstToNotice(new AccessBeforeCommitIsStored(), Runs.DefaultLength)?.Failure,
+        StringComparison.Ordinal);
+
+    [Fact]
     public void Each_bug_has_a_name_of_its_own()
     {
         Assert.Equal(MutationTable.All.Count, MutationTable.All.Select(static mutation => mutation.Name).Distinct().Count());

@@ -73,7 +73,7 @@ public sealed class SeedTests
             "goes on from a snapshot", "makes a checkpoint", "is asked to hand over", "is asked to compact", "add learner", "promote", "is asked to remove",
             "VotersOutgoing:[1", "JointExplicit", "JointImplicit", "leave the joint configuration", "has applied its removal", "has left the cluster",
             "has a clock of rate", "does not run for", "has a disk that hangs", "has a disk that takes", "refused", "lost", "swap",
-            "reads its WAL for a follower", "receives v2 POST", "receives v2 SYNC",
+            "reads its WAL for a follower", "receives v2 POST", "receives v2 SYNC", "is asked to change access",
             "receives a burst of 70", "gets its state from etcd", "has found that it diverged",
             "replicas are cut off", "arbiter is made the leader", "only the arbiter has", "only the arbiter reaches",
         ];

@@ -105,6 +105,7 @@ internal sealed class SimMember : ICoreOwner
         if (!IsUp)
             return;
         _world.Say(this, $"starts: term {Node.Term}, log to {Node.LastIndex}, applied {Machine.ConsistentIndex}, {Describe.ConfState(Core!.State.Configuration)}");
+        _world.Access.Observe(this);
         PlanTick();
         PlanLoop(0);
     }
@@ -315,6 +316,7 @@ internal sealed class SimMember : ICoreOwner
         // A run has few entries, so most followers would otherwise catch up from memory instead of the WAL.
         if (Core!.CatchUps.Count > 0)
             new EntryTrimmer(Store.Entries, Core.State, catchUpEntries: 0, slack: 0).Trim();
+        _world.Access.Observe(this);
         if (_world.ExpectsAgreement)
             _world.Oracle.CompareState(this);
         _world.PollClients();

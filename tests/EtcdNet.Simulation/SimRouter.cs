@@ -31,8 +31,26 @@ internal sealed class SimRouter(MemberCore core, SimMember member, World world) 
                 [.. work.Entries.Select(entry => entry.Type == EntryType.Normal ? alter(entry) : entry)]);
         }
 
-        base.Apply(work);
+        if (world.StoresCommitIndex && !world.Mutation.AppliesAccessAtOnce)
+            base.Apply(work);
+        else
+            Release(work);
+    }
+
+    /// <inheritdoc/>
+    public override void Release(Message work)
+    {
+        base.Release(work);
         member.PlanApplier();
+    }
+
+    /// <inheritdoc/>
+    public override void StoreCommit(bool isAwaited)
+    {
+        if (!world.StoresCommitIndex)
+            return;
+        base.StoreCommit(isAwaited);
+        member.PlanWriter();
     }
 
     /// <inheritdoc/>

@@ -43,6 +43,7 @@ internal sealed partial class World
         };
         Oracle = new Oracle(this);
         _v2Client = new SimV2Client(this);
+        Access = new SimAccess(this);
         Histories = [.. Enumerable.Range(0, Settings.Keys).Select(static _ => new List<RegisterOperation>())];
         _story?.AppendLine($"{Settings}");
         int founders = Settings.Members + Settings.Replicas;
@@ -70,6 +71,8 @@ internal sealed partial class World
 
     public Oracle Oracle { get; }
 
+    public SimAccess Access { get; }
+
     /// <summary>The operation history of each key.</summary>
     public List<RegisterOperation>[] Histories { get; }
 
@@ -84,6 +87,14 @@ internal sealed partial class World
     /// etcd's format and a divergence is planted. No mutation concerns any of this.
     /// </summary>
     public bool IsBatched => Settings.Seed % 4 == 3 && Mutation == Mutation.None;
+
+    /// <summary>Whether a client changes users and roles.</summary>
+    public bool ChangesAccess => Mutation.AppliesAccessAtOnce || (Settings.Seed % 4 == 2 && Mutation == Mutation.None);
+
+    /// <summary>
+    /// False if the commit index is stored only with entries, so that restarts find the logs that etcd and 0.4.0 leave.
+    /// </summary>
+    public bool StoresCommitIndex => ChangesAccess || (!IsBatched && Mutation == Mutation.None);
 
     /// <summary>Whether tracing is enabled.</summary>
     public bool IsTold => _story is not null;
@@ -103,6 +114,8 @@ internal sealed partial class World
         // Most clusters never use the v2 API, and no mutation concerns it.
         if (Settings.Seed % 4 == 0 && Mutation == Mutation.None)
             PlanV2Client();
+        if (ChangesAccess)
+            PlanAccessClient();
         if (IsBatched)
             PlanBulkClient(new SimBulkClient(this));
         if (Mutation == Mutation.None)
@@ -215,6 +228,14 @@ internal sealed partial class World
             return;
         client.Act();
         PlanBulkClient(client);
+    });
+
+    private void PlanAccessClient() => Schedule.After(Random.Next(60_000), () =>
+    {
+        if (!_faults)
+            return;
+        Access.Act();
+        PlanAccessClient();
     });
 
     private void PlanV2Client() => Schedule.After(Random.Next(60_000), () =>

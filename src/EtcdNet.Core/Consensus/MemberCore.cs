@@ -43,6 +43,7 @@ internal sealed class MemberCore : IDisposable
         _members = parts.Machine.Members;
         _time = time;
         _entries = parts.Entries;
+        ElectionTicks = settings.ElectionTicks;
         _electionTimeout = settings.ElectionTicks * settings.TickInterval;
         _requestTimeout = settings.Proposals.RequestTimeout;
         StateMachine.StateMachine machine = parts.Machine;
@@ -74,6 +75,8 @@ internal sealed class MemberCore : IDisposable
             BitOperations.RotateLeft(settings.FirstRequestId, 32), State, Loop.ReadIndex,
             settings.Proposals.RequestTimeout, time);
         Writer = new WalWriter(parts.Wal, parts.Entries, Loop.Incoming, router);
+        AccessBarrier = new AccessBarrier(() => router.StoreCommit(isAwaited: true), router.Release);
+        AccessRecovery = new AccessRecovery(parts.Entries, State);
         ulong committed = parts.Entries.InitialState().HardState.Commit;
         Applier = new Applier(machine, State, Pending, Loop, router, committed, time, log)
         {
@@ -121,7 +124,13 @@ internal sealed class MemberCore : IDisposable
 
     public WalWriter Writer { get; }
 
+    public AccessBarrier AccessBarrier { get; }
+
+    public AccessRecovery AccessRecovery { get; }
+
     public Applier Applier { get; }
+
+    public int ElectionTicks { get; }
 
     /// <summary>Provides snapshots for peers.</summary>
     public OutgoingSnapshots Outgoing { get; }

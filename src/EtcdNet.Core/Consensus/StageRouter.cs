@@ -19,7 +19,16 @@ internal class StageRouter(MemberCore core, ICoreOwner owner) : IRaftLoopOutput,
     public virtual void Append(Message work) => core.Writer.Append(work);
 
     /// <inheritdoc/>
-    public virtual void Apply(Message work) => core.Applier.Apply(work);
+    public virtual void Apply(Message work) => core.AccessBarrier.Apply(work);
+
+    /// <summary>Queues the entries that have passed the <see cref="AccessBarrier"/>.</summary>
+    public virtual void Release(Message work) => core.Applier.Apply(work);
+
+    /// <inheritdoc cref="WalWriter.StoreCommit"/>
+    public virtual void StoreCommit(bool isAwaited) => core.Writer.StoreCommit(isAwaited);
+
+    /// <inheritdoc/>
+    public void OnCommitStored(ulong commit) => core.AccessBarrier.OnCommitStored(commit);
 
     /// <inheritdoc/>
     public void Send(Message message) => core.Transport.Send(
@@ -48,7 +57,13 @@ internal class StageRouter(MemberCore core, ICoreOwner owner) : IRaftLoopOutput,
     }
 
     /// <inheritdoc/>
-    public void OnTick() => core.OnTick();
+    public void OnTick()
+    {
+        core.OnTick();
+        // A sole voter needs no stored commit index, because it elects itself at startup.
+        if (core.Writer.CountIdleTick() == core.ElectionTicks && !core.State.IsOnlyVoter)
+            StoreCommit(isAwaited: false);
+    }
 
     /// <inheritdoc/>
     public void Respond(Message response)
@@ -72,7 +87,11 @@ internal class StageRouter(MemberCore core, ICoreOwner owner) : IRaftLoopOutput,
     public void OnWalGrew() => owner.OnWalGrew();
 
     /// <inheritdoc/>
-    public void OnApplied() => core.Reads.Applied();
+    public void OnApplied()
+    {
+        core.Reads.Applied();
+        core.AccessRecovery.OnApplied();
+    }
 
     /// <inheritdoc/>
     public void OnNewTermApplied(ulong term)

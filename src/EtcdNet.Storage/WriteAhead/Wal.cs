@@ -93,7 +93,7 @@ public sealed partial class Wal : IDisposable
     /// <summary>
     /// Stores a batch and returns when it is durable. Entries must be contiguous with the log. An entry with an
     /// existing index replaces that entry and all later ones. A change to only the commit index is deferred to the next
-    /// batch, because Raft can recover it.
+    /// batch or <see cref="SyncCommit"/>, because Raft can recover it.
     /// </summary>
     /// <exception cref="DiskFailedException">The WAL is unusable from now on, and the member must stop.</exception>
     public void Save(HardState? hardState, IReadOnlyList<Entry> entries)
@@ -113,6 +113,17 @@ public sealed partial class Wal : IDisposable
         }
 
         if (mustSync)
+            Flush();
+        _broken = false;
+    }
+
+    /// <summary>Makes a deferred commit index durable. It does no I/O if there is none.</summary>
+    /// <exception cref="DiskFailedException">The WAL is unusable from now on, and the member must stop.</exception>
+    public void SyncCommit()
+    {
+        ThrowIfBroken();
+        _broken = true;
+        if (_hardStatePending)
             Flush();
         _broken = false;
     }

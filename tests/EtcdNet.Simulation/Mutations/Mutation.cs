@@ -41,6 +41,9 @@ internal class Mutation
     /// <summary>Writes are acknowledged as soon as the leader appends them.</summary>
     public virtual bool AnswersBeforeCommit => false;
 
+    /// <summary>A change of access is applied before its commit index is durable.</summary>
+    public virtual bool AppliesAccessAtOnce => false;
+
     /// <summary>Whether a member serves a read without a confirmation by a quorum.</summary>
     public virtual bool ReadsWithoutRound(SimMember member) => false;
 

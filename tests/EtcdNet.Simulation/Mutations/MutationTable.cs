@@ -14,7 +14,7 @@ internal static class MutationTable
         new VotesForShorterLogs(), new AppendsUnchecked(), new HeartbeatsCommitTooMuch(),
         new ReadsWithoutQuorum(), new ReadsBeforeApplied(), new AnswersBeforeCommitted(), new ProposalsDoubled(),
         new SnapshotNotDurable(), new LogReleasedTooEarly(), new TrimmedUnderRaft(), new WatchersMissSnapshot(),
-        new StoreDeletedUnderCheckpoint(), new EvictionByArrival(),
+        new StoreDeletedUnderCheckpoint(), new EvictionByArrival(), new AccessBeforeCommitIsStored(),
         new ReplicaReadsUnconfirmed(), new ReplicaKeepsLeader(), new ArbiterNeverCampaigns(),
         new ArbiterKeepsLeading(),
     ];

@@ -106,3 +106,12 @@ internal sealed class TrimmedUnderRaft : Mutation
             member.Store.Entries.Trim(member.Machine.ConsistentIndex, entriesMax: 0, bytesMax: 0);
     }
 }
+
+internal sealed class AccessBeforeCommitIsStored : Mutation
+{
+    public override string Name => "access-before-commit-stored";
+
+    public override string What => "a change of access takes effect before its commit index is on the disk";
+
+    public override bool AppliesAccessAtOnce => true;
+}

@@ -12,6 +12,9 @@ internal interface IWalWriterOutput
     /// <summary>Reports that all responses of a batch are delivered, so that they can share one wake-up.</summary>
     void OnResponded();
 
+    /// <summary>Reports the durable commit index, after <see cref="WalWriter.StoreCommit"/>.</summary>
+    void OnCommitStored(ulong commit);
+
     /// <summary>Queues the installation of a snapshot that the WAL now refers to.</summary>
     void Install(IReceivedState state);
 

@@ -27,6 +27,7 @@ internal sealed class WalWriter
     private long _queuedBytes;
     private long _reportedBytes;
     private int _releases;
+    private long _idleTicks;
     private (ulong Term, ulong Vote) _promised;
 
     /// <param name="wal">The WAL to write.</param>
@@ -57,10 +58,20 @@ internal sealed class WalWriter
         bool isLazy = MovesOnlyCommit(work);
         if (!isLazy)
             Requested++;
+        if (work.Entries.Count > 0 || !work.HardState.IsEmpty)
+            _idleTicks = 0;
         long bytes = EntryLimits.PayloadOf(work);
         Interlocked.Add(ref _queuedBytes, bytes);
         _inbox.Post(new LogWork(work, 0, Requested, bytes), isLazy ? Urgency.Lazy : Urgency.Now);
     }
+
+    /// <summary>Makes the commit index of the queued writes durable. Called by the Raft loop.</summary>
+    /// <param name="isAwaited">Whether entries wait for it, so that a delay counts as a stall.</param>
+    public void StoreCommit(bool isAwaited) =>
+        _inbox.Post(new LogWork(null, 0, isAwaited ? ++Requested : Requested, StoresCommit: true));
+
+    /// <summary>Counts a tick, and returns the ticks since the last change to the log. Raft loop only.</summary>
+    public long CountIdleTick() => ++_idleTicks;
 
     /// <summary>Whether WAL segments are being removed or are queued for removal. Thread-safe.</summary>
     public bool IsReleasing => Volatile.Read(ref _releases) > 0 || _wal.IsReleasing;
@@ -112,8 +123,8 @@ internal sealed class WalWriter
     }
 
     /// <summary>
-    /// Returns whether only the commit index changed. Nothing waits for that, so it is written with the next entries
-    /// and needs no wake-up.
+    /// Returns whether only the commit index changed. That is written with the next entries or by
+    /// <see cref="StoreCommit"/>, and needs no wake-up.
     /// </summary>
     private bool MovesOnlyCommit(Message work)
     {
@@ -124,15 +135,18 @@ internal sealed class WalWriter
     }
 
     /// <summary>
-    /// Saves part of the batch with one write and one fdatasync, or with no I/O if only the commit index changed.
+    /// Saves part of the batch with one write and one fdatasync, or with no I/O if only the commit index changed and
+    /// nobody has asked to store it.
     /// </summary>
     private void Write(int begin, int end)
     {
         if (begin == end)
             return;
         HardState? state = null;
+        bool storesCommit = false;
         for (int i = begin; i < end; i++)
         {
+            storesCommit |= _batch[i].StoresCommit;
             if (_batch[i].Append is not { } message)
                 continue;
             if (message.HardState is { IsEmpty: false } changed)
@@ -141,6 +155,11 @@ internal sealed class WalWriter
         }
         _wal.Save(state, _toWrite);
         _toWrite.Clear();
+        if (storesCommit)
+        {
+            _wal.SyncCommit();
+            _output.OnCommitStored(_wal.HardState.Commit);
+        }
         for (int i = begin; i < end; i++)
             Finish(_batch[i]);
         Respond();
@@ -189,6 +208,11 @@ internal sealed class WalWriter
 
     private void Finish(in LogWork work)
     {
+        if (work.StoresCommit)
+        {
+            Volatile.Write(ref _completed, work.Number);
+            return;
+        }
         if (work.Append is not { } message)
         {
             _wal.ReleaseBefore(work.ReleaseBefore);
@@ -202,5 +226,6 @@ internal sealed class WalWriter
         Volatile.Write(ref _completed, work.Number);
     }
 
-    private readonly record struct LogWork(Message? Append, ulong ReleaseBefore, ulong Number = 0, long Bytes = 0);
+    private readonly record struct LogWork(
+        Message? Append, ulong ReleaseBefore, ulong Number = 0, long Bytes = 0, bool StoresCommit = false);
 }
