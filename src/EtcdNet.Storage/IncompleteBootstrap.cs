@@ -36,11 +36,12 @@ public static class IncompleteBootstrap
             // Check the checkpoint manifests before the WAL. They are small and rule out most established members,
             // whose startup would otherwise read the WAL twice.
             ulong applied = 0;
-            foreach (string name in disk.List(checkpoints).Where(static name => OwnFiles.Checkpoint.IsMatch(name)))
+            foreach (Checkpoint? checkpoint in StoredCheckpoints.Read(disk, checkpoints))
             {
-                if (AppliedByBootstrap(disk, checkpoints, name) is not { } index)
+                // A member that was stopped while waiting for its peers has a checkpoint of its bootstrap entries.
+                if (checkpoint is not { Image: { AppliedTerm: <= BootstrapTerm } image })
                     return null;
-                applied = Math.Max(applied, index);
+                applied = Math.Max(applied, image.AppliedIndex);
             }
             WalContents contents = Wal.Read(disk, log, WalRecord.PositionMax);
             bool isUnused = contents is { FirstStoredIndex: 1, HardState: { Term: <= BootstrapTerm, Vote: 0 } }
@@ -56,12 +57,4 @@ public static class IncompleteBootstrap
     }
 
     private static bool IsSegment(string name) => WalSegmentHeader.TryParseName(name, out _, out _);
-
-    // A member that was stopped while waiting for its initial peers has a checkpoint of its bootstrap entries. Returns
-    // that checkpoint's applied index, or null for any other file.
-    private static ulong? AppliedByBootstrap(IDisk disk, string directory, string name)
-    {
-        Checkpoint? checkpoint = CheckpointManifest.Decode(disk.ReadAll(Path.Combine(directory, name), CheckpointManifest.BytesMax), directory, out _);
-        return checkpoint is { Image: { AppliedTerm: <= BootstrapTerm } image } ? image.AppliedIndex : null;
-    }
 }

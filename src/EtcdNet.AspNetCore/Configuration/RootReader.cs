@@ -55,7 +55,7 @@ internal static class RootReader
         return new RootAccount(user.Length == 0 ? AuthStore.RootName : user, password)
         {
             Source = source,
-            AppliesToExistingKeys = isRequired,
+            IsOptional = Switch(environment, AllowNoneVariable) == true,
         };
     }
 

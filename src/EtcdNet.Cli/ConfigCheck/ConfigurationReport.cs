@@ -53,6 +53,7 @@ internal sealed record ConfigurationReport(
             sink.Findings.AddRange([.. ClusterRisks.Find(options), .. NetworkRisks.Find(options),
                 .. TlsRisks.Find(options, TimeProvider.System), .. DiskRisks.Find(options, loader.Path, log)]);
             sink.Findings.AddRange(V2Risks.Find(options));
+            sink.Findings.AddRange(RootPasswordRisks.Find(options));
             sink.Findings.AddRange(SharedTrustRisks.Find(options, static () => [.. TrustStore.OfSystem.All]));
         }
         catch (ConfigurationException error)

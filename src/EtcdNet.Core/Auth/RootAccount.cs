@@ -1,7 +1,7 @@
 namespace EtcdNet.Core.Auth;
 
 /// <summary>
-/// The root-role user to create in a new cluster (<c>ETCD_ROOT_USER</c>, <c>ETCD_ROOT_PASSWORD</c>). This is not a
+/// The root-role user that enables authentication (<c>ETCD_ROOT_USER</c>, <c>ETCD_ROOT_PASSWORD</c>). This is not a
 /// record, because a record's <c>ToString</c> would print the password.
 /// </summary>
 public sealed class RootAccount(string name, string password)
@@ -15,6 +15,6 @@ public sealed class RootAccount(string name, string password)
     /// <summary>The variable that supplied the password.</summary>
     public string Source { get; init; } = "ETCD_ROOT_PASSWORD";
 
-    /// <summary>Whether to enable authentication also in a cluster that has keys, but has never had users.</summary>
-    public bool AppliesToExistingKeys { get; init; }
+    /// <summary>Whether a cluster with keys or users stays open (<c>ALLOW_NONE_AUTHENTICATION=yes</c>).</summary>
+    public bool IsOptional { get; init; }
 }

@@ -7,27 +7,41 @@ using Serilog;
 namespace EtcdNet.Core.Auth;
 
 /// <summary>
-/// Creates the first user of a new cluster and enables authentication, with one proposal per step. Each step increments
-/// the auth revision, so the revision determines the next step. This lets all initial members run the procedure
-/// concurrently, and lets it resume after a restart. If the cluster's state differs from what these steps produce, the
-/// procedure stops permanently.
+/// Creates the configured user and enables authentication, with one proposal per step. The stored users and roles
+/// determine the next step, so several members can run the procedure at once, and it resumes after a restart.
 /// </summary>
 internal sealed class RootUserBootstrap(
     RootAccount account, StateMachine.StateMachine machine, IProposer proposer, IReadIndexGate reads, Passwords passwords, TimeProvider time, ILogger log)
 {
+    /// <summary>A role that exists during the steps if their result would look like <c>auth disable</c>.</summary>
+    internal const string Marker = "etcdnet-enabling-authentication";
+
+    private const string Root = AuthStore.RootName;
+
     private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(100);
 
     private readonly ILogger _log = log.ForContext<RootUserBootstrap>();
+    private readonly RootProposer _asRoot = new(proposer, machine.Auth);
+    private readonly HashSet<string> _created = [];
+    private volatile bool _hasBegun;
 
     /// <summary>
-    /// Whether the cluster is still new and unprotected. If so, do not serve clients until <see cref="RunAsync"/>
+    /// Whether authentication has yet to be enabled. If so, do not serve clients until <see cref="RunAsync"/>
     /// completes. Thread-safe.
     /// </summary>
-    public bool IsDue => IsOpen(machine.Auth.View);
+    public bool IsDue => IsDueIn(machine.Auth.View);
+
+    /// <summary>The users to create, in order. Enabling authentication requires a user named root.</summary>
+    private string[] Users => account.Name == Root ? [Root] : [Root, account.Name];
 
     /// <summary>
-    /// Runs the remaining steps. Completes when authentication is enabled or the cluster turns out not to be new.
+    /// Returns whether an administrator may have disabled authentication. The store does not record that, but it leaves
+    /// a root user with the root role, and an auth revision that additions alone do not explain.
     /// </summary>
+    public static bool MayBeDisabled(AuthView auth) =>
+        auth.UserOf(Root) is { IsRoot: true } && !HasOnlyAdditions(auth) && auth.RoleOf(Marker) is null;
+
+    /// <summary>Runs the remaining steps. Completes when authentication is enabled or must stay disabled.</summary>
     /// <exception cref="OperationCanceledException">Cancelled.</exception>
     public async Task RunAsync(CancellationToken cancellation)
     {
@@ -37,23 +51,16 @@ internal sealed class RootUserBootstrap(
             {
                 await reads.WaitAsync(cancellation).ConfigureAwait(false);
                 AuthView auth = machine.Auth.View;
-                if (auth.Enabled)
-                    return;
-                if (!IsOpen(auth) || !await HasPasswordAsync(auth, cancellation).ConfigureAwait(false))
+                if (await NextStepAsync(auth, cancellation).ConfigureAwait(false) is not { } step)
                 {
-                    _log.Warning(
-                        "ETCD_ROOT_PASSWORD is ignored: the cluster already has data or users. Authentication is off; "
-                        + "to enable it, run 'etcdnet user add root' if that user is missing, "
-                        + "and then 'etcdnet auth enable'");
+                    Report(auth);
+                    _hasBegun = false;
                     return;
                 }
-                await proposer.ProposeAsync(await StepAsync(auth.Revision, cancellation).ConfigureAwait(false), cancellation).ConfigureAwait(false);
-                if (machine.Auth.View.Enabled)
-                {
-                    _log.Information(
-                        "created user {User} with the root role and enabled authentication (ETCD_ROOT_PASSWORD)",
-                        account.Name);
-                }
+                // An anonymous step is rejected if another member has finished in the meantime.
+                await (auth.Enabled ? _asRoot : proposer).ProposeAsync(step, cancellation).ConfigureAwait(false);
+                if (step.AuthUserAdd is { } added)
+                    _created.Add(added.Name);
             }
             catch (EtcdException refused) when (refused.Message != EtcdError.Stopped.Message)
             {
@@ -63,68 +70,98 @@ internal sealed class RootUserBootstrap(
         }
     }
 
-    /// <summary>
-    /// The users to create, in order. Enabling authentication requires a user named root, even if the account has
-    /// another name.
-    /// </summary>
-    private string[] Users => account.Name == AuthStore.RootName ? [AuthStore.RootName] : [AuthStore.RootName, account.Name];
+    /// <summary>The revision starts at 1, and counts every change except for enabling authentication.</summary>
+    private static bool HasOnlyAdditions(AuthView auth) => auth.Revision <= 1
+        + (ulong)auth.Users.Sum(static user => 1 + user.Roles.Length)
+        + (ulong)auth.Roles.Sum(static role => 1 + role.Permissions.Length);
+
+    private bool IsDueIn(AuthView auth) =>
+        !auth.Enabled && (_hasBegun || (account.IsOptional ? IsNew(auth) : !MayBeDisabled(auth)));
 
     /// <summary>
-    /// Returns the step that follows an auth revision: add the role, add each user and grant it the role, then enable
-    /// authentication.
+    /// Returns whether the cluster holds only the results of the steps. Keys count only before the first user exists,
+    /// because a member without this account may already serve clients.
     /// </summary>
-    private async ValueTask<InternalRaftRequest> StepAsync(ulong revision, CancellationToken cancellation)
+    private bool IsNew(AuthView auth) => HasOnlyAdditions(auth)
+        && auth.Roles.All(static role => role.Name == Root) && auth.Users.All(user => Users.Contains(user.Name))
+        && (auth.Users.Any() ? auth.Roles.Any() : machine.Store.CurrentRevision <= 1);
+
+    private async ValueTask<InternalRaftRequest?> NextStepAsync(AuthView auth, CancellationToken cancellation)
     {
-        if (revision == 1)
-            return new InternalRaftRequest { AuthRoleAdd = new AuthRoleAddRequest { Name = AuthStore.RootName } };
-        int step = (int)revision - 2;
-        if (step >= 2 * Users.Length)
-            return new InternalRaftRequest { AuthEnable = new AuthEnableRequest() };
-        string user = Users[step / 2];
-        if (step % 2 == 1)
-            return new InternalRaftRequest { AuthUserGrantRole = new AuthUserGrantRoleRequest { User = user, Role = AuthStore.RootName } };
-        var add = new AuthUserAddRequest { Name = user, Options = new Protocol.Authpb.UserAddOptions { NoPassword = user != account.Name } };
-        if (user == account.Name)
+        bool isMarked = auth.RoleOf(Marker) is not null;
+        if (auth.Enabled)
+        {
+            // This member may have deleted a user just before another member enabled authentication.
+            return (_hasBegun ? await AdditionAsync(auth, cancellation).ConfigureAwait(false) : null)
+                ?? (isMarked ? new() { AuthRoleDelete = new AuthRoleDeleteRequest { Role = Marker } } : null);
+        }
+        if (!IsDueIn(auth))
+            return null;
+        string? foreign = await FindForeignUserAsync(auth, cancellation).ConfigureAwait(false);
+        if (foreign is not null && account.IsOptional && !_hasBegun)
+            return null;
+        _hasBegun = true;
+        if (!isMarked && (foreign is not null || !HasOnlyAdditions(auth)))
+            return new() { AuthRoleAdd = new AuthRoleAddRequest { Name = Marker } };
+        if (foreign is null)
+            return await AdditionAsync(auth, cancellation).ConfigureAwait(false) ?? new() { AuthEnable = new() };
+        _log.Warning("replacing user {User}, whose password is not that of {Variable:l}", foreign, account.Source);
+        return new() { AuthUserDelete = new AuthUserDeleteRequest { Name = foreign } };
+    }
+
+    /// <summary>Returns the step that adds the first missing role, user or grant, or null.</summary>
+    private async ValueTask<InternalRaftRequest?> AdditionAsync(AuthView auth, CancellationToken cancellation)
+    {
+        if (auth.RoleOf(Root) is null)
+            return new() { AuthRoleAdd = new AuthRoleAddRequest { Name = Root } };
+        if (Array.Find(Users, user => auth.UserOf(user) is not { IsRoot: true }) is not { } name)
+            return null;
+        if (auth.UserOf(name) is not null)
+            return new() { AuthUserGrantRole = new AuthUserGrantRoleRequest { User = name, Role = Root } };
+        var add = new AuthUserAddRequest { Name = name, Options = new() { NoPassword = name != account.Name } };
+        if (name == account.Name)
             add.HashedPassword = await passwords.HashForLogAsync(account.Password, cancellation).ConfigureAwait(false);
-        return new InternalRaftRequest { AuthUserAdd = add };
+        return new() { AuthUserAdd = add };
     }
 
     /// <summary>
-    /// Returns whether steps remain to be run. Before the first user exists, a key write shows that the cluster is not
-    /// new, which by default stops the procedure. Later key writes do not: a member without this account configured may
-    /// already serve clients, and stopping would leave the cluster unprotected.
+    /// Returns a user whose password would lock the operator out, or would get the root role although any client may
+    /// have set it. A user that this member has added once is kept, so that members with different passwords finish.
     /// </summary>
-    private bool IsOpen(AuthView auth) => !auth.Enabled && HasOnlySteps(auth)
-        && (account.AppliesToExistingKeys || auth.Revision > 2 || machine.Store.CurrentRevision <= 1);
-
-    /// <summary>
-    /// Returns whether the users and roles are exactly what this bootstrap would have created by the current auth
-    /// revision.
-    /// </summary>
-    private bool HasOnlySteps(AuthView auth)
+    private async ValueTask<string?> FindForeignUserAsync(AuthView auth, CancellationToken cancellation)
     {
-        ulong revision = auth.Revision;
-        if (revision > 2 + (2 * (ulong)Users.Length) || !auth.Roles.Select(static role => role.Name).SequenceEqual(revision > 1 ? [AuthStore.RootName] : []))
-            return false;
-        string[] made = [.. Users.Take((int)(revision - 1) / 2)];
-        return auth.Users.Select(static user => user.Name).ToHashSet(StringComparer.Ordinal).SetEquals(made)
-            && made.Select((user, place) => auth.UserOf(user)!.IsRoot == revision >= 4 + (2 * (ulong)place)).All(static fits => fits);
-    }
-
-    /// <summary>
-    /// Returns false if the configured user already exists, but with a password other than the configured one.
-    /// </summary>
-    private async ValueTask<bool> HasPasswordAsync(AuthView auth, CancellationToken cancellation)
-    {
+        if (account.Name != Root && auth.UserOf(Root) is { IsRoot: false, NoPassword: false }
+            && !_created.Contains(Root))
+            return Root;
+        if (auth.UserOf(account.Name) is not { } user || _created.Contains(user.Name))
+            return null;
         try
         {
-            return auth.UserOf(account.Name) is not { } user
-                || await passwords.VerifyAsync(client: "", account.Password, user.PasswordHash, cancellation)
-                    .ConfigureAwait(false);
+            return !user.NoPassword && await passwords
+                .VerifyAsync(client: "", account.Password, user.PasswordHash, cancellation).ConfigureAwait(false)
+                ? null : user.Name;
         }
         catch (EtcdException)
         {
-            return false; // a client has set a hash that would take too long to verify
+            return user.Name; // a client has set a hash that would take too long to verify
+        }
+    }
+
+    private void Report(AuthView auth)
+    {
+        if (!auth.Enabled)
+        {
+            _log.Warning(
+                "{Variable:l} is ignored, because {Reason:l}. Authentication is off; to enable it, run "
+                + "'etcdnet user add root' if that user is missing, and then 'etcdnet auth enable'",
+                account.Source,
+                MayBeDisabled(auth) ? "an administrator has disabled authentication or changed its users"
+                    : "the cluster has data or users and ALLOW_NONE_AUTHENTICATION=yes");
+        }
+        else if (_hasBegun)
+        {
+            _log.Information(
+                "created user {User} with the root role and enabled authentication (ETCD_ROOT_PASSWORD)", account.Name);
         }
     }
 }

@@ -31,7 +31,7 @@ internal sealed class MemberAuth
 
     public Passwords Passwords { get; }
 
-    /// <summary>Creates the root user of a new cluster; null if none is configured.</summary>
+    /// <summary>Creates the root user and enables authentication; null without a root password.</summary>
     public RootUserBootstrap? RootUserBootstrap { get; }
 
     /// <summary>Stops the token provider. Call after the applier has stopped, before the storage is closed.</summary>

@@ -49,7 +49,8 @@ public static class AuthCodec
     public static Permission Read(Protocol.Authpb.Permission message) =>
         new((PermissionType)message.PermType, message.Key.Memory, message.RangeEnd.Memory);
 
-    internal static AuthView Read(AuthState state)
+    /// <summary>Reads a stored auth state.</summary>
+    public static AuthView Read(AuthState state)
     {
         AuthView empty = AuthView.Initial;
         foreach (Protocol.Authpb.Role role in state.Roles)

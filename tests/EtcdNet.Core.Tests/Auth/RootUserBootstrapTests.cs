@@ -1,14 +1,16 @@
+using System.Text;
 using EtcdNet.Core.Auth;
 using EtcdNet.Core.Calls;
 using EtcdNet.Core.Services;
 using EtcdNet.Core.Tests.Cluster;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.StateMachine.Auth;
+using EtcdNet.StateMachine.Errors;
 using Google.Protobuf;
 
 namespace EtcdNet.Core.Tests.Auth;
 
-/// <summary>Tests creating the first user of a new cluster.</summary>
+/// <summary>Tests how a root password enables authentication.</summary>
 public sealed class RootUserBootstrapTests
 {
     private static readonly CallContext s_nobody = new();
@@ -46,49 +48,73 @@ public sealed class RootUserBootstrapTests
     }
 
     [Theory]
-    [InlineData("data")]
-    [InlineData("another user")]
-    [InlineData("another role")]
-    [InlineData("another password")]
-    [InlineData("no role")]
-    [InlineData("disabled")]
-    public async Task A_cluster_that_somebody_has_used_is_left_alone(string what)
+    [InlineData("data", "root")]
+    [InlineData("another user", "root")]
+    [InlineData("another role", "root")]
+    [InlineData("a deleted role", "root")]
+    [InlineData("another password", "root")]
+    [InlineData("another password", "admin")]
+    [InlineData("another administrator", "root")]
+    [InlineData("no password", "root")]
+    [InlineData("no role", "root")]
+    [InlineData("interrupted", "root")]
+    public async Task A_used_cluster_stays_open_only_if_that_is_allowed(string what, string name)
     {
         await using ClusterWorld world = await StartedWithoutAsync();
-        AuthService auth = world[1].Services.Auth;
-        if (what is "another password" or "no role")
-            await auth.RoleAddAsync(new AuthRoleAddRequest { Name = "root" }, s_nobody);
-        switch (what)
-        {
-            case "data":
-                await world[1].Services.Kv.PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8("a") }, s_nobody);
-                break;
-            case "another user":
-                await auth.UserAddAsync(new AuthUserAddRequest { Name = "bob", Password = "secret" }, s_nobody);
-                break;
-            case "another role":
-                await auth.RoleAddAsync(new AuthRoleAddRequest { Name = "r" }, s_nobody);
-                break;
-            case "another password":
-                await auth.UserAddAsync(new AuthUserAddRequest { Name = "root", Password = "other" }, s_nobody);
-                break;
-            case "no role":
-                // Make as many auth changes as the bootstrap does, but different ones.
-                await auth.UserAddAsync(new AuthUserAddRequest { Name = "root", Password = "other" }, s_nobody);
-                await auth.UserChangePasswordAsync(new AuthUserChangePasswordRequest { Name = "root", Password = "secret" }, s_nobody);
-                break;
-            default:
-                await RestartAsync(world, "root");
-                await world[1].Services.Auth.AuthDisableAsync(new AuthDisableRequest(), new CallContext { Token = await AuthClusterTests.TokenAsync(world[1], "root", "secret") });
-                break;
-        }
+        await UseAsync(world[1], what);
         ulong revision = world[1].Machine.Auth.View.Revision;
-        await RestartAsync(world, "root");
+        await RestartAsync(world, name, isOptional: true);
         Assert.Equal((false, revision), (world[1].Machine.Auth.View.Enabled, world[1].Machine.Auth.View.Revision));
 
-        // The option overrides existing keys, but never an administrator's users and roles.
-        await RestartAsync(world, "root", appliesToExistingKeys: true);
-        Assert.Equal(what == "data", world[1].Machine.Auth.View.Enabled);
+        world.Opened = static member => Assert.True(member.AwaitsRoot);
+        await RestartAsync(world, name);
+        AuthView view = world[1].Machine.Auth.View;
+        Assert.True(view.Enabled);
+        Assert.Null(view.RoleOf(RootUserBootstrap.Marker));
+        Assert.Equal(what == "another user", view.UserOf("bob") is not null);
+        await Assert.ThrowsAsync<EtcdException>(() => AuthClusterTests.TokenAsync(world[1], "root", "other"));
+
+        var call = new CallContext { Token = await AuthClusterTests.TokenAsync(world[1], name, "secret") };
+        await world[1].Services.Auth.AuthDisableAsync(new AuthDisableRequest(), call);
+        Assert.False(world[1].AwaitsRoot);
+        world.Opened = static member => Assert.False(member.AwaitsRoot);
+        await RestartAsync(world, name);
+        AuthView disabled = world[1].Machine.Auth.View;
+        Assert.Equal((false, view.Revision + 1), (disabled.Enabled, disabled.Revision));
+    }
+
+    [Fact]
+    public async Task A_new_cluster_gets_authentication_although_it_may_stay_open()
+    {
+        await using ClusterWorld world = await StartedWithoutAsync();
+        await RestartAsync(world, "root", isOptional: true);
+        Assert.True(world[1].Machine.Auth.View.Enabled);
+    }
+
+    [Theory]
+    [InlineData("root", "a deleted role", false)]
+    [InlineData("root", "another administrator", true)]
+    [InlineData("admin", "another password", false)]
+    [InlineData("admin", "data", true)]
+    public async Task Members_that_race_on_a_used_cluster_enable_it(string name, string what, bool differ)
+    {
+        await using var world = new ClusterWorld(3) { Adjust = static options => options with { BcryptCost = 4 } };
+        await world.StartAllAsync();
+        await UseAsync(await world.LeaderAsync(), what);
+        for (int number = 1; number <= 3; number++)
+            await world.StopAsync(number);
+        world.Adjust = options => options with { BcryptCost = 4, Root = new(name, differ ? options.Name : "m1") };
+        await Task.WhenAll(Enumerable.Range(1, 3).Select(async number =>
+        {
+            await world.StartAsync(number);
+            Assert.True(world[number].Machine.Auth.View.Enabled);
+        }));
+        await world.AgreeAsync();
+        AuthView view = world[1].Machine.Auth.View;
+        Assert.Equal("root", Assert.Single(view.Roles).Name);
+        Assert.True(view.UserOf(name)!.IsRoot);
+        string hash = Encoding.ASCII.GetString(view.UserOf(name)!.PasswordHash.Span);
+        Assert.Single(Enumerable.Range(1, 3), number => BCrypt.Net.BCrypt.Verify($"m{number}", hash));
     }
 
     [Fact]
@@ -101,6 +127,33 @@ public sealed class RootUserBootstrapTests
         Assert.Single(world.Running.Select(static member => Convert.ToHexString(AuthCodec.Write(member.Machine.Auth.View).ToByteArray())).Distinct());
     }
 
+    private static async Task UseAsync(RunningMember member, string what)
+    {
+        AuthService auth = member.Services.Auth;
+        if (what is "another password" or "another administrator" or "no password")
+            await auth.RoleAddAsync(new AuthRoleAddRequest { Name = "root" }, s_nobody);
+        if (what is "another role" or "a deleted role" or "interrupted")
+            await auth.RoleAddAsync(new AuthRoleAddRequest { Name = "r" }, s_nobody);
+        if (what is "a deleted role" or "interrupted")
+            await auth.RoleDeleteAsync(new AuthRoleDeleteRequest { Role = "r" }, s_nobody);
+        AuthUserAddRequest? user = what switch
+        {
+            "another user" => new() { Name = "bob", Password = "secret" },
+            "another password" or "another administrator" => new() { Name = "root", Password = "other" },
+            "no password" => new() { Name = "root", Options = new() { NoPassword = true } },
+            "no role" or "interrupted" => new() { Name = "root", Password = "secret" },
+            _ => null,
+        };
+        if (user is not null)
+            await auth.UserAddAsync(user, s_nobody);
+        if (what is "another administrator" or "interrupted")
+            await auth.UserGrantRoleAsync(new AuthUserGrantRoleRequest { User = "root", Role = "root" }, s_nobody);
+        if (what == "interrupted")
+            await auth.RoleAddAsync(new AuthRoleAddRequest { Name = RootUserBootstrap.Marker }, s_nobody);
+        if (what == "data")
+            await ClusterWorld.PutAsync(member, "a", "b");
+    }
+
     private static async Task<ClusterWorld> StartedWithoutAsync()
     {
         var world = new ClusterWorld(1) { Adjust = static options => options with { BcryptCost = 4 } };
@@ -108,10 +161,10 @@ public sealed class RootUserBootstrapTests
         return world;
     }
 
-    private static async Task RestartAsync(ClusterWorld world, string name, bool appliesToExistingKeys = false)
+    private static async Task RestartAsync(ClusterWorld world, string name, bool isOptional = false)
     {
         await world.StopAsync(1);
-        var root = new RootAccount(name, "secret") { AppliesToExistingKeys = appliesToExistingKeys };
+        var root = new RootAccount(name, "secret") { IsOptional = isOptional };
         world.Adjust = options => options with { BcryptCost = 4, Root = root };
         await world.StartAsync(1);
     }

@@ -57,7 +57,7 @@ public sealed class RootReaderTests : IDisposable
         ContainerImageTests.CreateMember(_directory.At("data"));
         Assert.Null(Run(environment).Options.Member.Root);
         environment["ETCD_ROOT_PASSWORD"] = Password;
-        Assert.Equal(isRequired, Run(environment).Options.Member.Root?.AppliesToExistingKeys);
+        Assert.Equal(!isRequired && allowNone.Length > 0, Run(environment).Options.Member.Root?.IsOptional);
     }
 
     private Starter Run(Dictionary<string, string> environment) =>
