@@ -18,6 +18,8 @@ namespace EtcdNet.AspNetCore.Configuration;
 internal sealed class ConfigurationLoader(
     FlagValues commandLine, IReadOnlyDictionary<string, string> environment, ILogger log)
 {
+    private IReadOnlyList<IgnoredSetting> _ignoredKeys = [];
+
     /// <summary>
     /// The configuration file, which replaces flags and environment variables; empty if there is none.
     /// </summary>
@@ -60,11 +62,14 @@ internal sealed class ConfigurationLoader(
         }
         EtcdOptions options = JoinReader.Apply(OptionsReader.Read(Values), Values, log);
         Image?.Validate(options.DataDir, hasConfigurationFile: Path.Length > 0, log);
+        IEnumerable<IgnoredSetting> keys = Path.Length > 0 ? _ignoredKeys : Image?.ReadBitnamiFile() ?? [];
+        RestrictionValidator.CheckIgnored([.. keys, .. IgnoredFlagsAndVariables()], Values, Path);
         bool mayBeUpgrade = Image is not { IsDropIn: true } && DataDirectoryProbe.IsIn(options.DataDir);
         RootAccount? root = RootReader.Read(environment, mayBeUpgrade, log);
         options = options with { Member = options.Member with { Root = root } };
         options = OptionsAdjuster.Adjust(options, Values, log);
         OptionsValidator.Validate(options, log);
+        RestrictionValidator.CheckPorts(options, Values);
         DataDirectoryProbe.ThrowIfDataMoved(Values, options);
         WarnAboutValues(options);
         return options;
@@ -77,7 +82,7 @@ internal sealed class ConfigurationLoader(
         if (Path.Length > 0)
         {
             Values = new FlagValues();
-            ConfigurationFile.Read(Path, Values, log);
+            _ignoredKeys = ConfigurationFile.Read(Path, Values, log);
             log.With(("path", Path)).Information("loaded server configuration, other configuration command line "
                 + "flags and environment variables will be ignored if provided");
         }
@@ -88,6 +93,19 @@ internal sealed class ConfigurationLoader(
         }
         Image?.ApplyDefaults(Values, hasConfigurationFile: Path.Length > 0);
         return Values;
+    }
+
+    private IEnumerable<IgnoredSetting> IgnoredFlagsAndVariables()
+    {
+        string cause = Path.Length > 0 ? "there is a configuration file" : "no variable has that name";
+        foreach (string flag in Path.Length > 0 ? commandLine.Given : [])
+            yield return new IgnoredSetting(flag, _ => commandLine.Text(flag), "--" + flag, cause);
+        foreach ((string variable, string text) in environment.OrderBy(static pair => pair.Key, StringComparer.Ordinal))
+        {
+            if (variable.StartsWith("ETCD_", StringComparison.Ordinal)
+                && (Path.Length > 0 || !FlagTable.ByEnvironmentName.ContainsKey(variable)))
+                yield return new IgnoredSetting(variable, _ => text, variable, cause);
+        }
     }
 
     private void WarnAboutValues(EtcdOptions options)

@@ -1,4 +1,5 @@
 using EtcdNet.AspNetCore.Common;
+using EtcdNet.AspNetCore.Configuration.Files;
 using EtcdNet.AspNetCore.Configuration.Flags;
 using EtcdNet.AspNetCore.Logging;
 using EtcdNet.Storage.Disk;
@@ -26,6 +27,8 @@ internal sealed class ContainerImage(
     public bool IsDropIn => environment[Variable] == "drop-in";
 
     private string BitnamiData => Path.Combine(root, "bitnami/etcd/data");
+
+    private string BitnamiFile => Path.Combine(root, "opt/bitnami/etcd/conf/etcd.yaml");
 
     /// <summary>Returns the image that this process runs in, or null if it is not one of EtcdNet's images.</summary>
     public static ContainerImage? Detect(IReadOnlyDictionary<string, string> environment) =>
@@ -78,6 +81,17 @@ internal sealed class ContainerImage(
         log.With(("error", problem)).Warning("ignoring a setting of Bitnami's image");
     }
 
+    /// <summary>Returns the settings in the file that Bitnami's image reads by default.</summary>
+    /// <exception cref="ConfigurationException">The file is invalid.</exception>
+    public IEnumerable<IgnoredSetting> ReadBitnamiFile()
+    {
+        var values = new FlagValues();
+        if (File.Exists(BitnamiFile))
+            ConfigurationFile.Read(BitnamiFile, values, Serilog.Core.Logger.None);
+        return values.Given.Select(name => new IgnoredSetting(
+            name, _ => values.Text(name), $"{values.Origin(name)}", "only Bitnami's image reads that file by default"));
+    }
+
     private static void Set(FlagValues values, string flag, string text) =>
         values.Set(FlagTable.ByName[flag], text, new ValueOrigin(ValueSource.Variable, Variable));
 
@@ -102,9 +116,8 @@ internal sealed class ContainerImage(
     /// <summary>Describes a setting that only Bitnami's scripts read. It may be one that enables TLS.</summary>
     private string? FindIgnoredSetting(bool hasConfigurationFile)
     {
-        string file = Path.Combine(root, "opt/bitnami/etcd/conf/etcd.yaml");
-        if (!hasConfigurationFile && File.Exists(file))
-            return $"only Bitnami's image reads {file} by default; set ETCD_CONFIG_FILE={file}";
+        if (!hasConfigurationFile && File.Exists(BitnamiFile))
+            return $"only Bitnami's image reads {BitnamiFile} by default; set ETCD_CONFIG_FILE={BitnamiFile}";
         foreach (string name in environment.Keys.Where(name => environment[name].Length > 0))
         {
             string replacement =

@@ -92,7 +92,7 @@ internal static class NetworkRisks
         }
     }
 
-    private static bool IsLocal(EtcdUrl url) => url.IsUnix || url.Host == "localhost" || (IPAddress.TryParse(url.Host, out IPAddress? address) && IPAddress.IsLoopback(address));
+    private static bool IsLocal(EtcdUrl url) => url.IsLocal;
 
     private static bool IsUnspecified(EtcdUrl url) =>
         !url.IsUnix && IPAddress.TryParse(url.Host, out IPAddress? address) && (address.Equals(IPAddress.Any) || address.Equals(IPAddress.IPv6Any));

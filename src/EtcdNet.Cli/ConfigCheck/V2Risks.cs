@@ -1,4 +1,3 @@
-using System.Net;
 using EtcdNet.AspNetCore.Configuration.Options;
 
 namespace EtcdNet.Cli.ConfigCheck;
@@ -10,8 +9,7 @@ internal static class V2Risks
     {
         // The configuration does not say whether authentication is enabled, because the cluster stores that. Look for
         // signs that it is or should be: a root account, client certificates or a non-local listener.
-        bool isRemote = options.ListenClientUrls.Concat(options.ListenClientHttpUrls).Any(static url =>
-            !url.IsUnix && url.Host != "localhost" && !(url.Address is { } address && IPAddress.IsLoopback(address)));
+        bool isRemote = options.ListenClientUrls.Concat(options.ListenClientHttpUrls).Any(static url => !url.IsLocal);
         if (options.Member.EnableV2
             && (options.Member.Root is not null || options.ClientTls.ClientCertAuth || isRemote))
         {

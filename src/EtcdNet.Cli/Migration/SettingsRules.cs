@@ -9,12 +9,7 @@ namespace EtcdNet.Cli.Migration;
 internal static class SettingsRules
 {
     /// <summary>The settings without which a server would admit more clients or peers.</summary>
-    public static IReadOnlyList<string> Restrictions { get; } =
-    [
-        "client-cert-auth", "trusted-ca-file", "client-crl-file", "client-cert-allowed-hostname",
-        "etcdnet-client-cert-allowed-cn", "peer-client-cert-auth", "peer-trusted-ca-file", "peer-crl-file",
-        "peer-cert-allowed-cn", "peer-cert-allowed-hostname",
-    ];
+    public static IReadOnlyList<string> TlsRestrictions { get; } = [.. Restrictions.OfClients, .. Restrictions.OfPeers];
 
     /// <summary>Returns why a server with these settings would not run on the member's data in its cluster.</summary>
     public static IEnumerable<string> CheckIdentity(FlagValues settings, MemberLocation location)
@@ -36,7 +31,7 @@ internal static class SettingsRules
             foreach (EtcdUrl url in running.Urls(flag).Where(url => !next.Urls(flag).Any(other => Covers(other, url))))
                 yield return $"its --{flag} lacks {url}";
         }
-        foreach (string flag in Restrictions.Append("advertise-client-urls"))
+        foreach (string flag in TlsRestrictions.Append("advertise-client-urls"))
         {
             if (IsSet(running, flag) && !IsSet(next, flag))
                 yield return $"it lacks --{flag}";

@@ -36,7 +36,7 @@ internal sealed class SettingsWriter
             else if (SettingsRules.IsSet(running, name))
                 Omitted.Add(name);
         }
-        if (Omitted.Intersect(SettingsRules.Restrictions).FirstOrDefault() is { } lost)
+        if (Omitted.Intersect(SettingsRules.TlsRestrictions).FirstOrDefault() is { } lost)
             throw new MigrationException($"etcd has no variable for --{lost}; write its configuration file yourself");
     }
 

@@ -50,6 +50,10 @@ public sealed record EtcdUrl(string Text, string Scheme, string Host, int Port)
         && (address.AddressFamily == AddressFamily.InterNetwork ? address.ToString() == Host : !Host.Contains('%', StringComparison.Ordinal))
             ? address : null;
 
+    /// <summary>Whether only this machine can connect: a Unix socket, localhost or a loopback address.</summary>
+    public bool IsLocal =>
+        IsUnix || Host == "localhost" || (IPAddress.TryParse(Host, out IPAddress? host) && IPAddress.IsLoopback(host));
+
     /// <inheritdoc/>
     public override string ToString() => Text;
 
@@ -115,6 +119,8 @@ public sealed record EtcdUrl(string Text, string Scheme, string Host, int Port)
         url = null;
         var end = rest.IndexOfAny(['/', '?', '#']);
         var authority = end < 0 ? rest : rest[..end];
+        // A password may contain a slash, and no other error may quote a part of it.
+        if (rest.Contains('@', StringComparison.Ordinal)) return $"URL must not contain a user: {text}";
         if (TrySplitHostPort(text, authority, out var host, out var port) is { } error) return error;
         if (end >= 0 && rest[end..] == "/") return $"URL must not contain a path: {text} (write {text[..^1]})";
         if (end >= 0) return $"URL must not contain a {(rest[end] == '/' ? "path" : "query")}: {text}";
@@ -129,7 +135,6 @@ public sealed record EtcdUrl(string Text, string Scheme, string Host, int Port)
         var noPort = $"URL address does not have the form \"host:port\": {text}";
         var close = authority.LastIndexOf(']');
         if (authority.StartsWith('[') && close < 0) return $"parse \"{text}\": missing ']' in host";
-        if (authority.Contains('@', StringComparison.Ordinal)) return $"URL must not contain a user: {text}";
         var bad = authority.AsSpan().IndexOfAnyExcept(s_hostCharacters);
         if (bad >= 0 && authority[bad] < 0x80) return $"parse \"{text}\": invalid character \"{authority[bad]}\" in host name";
         var colon = authority.LastIndexOf(':');

@@ -66,6 +66,10 @@ internal static class KnownDifferences
             UrlCases.Member("query", listenClient: $"{Client}?x"), UrlCases.Member("user", advertiseClient: "http://user@127.0.0.1:{client}"),
             UrlCases.Member("empty port", listenPeer: "http://127.0.0.1:")),
         new(
+            "Certificates cannot be required without TLS; etcd starts and admits every client.",
+            static one => IsRefused(one, "asks for certificates"),
+            UrlCases.Member("certificates without TLS", more: ["--client-cert-auth"])),
+        new(
             "Blanks may follow the commas of --initial-cluster; for etcd they belong to the next name.",
             static one => Refuses(one, "couldn't find local name \\\"n1\\\""),
             UrlCases.Member("blank before a name", cluster: $"n2=http://127.0.0.1:{{other}}, n1={Peer}")),

@@ -84,7 +84,12 @@ public sealed class DnsDiscoveryTests : IDisposable
     public void Without_a_ca_file_discovered_peers_must_prove_the_domain(bool hasCaFile, string? serverName)
     {
         using var ca = new Testing.Certificates.TestCertificates();
-        string[] flags = ["--discovery-srv", "example.test.", "--peer-trusted-ca-file", hasCaFile ? ca.Authority : ""];
+        (string certificate, string key) = ca.Issue("member");
+        string[] flags =
+        [
+            "--discovery-srv", "example.test.", "--peer-trusted-ca-file", hasCaFile ? ca.Authority : "",
+            "--listen-peer-urls=https://127.0.0.1:1", "--peer-cert-file", certificate, "--peer-key-file", key,
+        ];
         MemberTls tls = MemberTls.Load(Starter.Run(flags).Options, TimeProvider.System, Logger.None);
         Assert.Null(tls.ForPeer().TargetHost);
         tls.RequireDiscoveryDomain();

@@ -35,12 +35,11 @@ public sealed class TlsOptionsTests
         Assert.Contains("remote certificates cannot be verified", Starter.Run(arguments).Error, StringComparison.Ordinal);
 
     [Fact]
-    public void Without_TLS_both_are_ignored() => Assert.NotNull(Starter.Run("--auto-tls", "--client-cert-auth").Options);
-
-    [Fact]
     public void Settings_that_a_listener_without_TLS_ignores_are_warned_of()
     {
-        Starter run = Starter.Run("--cert-file=a", "--key-file=b", "--client-cert-auth", "--auto-tls", "--peer-cert-file=a", "--peer-key-file=b", "--peer-client-cert-auth");
+        Starter run = Starter.Run(
+            $"{Clients},http://127.0.0.1:2", Advertised, "--trusted-ca-file=ca", "--cert-file=a", "--key-file=b",
+            "--client-cert-auth", "--auto-tls", "--peer-cert-file=a", "--peer-key-file=b", "--peer-client-cert-auth");
         Assert.NotNull(run.Options);
         Assert.Contains("scheme is http or unix while key and cert files are present; ignoring key and cert files", run.Error, StringComparison.Ordinal);
         Assert.Contains("scheme is http or unix while --client-cert-auth is enabled; ignoring client cert auth for this URL", run.Error, StringComparison.Ordinal);
@@ -61,6 +60,7 @@ public sealed class TlsOptionsTests
     public void A_file_has_a_section_for_clients_and_one_for_members()
     {
         var options = Starter.RunFile("""
+            listen-client-urls: https://127.0.0.1:1
             client-transport-security:
               cert-file: c
               key-file: k

@@ -9,19 +9,21 @@ namespace EtcdNet.AspNetCore.Configuration.Files;
 /// Reads a YAML or JSON configuration file as etcd does, and also accepts unambiguous forms that etcd rejects. A
 /// duration is either a number of nanoseconds, as in etcd, or a string such as <c>5s</c>.
 /// </summary>
-public static class ConfigurationFile
+internal static class ConfigurationFile
 {
     /// <summary>Reads the file at <paramref name="path"/> into <paramref name="values"/>.</summary>
+    /// <returns>The keys that set nothing.</returns>
     /// <exception cref="ConfigurationException">
     /// The file is unreadable, malformed or has an invalid value. The message names the line.
     /// </exception>
-    public static void Read(string path, FlagValues values, ILogger log) => Parse(FileText.Read(path), path, values, log);
+    public static IReadOnlyList<IgnoredSetting> Read(string path, FlagValues values, ILogger log) =>
+        Parse(FileText.Read(path), path, values, log);
 
     /// <summary>Parses YAML or JSON text. <paramref name="path"/> is used only in messages.</summary>
-    public static void Parse(string text, string path, FlagValues values, ILogger log)
+    public static IReadOnlyList<IgnoredSetting> Parse(string text, string path, FlagValues values, ILogger log)
     {
         FileDocument file = FileParser.Parse(text, path);
-        var settings = new FileSettings(path, values, log);
+        var settings = new FileSettings(path, values, log) { Ignored = new IgnoredKeys(path, file) };
         if (file.NextLine is { } next)
             log.With(("path", path), ("line", next)).Warning("only the first document of the configuration file is read");
         switch (file.Root)
@@ -35,12 +37,17 @@ public static class ConfigurationFile
             default:
                 throw settings.Error(file.Root, "expected keys with values; write 'key: value'");
         }
+        settings.Ignored.AddLaterDocuments();
+        return settings.Ignored.Found;
     }
 
     private static void Walk(FileMapping section, string prefix, FileSettings settings)
     {
         foreach ((FileKey key, FileKey by) in section.Keys.Replaced)
+        {
+            settings.Ignored.AddRepeated(prefix, key, by);
             settings.Log.With(("key", prefix + key.Name), ("line", key.Line), ("line-in-force", by.Line)).Warning("repeated key in the configuration file is ignored");
+        }
         foreach (FileKey key in section.Keys.EffectiveKeys)
         {
             string path = prefix + key.Name;
@@ -50,7 +57,7 @@ public static class ConfigurationFile
             else if (flag is null && IsSection(path))
                 WalkInner(path, key.Value, settings);
             else
-                WarnAboutUnknown(flag, path, key.Line, settings);
+                IgnoreUnknown(flag, prefix, key, settings);
         }
     }
 
@@ -65,8 +72,10 @@ public static class ConfigurationFile
     private static bool IsSection(string path) =>
         FlagTable.ByYamlPath.Keys.Any(known => known.StartsWith(path + ".", StringComparison.OrdinalIgnoreCase));
 
-    private static void WarnAboutUnknown(Flag? removed, string path, long line, FileSettings settings)
+    private static void IgnoreUnknown(Flag? removed, string prefix, FileKey key, FileSettings settings)
     {
+        settings.Ignored.AddUnknown(prefix, key);
+        (string path, long line) = (prefix + key.Name, key.Line);
         ILogger log = settings.Log;
         if (removed is not null)
             log = log.With(("reason", removed.Help));

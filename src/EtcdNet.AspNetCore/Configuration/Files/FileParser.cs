@@ -7,7 +7,10 @@ namespace EtcdNet.AspNetCore.Configuration.Files;
 /// <summary>The contents of a configuration file.</summary>
 /// <param name="Root">The first document; null if there is none.</param>
 /// <param name="NextLine">The line where a second document starts, if any. etcd ignores that document.</param>
-internal sealed record FileDocument(FileNode? Root, long? NextLine);
+/// <param name="Later">The documents after the first, as far as they are valid.</param>
+/// <param name="Aliased">The values that an alias refers to.</param>
+internal sealed record FileDocument(
+    FileNode? Root, long? NextLine, IReadOnlyList<FileNode> Later, IReadOnlySet<FileNode> Aliased);
 
 /// <summary>Parses YAML, including JSON, anchors and merge keys.</summary>
 internal sealed class FileParser
@@ -20,6 +23,7 @@ internal sealed class FileParser
     private readonly Scanner scanner;
     private readonly Parser parser;
     private readonly Dictionary<AnchorName, FileNode> anchors = [];
+    private readonly HashSet<FileNode> aliased = new(ReferenceEqualityComparer.Instance);
 
     private FileParser(string text, string path)
     {
@@ -54,10 +58,29 @@ internal sealed class FileParser
     {
         parser.Consume<StreamStart>();
         if (!parser.TryConsume<DocumentStart>(out _))
-            return new FileDocument(null, null);
+            return new FileDocument(null, null, [], aliased);
         FileNode root = Node(0);
         parser.Consume<DocumentEnd>();
-        return new FileDocument(root, parser.Accept<DocumentStart>(out var next) ? next.Start.Line : null);
+        long? nextLine = parser.Accept<DocumentStart>(out var next) ? next.Start.Line : null;
+        return new FileDocument(root, nextLine, LaterDocuments(), aliased);
+    }
+
+    private List<FileNode> LaterDocuments()
+    {
+        List<FileNode> documents = [];
+        try
+        {
+            while (parser.TryConsume<DocumentStart>(out _))
+            {
+                documents.Add(Node(0));
+                parser.Consume<DocumentEnd>();
+            }
+        }
+        catch (Exception error) when (error is YamlException or InvalidOperationException or ConfigurationException)
+        {
+            // etcd does not parse these documents, so they need not be valid.
+        }
+        return documents;
     }
 
     private FileNode Node(int depth)
@@ -65,8 +88,10 @@ internal sealed class FileParser
         // Errors do not quote the text, because it may be a password.
         if (parser.TryConsume<AnchorAlias>(out var alias))
         {
-            return anchors.GetValueOrDefault(alias.Value)
+            FileNode anchored = anchors.GetValueOrDefault(alias.Value)
                 ?? throw Error(alias, "the alias has no anchor before it; a text that begins with * needs quotes");
+            aliased.Add(anchored);
+            return anchored;
         }
         var start = parser.Require<NodeEvent>();
         if (depth > DepthMax)

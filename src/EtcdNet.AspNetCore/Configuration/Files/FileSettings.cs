@@ -20,6 +20,9 @@ internal sealed class FileSettings(string path, FlagValues values, ILogger log)
     /// <summary>Receives warnings about likely mistakes.</summary>
     public ILogger Log { get; } = log;
 
+    /// <summary>Receives the keys that set nothing.</summary>
+    public required IgnoredKeys Ignored { get; init; }
+
     /// <summary>Creates an exception that names the file and the line of a node.</summary>
     public ConfigurationException Error(FileNode node, string message) => new($"{path}: line {node.Line}: {message}");
 

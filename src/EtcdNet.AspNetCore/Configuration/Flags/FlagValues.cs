@@ -71,8 +71,11 @@ public sealed class FlagValues(IReadOnlyDictionary<string, Flag> table)
     }
 
     /// <summary>The items of a comma-separated list, trimmed and without empty ones.</summary>
-    public IReadOnlyList<string> List(string name) =>
-        Text(name).Split(',', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries);
+    public IReadOnlyList<string> List(string name) => Split(Text(name));
+
+    /// <summary>Splits a text as <see cref="List"/> does.</summary>
+    public static IReadOnlyList<string> Split(string text) =>
+        text.Split(',', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries);
 
     /// <summary>Returns the unsupported flags that are set to a non-default value.</summary>
     public IReadOnlyList<Flag> NotBuilt() => GivenAs(FlagStatus.NotBuilt);
