@@ -1,3 +1,4 @@
+using EtcdNet.AspNetCore.Configuration.Flags;
 using EtcdNet.AspNetCore.Configuration.Options;
 
 namespace EtcdNet.AspNetCore;
@@ -30,7 +31,7 @@ internal static class EffectiveSettings
         ("host-whitelist", options.HostWhitelist.Order(StringComparer.Ordinal).ToArray()),
         ("initial-cluster", options.InitialCluster.ToString()),
         ("initial-cluster-state", options.IsNewCluster ? "new" : "existing"),
-        ("initial-cluster-token", options.Member.ClusterToken),
+        ("initial-cluster-token", options.Discovery is null ? options.Member.ClusterToken : Redactor.Hidden),
         ("quota-backend-bytes", options.EffectiveQuotaBytes ?? options.Member.QuotaBytes),
         ("max-request-bytes", options.Member.Proposals.RequestBytesMax),
         ("max-concurrent-streams", options.MaxConcurrentStreams),

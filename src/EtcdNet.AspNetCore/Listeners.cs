@@ -95,7 +95,7 @@ internal sealed class Listeners : IAsyncDisposable
             http.Add(new ConsoleEndpoint(methods, log));
         if (options.EnableGrpcReflection)
             methods = [.. methods, .. ReflectionMethods.Of(gate, methods)];
-        http.Add(new DebugVars(() => member.Status.Current));
+        http.Add(new DebugVars(() => member.Status.Current, settings.Arguments));
         http.Add(new LogLevelEndpoint(serverLog.Level, member.Administration, log));
         if (options.Member.EnableV2)
             http.Add(_v2 = new V2Endpoints(

@@ -116,6 +116,8 @@ public abstract class EtcdMemberTests
     [InlineData("no-such-flag", "1", "flag provided but not defined: -no-such-flag")]
     [InlineData("max-request-bytes", "many", "invalid value \"many\" for flag -max-request-bytes")]
     [InlineData("heartbeat-interval", "5000", "--election-timeout")]
+    [InlineData("client-cert-auth", "true", "asks for certificates")]
+    [InlineData("initial-cluster", "default=http://me:canary@127.0.0.1:1", "must not contain a user")]
     [InlineData("name", "x", "use Name")]
     [InlineData("--data-dir", "x", "use DataDirectory")]
     [InlineData("log-outputs", "stdout", "LoggerFactory")]
@@ -127,7 +129,18 @@ public abstract class EtcdMemberTests
         var options = new EtcdMemberOptions { DataDirectory = directory.At("data"), Flags = { [name] = value } };
         EtcdMemberException error = await Assert.ThrowsAsync<EtcdMemberException>(() => EtcdMember.StartAsync(options));
         Assert.Contains(reason, error.Message, StringComparison.Ordinal);
+        Assert.DoesNotContain("canary", error.ToString(), StringComparison.Ordinal);
         Assert.False(Directory.Exists(options.DataDirectory));
+    }
+
+    [Fact]
+    public async Task The_command_line_of_the_application_is_not_served()
+    {
+        await using EtcdMember member = await EtcdMember.StartAsync();
+        using var http = new HttpClient();
+        string vars = await http.GetStringAsync($"{member.ClientUrl}/debug/vars");
+        Assert.True(Environment.GetCommandLineArgs().Length > 1);
+        Assert.Equal(1, System.Text.Json.JsonElement.Parse(vars).GetProperty("cmdline").GetArrayLength());
     }
 
     [Fact]

@@ -71,6 +71,9 @@ internal static class BackupReader
             place = place["s3://".Length..];
         if (place.Length == 0)
             return null;
+        // The location appears in logs, metrics and reports.
+        if (place.Split('@') is [var user, _, ..] && user.Split('/')[0].Contains(':'))
+            throw new ConfigurationException("an S3 location must not contain credentials; use AWS_ACCESS_KEY_ID");
         if (endpoint.Length > 0 && !(Uri.TryCreate(endpoint, UriKind.Absolute, out Uri? url) && url.Scheme is "http" or "https"))
             throw new ConfigurationException($"--backup-s3-endpoint must be a URL like https://minio.example.com:9000 (set to \"{endpoint}\")");
         string[] parts = place.Split('/', 2);

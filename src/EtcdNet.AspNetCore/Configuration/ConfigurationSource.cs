@@ -17,6 +17,26 @@ internal sealed class ConfigurationSource(
     public bool UsesVariables { get; } = args.Count == 0 && used.Path.Length == 0
         && used.Values.Given.Any(name => used.Values.Origin(name).Source == ValueSource.Variable);
 
+    /// <summary>The command line, for callers that have not authenticated.</summary>
+    public IEnumerable<string> RedactedArguments
+    {
+        get
+        {
+            // The member has started, so the arguments are valid flags, perhaps followed by "--".
+            for (int i = 0; i < args.Count; i++)
+            {
+                string[] parts = args[i].Split('=', 2);
+                Flag? flag = FlagTable.ByName.GetValueOrDefault(parts[0].TrimStart('-'));
+                yield return parts is [var name, var text] ? $"{name}={Redact(flag, text)}" : args[i];
+                if (parts.Length == 1 && flag is { IsSwitch: false })
+                    yield return Redact(flag, args[++i]);
+            }
+
+            static string Redact(Flag? flag, string text) =>
+                flag is null or { Name: "initial-cluster-token" } ? Redactor.Hidden : Redactor.Of(flag, text);
+        }
+    }
+
     /// <summary>The files that the settings named at startup.</summary>
     public IReadOnlyList<string> FilesAtStart => FilesOf(used.Values);
 

@@ -60,6 +60,8 @@ internal static class TlsValidator
     {
         if (tls.KeyFile.Length == 0 || tls.CertFile.Length == 0)
             throw new ConfigurationException($"KeyFile and CertFile must both be present[key: {tls.KeyFile}, cert: {tls.CertFile}]");
+        if ($"{tls.CertFile}{tls.KeyFile}{tls.ClientKeyFile}".Contains("-----BEGIN", StringComparison.Ordinal))
+            throw new ConfigurationException("cert-file and key-file take the paths of PEM files, not their contents");
         if (tls.ClientKeyFile.Length == 0 != (tls.ClientCertFile.Length == 0))
             throw new ConfigurationException($"ClientKeyFile and ClientCertFile must both be present or both absent: key: {tls.ClientKeyFile}, cert: {tls.ClientCertFile}]");
         if (tls.AllowedCommonNames.Count > 0 && tls.AllowedHostNames.Count > 0)

@@ -19,7 +19,7 @@ internal sealed class ClusterDiscovery(EtcdOptions options, DiscoveryOptions ser
     private const int DoublingsMax = 8;
 
     private readonly ILogger _log = log.ForContext<ClusterDiscovery>().With(
-        ("discovery-token", service.Token), ("discovery-endpoints", string.Join(',', service.Endpoints)));
+        ("discovery-endpoints", string.Join(',', service.Endpoints)));
 
     /// <summary>Waits until all initial members have registered, and returns them.</summary>
     /// <exception cref="ConfigurationException">This member cannot join.</exception>

@@ -54,10 +54,14 @@ internal sealed class ClusterRegistry(RegistryKeys keys, string self, ILogger lo
     {
         RangeResponse size = await client.RangeAsync(new RangeRequest { Key = ByteString.CopyFromUtf8(keys.Size) }, cancellation).ConfigureAwait(false);
         if (size.Kvs.Count == 0)
-            throw new DiscoveryException($"discovery: size key not found: store the number of members at the discovery service first (etcdctl put {keys.Size} 3), and check --discovery-token");
+            throw new DiscoveryException(
+                "discovery: size key not found: store the number of members at the discovery service first "
+                + $"(etcdctl put {RegistryKeys.Shown.Size} 3), and check --discovery-token");
         string text = size.Kvs[0].Value.ToStringUtf8();
         if (!int.TryParse(text, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out int members) || members <= 0)
-            throw new DiscoveryException($"discovery: size key is bad: {keys.Size} must hold the number of members, not \"{text}\"");
+            throw new DiscoveryException(
+                $"discovery: size key is bad: {RegistryKeys.Shown.Size} must hold the number of members, "
+                + $"not \"{text}\"");
         RangeResponse found = await client.RangeAsync(
             new RangeRequest { Key = ByteString.CopyFromUtf8(keys.Members), RangeEnd = keys.MembersEnd }, cancellation).ConfigureAwait(false);
         Registration[] registrations = [.. found.Kvs.Select(static pair => Read(pair)).Where(Accept)
@@ -73,7 +77,7 @@ internal sealed class ClusterRegistry(RegistryKeys keys, string self, ILogger lo
         bool valid = member.Value.Contains('=', StringComparison.Ordinal);
         if (!_seen.Add((member.Key, member.Value)))
             return valid;
-        ILogger line = log.With(("member-key", member.Key), ("member-info", member.Value));
+        ILogger line = log.With(("member-info", member.ToString()));
         if (valid)
             line.Information("found peer from discovery service");
         else
@@ -97,7 +101,10 @@ internal sealed class ClusterRegistry(RegistryKeys keys, string self, ILogger lo
             .SelectMany(static member => member.Names.Select(name => (Name: name, Member: member))).GroupBy(static pair => pair.Name, static pair => pair.Member)
             .FirstOrDefault(static group => group.Count() > 1);
         if (same is not null)
-            throw new DiscoveryException($"discovery: found duplicate name: \"{same.Key}\" is the name of {string.Join(" and ", same)}; give each member a --name of its own, and delete registrations that are out of date (etcdctl del {keys.Members}/ID)");
+            throw new DiscoveryException(
+                $"discovery: found duplicate name: \"{same.Key}\" is the name of {string.Join(" and ", same)}; "
+                + "give each member a --name of its own, and delete registrations that are out of date "
+                + $"(etcdctl del {RegistryKeys.Shown.Members}/ID)");
     }
 
     /// <summary>
@@ -125,7 +132,7 @@ internal sealed class ClusterRegistry(RegistryKeys keys, string self, ILogger lo
         if (!answer.Succeeded)
             return;
         _registeredAt = answer.Header.Revision;
-        ILogger line = log.With(("member-key", keys.Self), ("member-info", self));
+        ILogger line = log.With(("member-info", self));
         if (state.Registrations.FirstOrDefault(member => member.Key == keys.Self) is { } before)
             line.With(("previous", before.Value)).Information("this member was registered before; its place is kept");
         line.Information("register member itself successfully");

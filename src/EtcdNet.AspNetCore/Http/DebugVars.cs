@@ -12,7 +12,9 @@ namespace EtcdNet.AspNetCore.Http;
 /// Serves <c>/debug/vars</c>: the command line, memory use and Raft status, named as in Go's expvar. Values that only
 /// the leader or the Go runtime has are omitted.
 /// </summary>
-internal sealed class DebugVars(Func<ConsensusStatus> status)
+/// <param name="status">Returns the Raft status.</param>
+/// <param name="arguments">The arguments to show after the program. Anyone can read them.</param>
+internal sealed class DebugVars(Func<ConsensusStatus> status, IEnumerable<string> arguments)
 {
     private static readonly JsonWriterOptions Options = new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping };
 
@@ -29,7 +31,8 @@ internal sealed class DebugVars(Func<ConsensusStatus> status)
         {
             json.WriteStartObject();
             json.WriteStartArray("cmdline");
-            foreach (var argument in Environment.GetCommandLineArgs()) json.WriteStringValue(argument);
+            foreach (var argument in Environment.GetCommandLineArgs().Take(1).Concat(arguments))
+                json.WriteStringValue(argument);
             json.WriteEndArray();
             json.WriteNumber("file_descriptor_limit", (ulong)ProcFile.FileDescriptorLimit());
             WriteMemory(json);

@@ -56,6 +56,9 @@ internal sealed class SettingsReporter : IDisposable
             RecordTrust();
     }
 
+    /// <summary>The member's arguments without secrets. Those of an embedding application are not shown.</summary>
+    public IEnumerable<string> Arguments => _source?.RedactedArguments ?? [];
+
     /// <summary>Returns a report, which is shared: do not modify it.</summary>
     /// <param name="ageMax">The age from which the files are read again.</param>
     /// <param name="timeout">How long a check may take before the report says that it is unfinished.</param>

@@ -198,6 +198,11 @@ public sealed class JwtKeys
             {
                 return Path.Length == 0 ? null : parse(File.ReadAllBytes(Path));
             }
+            catch (IOException) when (Option == "priv-key" && !File.Exists(Path))
+            {
+                // The value may be the secret itself.
+                throw new FormatException($"JWT {Option}: no such file; the value must be the path of the key");
+            }
             catch (Exception error) when (error is IOException or UnauthorizedAccessException)
             {
                 throw new FormatException($"JWT {Option}: {error.Message}");

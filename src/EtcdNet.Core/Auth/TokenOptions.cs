@@ -1,4 +1,3 @@
-using System.Globalization;
 using EtcdNet.Core.Consensus.Proposals;
 
 namespace EtcdNet.Core.Auth;
@@ -22,7 +21,9 @@ public sealed record TokenOptions
     /// <param name="text">The value of <c>--auth-token</c>.</param>
     /// <param name="simpleLifetimeSeconds">The value of <c>--auth-token-ttl</c>.</param>
     /// <param name="duration">Parses a Go duration, or returns null if it is invalid.</param>
-    /// <exception cref="FormatException">The value or a key is invalid.</exception>
+    /// <exception cref="FormatException">
+    /// The value or a key is invalid. The message does not quote what may be a misplaced secret.
+    /// </exception>
     public static TokenOptions Parse(string text, long simpleLifetimeSeconds, Func<string, TimeSpan?> duration)
     {
         string[] parts = text.Split(',');
@@ -31,7 +32,7 @@ public sealed record TokenOptions
         {
             string[] pair = part.Split('=');
             if (pair.Length != 2)
-                throw new FormatException(string.Create(CultureInfo.InvariantCulture, $"invalid token option \"{part}\": it must be name=value"));
+                throw new FormatException("invalid token option: it must be name=value");
             if (!options.TryAdd(pair[0], pair[1]))
                 throw new FormatException($"invalid token option \"{pair[0]}\": it is given twice");
         }
@@ -42,7 +43,7 @@ public sealed record TokenOptions
                 SimpleLifetime = simpleLifetimeSeconds == 0 ? LifetimeDefault : TimeSpan.FromSeconds(Math.Min(simpleLifetimeSeconds, int.MaxValue)),
             },
             "jwt" => new TokenOptions { Jwt = JwtOptions.Parse(options, duration) },
-            _ => throw new FormatException($"unknown token type \"{parts[0]}\": it must be simple or jwt"),
+            _ => throw new FormatException("unknown token type: it must be simple or jwt"),
         };
     }
 

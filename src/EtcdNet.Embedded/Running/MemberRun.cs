@@ -114,7 +114,10 @@ internal sealed class MemberRun : IMemberHost, IAsyncDisposable
         }
     }
 
-    private static EtcdMemberException Failed(string name, string what, Exception reason) => new($"member {name} {what}: {Redactor.Of(reason.Message)}", reason);
+    private static EtcdMemberException Failed(string name, string what, Exception reason) => new(
+        $"member {name} {what}: {Redactor.Of(reason.Message)}",
+        // Applications log inner exceptions too.
+        Redactor.Of(reason.Message) is var safe && safe == reason.Message ? reason : new ConfigurationException(safe));
 
     /// <summary>
     /// Starts the daemon without the caller's execution context, so that it does not inherit ambient state such as the

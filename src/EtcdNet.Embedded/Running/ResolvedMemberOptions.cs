@@ -1,5 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
+using EtcdNet.AspNetCore.Configuration.Flags;
 using EtcdNet.Core.Membership;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
@@ -100,7 +101,7 @@ internal sealed class ResolvedMemberOptions : IDisposable
         if (flag is not null)
             return string.IsNullOrEmpty(option) ? null : throw new EtcdMemberException($"{optionName} and the flag {flag} conflict; set only one of them");
         if (EtcdUrl.TryParseList([string.IsNullOrEmpty(option) ? FreeLoopbackPort : option], out IReadOnlyList<EtcdUrl> urls) is { } error)
-            throw new EtcdMemberException($"{optionName}: {error}");
+            throw new EtcdMemberException($"{optionName}: {Redactor.Of(error)}");
         EtcdUrl url = urls[0];
         if (url.Port != 0)
             return url.Text;

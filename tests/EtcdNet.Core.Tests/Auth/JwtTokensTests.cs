@@ -104,9 +104,9 @@ public sealed class JwtTokensTests : IDisposable
     }
 
     [Theory]
-    [InlineData("", "unknown token type \"\": it must be simple or jwt")]
-    [InlineData("x", "unknown token type \"x\": it must be simple or jwt")]
-    [InlineData("simple,a", "invalid token option \"a\": it must be name=value")]
+    [InlineData("", "unknown token type: it must be simple or jwt")]
+    [InlineData("x", "unknown token type: it must be simple or jwt")]
+    [InlineData("simple,a", "invalid token option: it must be name=value")]
     [InlineData("jwt,ttl=1m,ttl=1m", "invalid token option \"ttl\": it is given twice")]
     [InlineData("jwt,colour=red", "unknown JWT options: colour")]
     [InlineData("jwt", "JWT sign-method \"\" is not one of")]

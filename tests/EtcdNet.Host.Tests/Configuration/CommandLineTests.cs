@@ -96,7 +96,7 @@ public sealed class CommandLineTests
     [InlineData("--election-timeout[100ms] should be at least as 5 times as --heartbeat-interval[100ms]", "--election-timeout", "100")]
     [InlineData("--election-timeout[50001ms] is too long, and should be set less than 50000ms", "--election-timeout", "50001")]
     [InlineData("--heartbeat-interval must be >0 (set to 0ms)", "--heartbeat-interval", "0")]
-    [InlineData("--auth-token: unknown token type \"basic\": it must be simple or jwt", "--auth-token", "basic")]
+    [InlineData("--auth-token: unknown token type: it must be simple or jwt", "--auth-token", "basic")]
     [InlineData("--auth-token: JWT pub-key or priv-key is missing", "--auth-token", "jwt,sign-method=RS256")]
     [InlineData("unrecognized feature gate: Nope", "--feature-gates", "Nope=true")]
     [InlineData("missing bool value for LeaseCheckpoint", "--feature-gates", "LeaseCheckpoint")]

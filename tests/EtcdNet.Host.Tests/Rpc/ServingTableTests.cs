@@ -188,7 +188,7 @@ public sealed class ServingTableTests
         }
         HttpEndpoints endpoints = EndpointsOf(member, []);
         endpoints.Add(v2);
-        endpoints.Add(new DebugVars(() => member.Status.Current));
+        endpoints.Add(new DebugVars(() => member.Status.Current, []));
         endpoints.Add(new LogLevelEndpoint(log.Level, member.Administration, log.Logger));
         await using GrpcHost host = HostOf([], endpoints.HandleClientAsync);
         await host.StartAsync();

@@ -15,16 +15,19 @@ public static class ArgumentParser
     /// </exception>
     public static bool Parse(IReadOnlyList<string> args, FlagValues values)
     {
+        bool followsSecret = false;
         for (var i = 0; i < args.Count; i++)
         {
             var argument = args[i];
             if (argument is "--" or "-" or "" || argument[0] != '-')
             {
                 var word = argument == "--" ? (i + 1 < args.Count ? args[i + 1] : null) : argument;
+                // A secret with a space becomes two arguments.
+                word = followsSecret && word is not null ? Redactor.Hidden : word;
                 return word is null ? false : throw new ConfigurationException($"\"{word}\" is not a valid command line flag");
             }
             var body = argument.AsSpan(argument.StartsWith("--", StringComparison.Ordinal) ? 2 : 1);
-            if (body.IsEmpty || body[0] is '-' or '=') throw Usage($"bad flag syntax: {argument}");
+            if (body.IsEmpty || body[0] is '-' or '=') throw Usage($"bad flag syntax: {argument.Split('=')[0]}");
             var equals = body.IndexOf('=');
             var name = (equals < 0 ? body : body[..equals]).ToString();
             if (name is "help" or "h" && equals < 0) return true;
@@ -35,6 +38,7 @@ public static class ArgumentParser
             else if (++i < args.Count) text = args[i];
             else throw Usage($"flag needs an argument: -{name}");
             Set(flag, text, values);
+            followsSecret = Redactor.IsSecret(flag);
         }
         return false;
     }

@@ -2,25 +2,35 @@ using System.Text.RegularExpressions;
 
 namespace EtcdNet.AspNetCore.Configuration.Flags;
 
-/// <summary>Redacts passwords from values before they are displayed or logged.</summary>
+/// <summary>Redacts secrets from values before they are displayed or logged.</summary>
 internal static partial class Redactor
 {
     /// <summary>The placeholder for a secret.</summary>
     public const string Hidden = "***";
 
+    /// <summary>Whether a value of the flag may be a secret, in whole or in part.</summary>
+    public static bool IsSecret(Flag flag) => flag.Name.EndsWith("password", StringComparison.Ordinal)
+        || flag.Name is "auth-token" or "discovery" or "discovery-token" or "discovery-user";
+
     /// <summary>Redacts the value of a flag.</summary>
-    public static string Of(Flag flag, string text) => flag.Name switch
+    public static string Of(Flag flag, string text) => (flag.Name, text.Split([',', ':'], 2)) switch
     {
-        _ when text.Length == 0 => text,
-        "auth-token" => text.Split(',', 2) is [var kind, _] ? $"{Of(kind)},{Hidden}" : Of(text),
-        "discovery-user" => text.Split(':', 2) is [var user, _] ? $"{user}:{Hidden}" : Of(text),
-        _ when flag.Name.EndsWith("password", StringComparison.Ordinal) => Hidden,
-        _ => Of(text),
+        _ when text.Length == 0 || !IsSecret(flag) => Of(text),
+        ("auth-token", ["simple" or "jwt"]) or ("discovery-user", [_]) => Of(text),
+        ("auth-token", ["simple" or "jwt", _]) or ("discovery-user", _) =>
+            text[..(text.IndexOfAny([',', ':']) + 1)] + Hidden,
+        _ => Hidden,
     };
 
-    /// <summary>Redacts the credentials of addresses in arbitrary text, with or without a URL scheme.</summary>
-    public static string Of(string text) => UserInfo().Replace(text, $"{Hidden}@");
+    /// <summary>
+    /// Redacts private keys, the queries of URLs, and the credentials of addresses with or without a URL scheme, in
+    /// arbitrary text.
+    /// </summary>
+    public static string Of(string text) => KeyOrQuery().Replace(UserInfo().Replace(text, $"{Hidden}@"), Hidden);
 
     [GeneratedRegex("""(?<=://)((?!://)\S)+@|(?<![^\s,="/])[^\s,="/@]+:[^\s/@]+@""")]
     private static partial Regex UserInfo();
+
+    [GeneratedRegex("""-----BEGIN [A-Z ]*PRIVATE KEY-----[^-]*(-----END [A-Z ]*-----)?|(?<=://[^\s?]*\?)[^\s"]+""")]
+    private static partial Regex KeyOrQuery();
 }

@@ -67,10 +67,11 @@ internal static class AwsErrors
 
     /// <summary>
     /// Matches the input that the SDK and .NET quote in error messages, which may hold secrets: a line of a profile, a
-    /// header value, or malformed JSON.
+    /// header value, malformed JSON, or the credentials and the query of a URL.
     /// </summary>
     private static Regex QuotedInput => field ??= new(
-        @"(?<=Line \d+:)<.*>(?= in file)|(?<=format of value )'.*'|'.*'(?= is an invalid JSON literal)",
+        @"(?<=Line \d+:)<.*>(?= in file)|(?<=format of value )'.*'|'.*'(?= is an invalid JSON literal)"
+        + @"|(?<=://)\S+(?=@)|(?<=://[^\s?]*\?)[^\s']+",
         RegexOptions.Singleline);
 
     private static Regex Whitespace => field ??= new(@"\s+");
