@@ -122,7 +122,7 @@ public sealed class RevocableConnectionsTests : IDisposable
             {
                 await context.Response.WriteAsync(context.Connection.Id);
                 if (context.Request.Path == "/stream")
-                    await Task.Delay(Timeout.Infinite, context.RequestAborted);
+                    await new TaskCompletionSource().Task.WaitAsync(context.RequestAborted);
             });
         await host.StartAsync();
         return host;
