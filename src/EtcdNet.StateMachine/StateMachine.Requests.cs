@@ -26,7 +26,7 @@ public sealed partial class StateMachine
         if (RequestPermissions.NeedAdmin(request))
             Auth.View.CheckAdmin(caller);
         ThrowIfAlarmed(request);
-        RequestPermissions.Check(Auth.View, caller, Leases, request);
+        RequestPermissions.Check(Auth.View.ForEntries, caller, Leases, request);
         if (request.Put is not null)
             return ApplyResult.Of(Txns.Put(request.Put, isAwaited));
         if (request.Txn is not null)

@@ -1,6 +1,7 @@
 using System.Runtime.CompilerServices;
 using EtcdNet.Protocol.Etcdnetpb;
 using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Protocol.Wire;
 using Google.Protobuf;
 using Grpc.Core;
 
@@ -73,12 +74,17 @@ internal static class EtcdMethods
 
     /// <summary>Returns the marshaller of the messages that a function creates.</summary>
     public static Marshaller<T> MarshallerOf<T>(Func<T> create)
-        where T : class, IMessage => new(static message => message.ToByteArray(), bytes =>
+        where T : class, IMessage => new(Serialize, bytes =>
         {
             T message = create();
             message.MergeFrom(bytes);
             return message;
         });
+
+    private static byte[] Serialize(IMessage message) =>
+        message is AuthenticateRequest or AuthUserAddRequest or AuthUserChangePasswordRequest
+            ? RawText.Serialize(message)
+            : message.ToByteArray();
 }
 
 /// <summary>

@@ -3,6 +3,7 @@ using EtcdNet.AspNetCore.Common;
 using EtcdNet.AspNetCore.Configuration.Files;
 using EtcdNet.AspNetCore.Logging;
 using EtcdNet.Core.Auth;
+using EtcdNet.Protocol.Wire;
 using EtcdNet.StateMachine.Auth;
 using Serilog;
 
@@ -51,6 +52,12 @@ internal static class RootReader
         {
             throw new ConfigurationException(
                 $"invalid value for {source}: a password has at most {PasswordBytesMax} bytes");
+        }
+        // The runtime replaces invalid UTF-8 in variables, after which other passwords would match.
+        if (!RawText.IsExact(user) || !RawText.IsExact(password))
+        {
+            throw new ConfigurationException(
+                $"invalid value for {(RawText.IsExact(user) ? source : UserVariable)}: it must be UTF-8 text");
         }
         return new RootAccount(user.Length == 0 ? AuthStore.RootName : user, password)
         {

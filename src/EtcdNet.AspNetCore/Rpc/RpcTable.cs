@@ -287,7 +287,11 @@ internal sealed class RpcTable(CallGate gate, MemoryBudget memory)
     {
         // Do not parse a message while creating the reader. Native AOT code caches only the first 64 types that reach a
         // call site in the parser, and looks up later types on every call, so unused types must not fill the cache.
-        var reader = new MessageReader(new T().Descriptor, LevelsMax, parser);
+        var reader = new MessageReader(new T().Descriptor, LevelsMax, parser)
+        {
+            // The Auth service needs the exact bytes of names and passwords.
+            KeepsBytes = typeof(T).Name.StartsWith("Auth", StringComparison.Ordinal),
+        };
         return (in message) => first?.Invoke(message) ?? (T)reader.Read(message);
     }
 }

@@ -77,6 +77,8 @@ internal static class ClientCommand
         if (call.IsLink)
             ToolLink.AdjustConnection(call);
         ClientOptions options = new ClientReader(call.Flags, "").Read("command-timeout");
+        ArgumentEncoding.Credential(options.User, call.Terminal);
+        ArgumentEncoding.Credential(options.Password, call.Terminal);
         if (!namesEndpoints && call.Flags.Text("discovery-srv").Length > 0)
             return await DiscoverAsync(options, call, log.Logger.ForContext<EndpointDiscovery>()).ConfigureAwait(false);
         return options.Endpoints.Count > 0

@@ -2,6 +2,7 @@ using System.Collections.Frozen;
 using EtcdNet.AspNetCore.Configuration.Flags;
 using EtcdNet.AspNetCore.Platform;
 using EtcdNet.Cli.Terminal;
+using EtcdNet.Protocol.Wire;
 
 namespace EtcdNet.Cli.Commands;
 
@@ -69,7 +70,7 @@ internal sealed record CommandCall(IReadOnlyList<string> Words, FlagValues Flags
     /// <summary>Whether the executable was called as <c>etcdctl</c> or <c>etcdutl</c>, and acts like it.</summary>
     public bool IsLink { get; init; }
 
-    /// <summary>Whether the words come from <see cref="ArgumentEncoding.TextOf"/>, and so can be binary.</summary>
+    /// <summary>Whether the words come from <see cref="RawText.Of"/>, and so can be binary.</summary>
     public bool HasRawWords { get; init; }
 
     /// <summary>Returns the error for invalid arguments. A link uses etcdctl's text and exit code.</summary>

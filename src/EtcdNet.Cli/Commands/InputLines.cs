@@ -1,6 +1,7 @@
 using System.Text;
 using System.Text.RegularExpressions;
 using EtcdNet.AspNetCore.Configuration.Flags;
+using EtcdNet.Protocol.Wire;
 
 namespace EtcdNet.Cli.Commands;
 
@@ -29,7 +30,7 @@ internal static class InputLines
             }
             if (line is [0xff, 0xfe, ..] or [0xfe, 0xff, ..])
                 throw new IOException("standard input is UTF-16; convert it to UTF-8");
-            yield return ArgumentEncoding.TextOf([.. line]).TrimStart('\uFEFF').Trim(s_blanks);
+            yield return RawText.Of([.. line]).TrimStart('\uFEFF').Trim(s_blanks);
             line.Clear();
         }
     }
@@ -64,8 +65,8 @@ internal static class InputLines
     {
         [var letter] when "abfnrtv\\\"".IndexOf(letter, StringComparison.Ordinal) is >= 0 and var index =>
             "\a\b\f\n\r\t\v\\\""[index].ToString(),
-        ['x', _, _] => ArgumentEncoding.TextOf([Convert.ToByte(escape[1..], 16)]),
-        [_, _, _] => ArgumentEncoding.TextOf([Convert.ToByte(escape, 8)]),
+        ['x', _, _] => RawText.Of([Convert.ToByte(escape[1..], 16)]),
+        [_, _, _] => RawText.Of([Convert.ToByte(escape, 8)]),
         ['u' or 'U', _, ..] when Rune.TryCreate(Convert.ToUInt32(escape[1..], 16), out Rune rune) => rune.ToString(),
         _ => throw new FormatException($"invalid escape \\{escape}"),
     };

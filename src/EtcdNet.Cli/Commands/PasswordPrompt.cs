@@ -1,4 +1,5 @@
 using System.Text;
+using EtcdNet.Protocol.Wire;
 
 namespace EtcdNet.Cli.Commands;
 
@@ -20,7 +21,7 @@ internal static class PasswordPrompt
                 typed.Length--;
         }
         terminal.Error.WriteLine();
-        return typed.ToString();
+        return ArgumentEncoding.Credential(typed.ToString(), terminal);
     }
 
     // Reads without a buffer, so that the following lines remain for the next command of a script.
@@ -29,6 +30,6 @@ internal static class PasswordPrompt
         var line = new List<byte>();
         while (input.ReadByte() is >= 0 and not '\n' and var next)
             line.Add((byte)next);
-        return Encoding.UTF8.GetString(line.ToArray()).TrimStart('\uFEFF').TrimEnd('\r');
+        return RawText.Of([.. line]).TrimStart('\uFEFF').TrimEnd('\r');
     }
 }

@@ -3,6 +3,7 @@ using EtcdNet.AspNetCore.Client;
 using EtcdNet.AspNetCore.Common;
 using EtcdNet.Cli.Client;
 using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Protocol.Wire;
 using static EtcdNet.Protocol.Etcdserverpb.Compare.Types;
 
 namespace EtcdNet.Cli.Commands;
@@ -84,14 +85,14 @@ internal static class TxnCommand
         string operand = InputLines.Unquote(parts[4].Value);
         Compare comparison = parts[1].Value switch
         {
-            "val" or "value" => new() { Target = CompareTarget.Value, Value = ArgumentEncoding.BytesOf(operand) },
+            "val" or "value" => new() { Target = CompareTarget.Value, Value = RawText.BytesOf(operand) },
             "ver" or "version" => new() { Target = CompareTarget.Version, Version = Number() },
             "c" or "create" => new() { Target = CompareTarget.Create, CreateRevision = Number() },
             "m" or "mod" => new() { Target = CompareTarget.Mod, ModRevision = Number() },
             "lease" => new() { Target = CompareTarget.Lease, Lease = KeyArguments.Lease(call, operand, "the operand") },
             var other => throw new FormatException($"cannot compare {other}; use value, version, create, mod or lease"),
         };
-        comparison.Key = ArgumentEncoding.BytesOf(InputLines.Unquote(parts[2].Value));
+        comparison.Key = RawText.BytesOf(InputLines.Unquote(parts[2].Value));
         comparison.Result = (CompareResult)s_operators.IndexOf(parts[3].Value);
         return comparison;
 

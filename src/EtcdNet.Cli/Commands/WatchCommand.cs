@@ -4,6 +4,7 @@ using EtcdNet.AspNetCore.Http.Gateway;
 using EtcdNet.Cli.Client;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.Mvccpb;
+using EtcdNet.Protocol.Wire;
 using EtcdNet.StateMachine.Errors;
 using Google.Protobuf;
 
@@ -172,7 +173,7 @@ internal sealed class WatchCommand(CommandCall call)
             ("ETCD_WATCH_VALUE", GoFormat.Quote(change.Kv.Value.Span))).ConfigureAwait(false);
         if (code == 0)
             return;
-        var quoted = program.Select(static word => GoFormat.Quote(ArgumentEncoding.BytesOf(word).Span));
+        var quoted = program.Select(static word => GoFormat.Quote(RawText.BytesOf(word).Span));
         call.Terminal.ErrorStream.WriteLine($"command [{string.Join(' ', quoted)}] error (exit status {code})");
         throw new ExitException(1, "");
     }

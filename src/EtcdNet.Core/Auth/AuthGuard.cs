@@ -2,6 +2,7 @@ using EtcdNet.Core.Calls;
 using EtcdNet.Core.Consensus.Proposals;
 using EtcdNet.Core.Serving;
 using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Protocol.Wire;
 using EtcdNet.StateMachine.Auth;
 using EtcdNet.StateMachine.Errors;
 using EtcdNet.StateMachine.Leases;
@@ -10,7 +11,7 @@ using Google.Protobuf;
 namespace EtcdNet.Core.Auth;
 
 /// <summary>
-/// Authenticates callers and checks their permissions. Reads are authorized here. Writes are only stamped with the
+/// Authenticates callers and checks their permissions. Reads are authorized here. Writes are stamped with the
 /// caller's name, and every member authorizes them identically when it applies them.
 /// </summary>
 public sealed class AuthGuard(AuthStore store, LeaseStore leases, ITokenProvider tokens, MemberServing serving)
@@ -157,6 +158,8 @@ public sealed class AuthGuard(AuthStore store, LeaseStore leases, ITokenProvider
             return;
         AuthorizationResult admission = await AdmitAsync(context).ConfigureAwait(false);
         admission.RequireUser();
+        if (MayUseVoidPermissions(admission))
+            admission = await AuthorizeWriteAsync(request, context).ConfigureAwait(false);
         // The new lease would delete these keys when it expires. A check at apply time would diverge from etcd.
         if (request.LeaseGrant is { } grant && !admission.Auth.IsAdmin(admission.Caller))
             Check(admission, LeaseAccess.Write, leases.KeysOfMissing(grant.ID));
@@ -204,7 +207,10 @@ public sealed class AuthGuard(AuthStore store, LeaseStore leases, ITokenProvider
     private async ValueTask<IMessage> ProposeStampedAsync(
         IProposer proposer, InternalRaftRequest request, CallContext call, CancellationToken cancellation)
     {
-        (AuthView auth, Caller caller) = await AdmitAsync(call).ConfigureAwait(false);
+        AuthorizationResult admission = await AdmitAsync(call).ConfigureAwait(false);
+        if (MayUseVoidPermissions(admission))
+            admission = await AuthorizeWriteAsync(request, call).ConfigureAwait(false);
+        (AuthView auth, Caller caller) = admission;
         if (caller.IsAnonymous && auth.Enabled)
         {
             // Report RequestTooLarge in preference to UserEmpty, as etcd does: it checks the size when it proposes, but
@@ -216,6 +222,25 @@ public sealed class AuthGuard(AuthStore store, LeaseStore leases, ITokenProvider
         if (!caller.IsAnonymous)
             request.Header = new RequestHeader { Username = caller.Name, AuthRevision = caller.Revision };
         return await proposer.ProposeAsync(request, call, cancellation).ConfigureAwait(false);
+    }
+
+    /// <summary>
+    /// Returns true if the applier could allow a write that this member must deny. A JWT can be for an auth state that
+    /// this member does not know yet.
+    /// </summary>
+    private static bool MayUseVoidPermissions(AuthorizationResult admission) =>
+        admission.Caller.Revision > admission.Auth.Revision || admission.Auth.HasVoidPermissions(admission.Caller.Name);
+
+    /// <summary>
+    /// Authorizes a write before it is proposed. The returned caller is at most at the auth revision of this check, so
+    /// the write fails if permissions change before it is applied.
+    /// </summary>
+    private async ValueTask<AuthorizationResult> AuthorizeWriteAsync(InternalRaftRequest request, CallContext call)
+    {
+        await serving.CatchUpAsync(call.Cancellation).ConfigureAwait(false);
+        (AuthView auth, Caller caller) = await AdmitAsync(call).ConfigureAwait(false);
+        RequestPermissions.Check(auth, caller, leases, request);
+        return new AuthorizationResult(auth, caller with { Revision = Math.Min(caller.Revision, auth.Revision) });
     }
 
     /// <summary>Catches up with the cluster, unless the member is known to have authentication enabled.</summary>
@@ -252,6 +277,8 @@ public sealed class AuthGuard(AuthStore store, LeaseStore leases, ITokenProvider
             {
                 // An empty common name is an unknown user, as in etcd: no account can have that name.
                 string? name = call.CertificateUser;
+                if (name is not null && !RawText.IsExact(name))
+                    name = "";
                 if (name is not null)
                     call.Authenticated(name);
                 return new AuthorizationResult(auth, name is null ? Caller.Anonymous : new Caller(name, auth.Revision));
@@ -260,7 +287,9 @@ public sealed class AuthGuard(AuthStore store, LeaseStore leases, ITokenProvider
                 ?? await tokens.IdentifyAsync(token, auth.Revision, call.Cancellation).ConfigureAwait(false);
             if (!ReferenceEquals(store.View, auth))
                 continue;
-            Caller verified = caller ?? throw EtcdError.InvalidAuthToken.ToException();
+            // Another member may have issued the token for any of the names that U+FFFD stands for.
+            if (caller is not { } verified || !RawText.IsExact(verified.Name))
+                throw EtcdError.InvalidAuthToken.ToException();
             call.Authenticated(verified.Name);
             return new AuthorizationResult(auth, verified);
         }

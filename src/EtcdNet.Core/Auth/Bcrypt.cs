@@ -1,10 +1,16 @@
 using System.Buffers;
+using System.Runtime.CompilerServices;
+using System.Security.Cryptography;
 using System.Text;
+using EtcdNet.Protocol.Wire;
 using Library = BCrypt.Net.BCrypt;
 
 namespace EtcdNet.Core.Auth;
 
-/// <summary>Creates and verifies bcrypt password hashes that are interchangeable with etcd's.</summary>
+/// <summary>
+/// Creates and verifies bcrypt password hashes that are interchangeable with etcd's. Passwords are
+/// <see cref="RawText"/>.
+/// </summary>
 internal static class Bcrypt
 {
     /// <summary>The lowest cost. A hash takes 2^cost rounds.</summary>
@@ -20,11 +26,14 @@ internal static class Bcrypt
     private const string Kind = "$2a$";
     private const int HashLength = 60;
     private const int SaltStart = 7;
+    private const int ChecksumStart = 29;
+    private const int SaltBytes = 16;
+    private const int ChecksumBytes = 23;
 
     private static readonly SearchValues<byte> s_alphabet = SearchValues.Create("./0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz"u8);
 
     /// <summary>Hashes a password with a new salt. This is slow by design.</summary>
-    public static string Hash(string password, int cost) => Library.HashPassword(password, cost);
+    public static string Hash(string password, int cost) => Hash(password, Library.GenerateSalt(cost), cost);
 
     /// <summary>Returns the cost of a hash, or null if it is not a bcrypt hash.</summary>
     public static int? CostOf(ReadOnlySpan<byte> hash) =>
@@ -47,9 +56,31 @@ internal static class Bcrypt
     public static bool Verify(string password, ReadOnlySpan<byte> hash)
     {
         // Reject malformed hashes here, because the bcrypt library throws several kinds of exception for them.
-        if (CostOf(hash) is not (>= CostMin and <= CostMax) || hash[SaltStart..].ContainsAnyExcept(s_alphabet) || password.Contains('\0'))
+        if (CostOf(hash) is not (>= CostMin and <= CostMax and int cost)
+            || hash[SaltStart..].ContainsAnyExcept(s_alphabet) || password.Contains('\0'))
             return false;
         // etcd treats all bcrypt variants ($2a$, $2b$ and so on) alike.
-        return Library.Verify(password, Kind + Encoding.ASCII.GetString(hash[Kind.Length..]));
+        string computed = Hash(password, Kind + Encoding.ASCII.GetString(hash[Kind.Length..ChecksumStart]), cost);
+        return CryptographicOperations.FixedTimeEquals(
+            Encoding.ASCII.GetBytes(computed[Kind.Length..]), hash[Kind.Length..]);
     }
+
+    // The library's public methods hash only text, so other bytes go to the internal method behind them.
+    private static string Hash(string password, string prefix, int cost)
+    {
+        if (RawText.IsUtf8(password))
+            return Library.HashPassword(password, prefix);
+        byte[] salt = DecodeBase64(null, prefix[SaltStart..], SaltBytes);
+        byte[] checksum = CryptRaw(new Library(), [.. RawText.BytesOf(password).Span, 0], salt, cost);
+        return prefix + new string(EncodeBase64(null, checksum, ChecksumBytes));
+    }
+
+    [UnsafeAccessor(UnsafeAccessorKind.Method)]
+    private static extern byte[] CryptRaw(Library library, ReadOnlySpan<byte> key, ReadOnlySpan<byte> salt, int cost);
+
+    [UnsafeAccessor(UnsafeAccessorKind.StaticMethod)]
+    private static extern byte[] DecodeBase64(Library? library, string text, int bytes);
+
+    [UnsafeAccessor(UnsafeAccessorKind.StaticMethod)]
+    private static extern char[] EncodeBase64(Library? library, byte[] bytes, int count);
 }

@@ -1,11 +1,12 @@
 using EtcdNet.Protocol;
+using EtcdNet.Protocol.Wire;
 using EtcdNet.StateMachine.Errors;
 
 namespace EtcdNet.Core.Auth;
 
 /// <summary>
 /// Hashes and verifies passwords with limited concurrency, because each operation takes tens of milliseconds of CPU
-/// time.
+/// time. Passwords are <see cref="RawText"/>.
 /// </summary>
 /// <param name="cost">The bcrypt cost of new hashes.</param>
 /// <param name="threads">Starts the worker threads; null for the default scheduler.</param>
@@ -38,7 +39,7 @@ public sealed class Passwords(int cost, TaskScheduler? threads = null)
     /// </exception>
     public Task<string> HashAsync(string password, CancellationToken cancellation)
     {
-        if (System.Text.Encoding.UTF8.GetByteCount(password) > Bcrypt.PasswordBytesMax)
+        if (RawText.BytesOf(password).Length > Bcrypt.PasswordBytesMax)
             throw new EtcdException(GrpcStatus.Unknown, "bcrypt: password length exceeds 72 bytes");
         if (password.Contains('\0'))
             throw new EtcdException(GrpcStatus.InvalidArgument, "etcdserver: password contains a zero byte");

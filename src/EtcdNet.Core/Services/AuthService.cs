@@ -5,6 +5,7 @@ using EtcdNet.Core.Consensus.Proposals;
 using EtcdNet.Core.Versioning;
 using EtcdNet.Protocol;
 using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Protocol.Wire;
 using EtcdNet.StateMachine.Auth;
 using EtcdNet.StateMachine.Errors;
 using EtcdNet.StateMachine.Txn;
@@ -179,14 +180,35 @@ public sealed class AuthService
         ProposeAndAuditAsync<AuthRoleDeleteResponse>(new InternalRaftRequest { AuthRoleDelete = request }, call, static answer => answer.Header);
 
     /// <summary>Adds a permission to a role, or changes its type.</summary>
-    /// <exception cref="EtcdException">PermissionNotGiven, InvalidAuthMgmt, RoleNotFound.</exception>
-    public ValueTask<AuthRoleGrantPermissionResponse> RoleGrantPermissionAsync(AuthRoleGrantPermissionRequest request, CallContext call) =>
-        ProposeAndAuditAsync<AuthRoleGrantPermissionResponse>(new InternalRaftRequest { AuthRoleGrantPermission = request }, call, static answer => answer.Header);
+    /// <exception cref="EtcdException">
+    /// PermissionNotGiven, InvalidAuthMgmt, RoleNotFound, WiderAccessRemains.
+    /// </exception>
+    public async ValueTask<AuthRoleGrantPermissionResponse> RoleGrantPermissionAsync(
+        AuthRoleGrantPermissionRequest request, CallContext call)
+    {
+        // Every member must apply the entry as etcd does, so only the proposer can reject it.
+        if (request.Perm is { PermType: not Protocol.Authpb.Permission.Types.Type.Readwrite })
+            await _reads.WaitAsync(call.Cancellation).ConfigureAwait(false);
+        if (LeavesWiderAccess(request))
+        {
+            await _guard.RequireAdminAsync(call).ConfigureAwait(false);
+            throw EtcdError.WiderAccessRemains.ToException();
+        }
+        var proposal = new InternalRaftRequest { AuthRoleGrantPermission = request };
+        var response = await ProposeAndAuditAsync<AuthRoleGrantPermissionResponse>(
+            proposal, call, static answer => answer.Header).ConfigureAwait(false);
+        // A concurrent grant may have been applied first.
+        return LeavesWiderAccess(request) ? throw EtcdError.WiderAccessRemains.ToException() : response;
+    }
 
     /// <summary>Revokes a permission from a role.</summary>
     /// <exception cref="EtcdException">RoleNotFound, PermissionNotGranted.</exception>
     public ValueTask<AuthRoleRevokePermissionResponse> RoleRevokePermissionAsync(AuthRoleRevokePermissionRequest request, CallContext call) =>
         ProposeAndAuditAsync<AuthRoleRevokePermissionResponse>(new InternalRaftRequest { AuthRoleRevokePermission = request }, call, static answer => answer.Header);
+
+    private bool LeavesWiderAccess(AuthRoleGrantPermissionRequest request) =>
+        request.Perm is { } granted && _store.View.RoleOf(request.Name) is { } role
+        && AuthCodec.Read(granted).LeavesWiderAccess(role.Permissions);
 
     private async ValueTask<AuthenticateResponse> LogInAsync(AuthenticateRequest request, CallContext call)
     {
@@ -212,6 +234,7 @@ public sealed class AuthService
     private async ValueTask<T> ProposeAndAuditAsync<T>(InternalRaftRequest request, CallContext call, Func<T, ResponseHeader> headerOf)
         where T : IMessage
     {
+        AuthNames.Check(request);
         var answer = (T)await _audit.WatchAsync(_guard.ProposeAsync(_proposer, request, call, call.Cancellation), request, call).ConfigureAwait(false);
         _audit.Note(request, call);
         _headers.Complete(headerOf(answer));
@@ -233,7 +256,7 @@ public sealed class AuthService
         AuthView auth = _store.View;
         if (!auth.Enabled)
             throw EtcdError.AuthNotEnabled.ToException();
-        User? user = auth.UserOf(request.Name);
+        User? user = RawText.IsExact(request.Name) ? auth.UserOf(request.Name) : null;
         if (user is { NoPassword: true })
             throw new EtcdException(GrpcStatus.Unknown, "auth: authentication failed, password was given for no password user");
         if (user is not null)

@@ -20,6 +20,7 @@ internal sealed class MemberAuth
             simple.Remember(new TokenPersistence(kept, machine.ConsistentIndex, () => machine.Auth.View.Revision));
         machine.Auth.Observer = Tokens as IAuthObserver;
         Guard = new AuthGuard(machine.Auth, machine.Leases, Tokens, serving);
+        AuthNames.WarnOfUnusable(machine.Auth.View, log);
         Passwords = new Passwords(options.BcryptCost);
         if (options.Root is { } root)
             RootUserBootstrap = new RootUserBootstrap(root, machine, core.Proposer, core.Reads, Passwords, time, log);

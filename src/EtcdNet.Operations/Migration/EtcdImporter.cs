@@ -95,6 +95,7 @@ public sealed class EtcdImporter
         EtcdState state = files.State;
         RejectNewerSchema(state);
         (EntryId last, IReadOnlyList<Entry> entries) = ReadLog(files);
+        RemoveEmptyKeyPermissions(state, entries);
         EtcdKeys keys = Measure(files);
         _log.ForContext("etcd-release", Release(state)).ForContext("local-member-id", $"{files.Log.Metadata.MemberId:x}").ForContext("cluster-id", $"{files.Log.Metadata.ClusterId:x}")
             .ForContext("revision", keys.Revision).ForContext("index", last.Index).ForContext("database-bytes", files.DatabaseBytes)
@@ -148,6 +149,16 @@ public sealed class EtcdImporter
         if (ForeignFiles.FindInOldMember(_disk, kept, location).ToArray() is [_, ..] others)
             _log.ForContext("files", others).Warning("other files were moved with etcd's; check them before deleting");
         _options.ImportObserver?.Imported(kept);
+    }
+
+    private void RemoveEmptyKeyPermissions(EtcdState state, IReadOnlyList<Entry> entries)
+    {
+        bool isAlone = state.Small.Members.Count <= 1
+            && entries.All(static entry => entry.Type == EntryType.Normal);
+        if (!isAlone && EmptyKeyPermissions.FindProblem(state.Small.Auth) is { } problem)
+            throw new DataDirectoryException($"{problem}. Nothing was changed");
+        foreach (string role in EmptyKeyPermissions.Remove(state.Small.Auth))
+            _log.Warning("not importing a permission with an empty key, which allows nothing; role {Role}", role);
     }
 
     private static void RejectNewerSchema(EtcdState state)

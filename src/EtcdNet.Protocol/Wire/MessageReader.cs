@@ -19,6 +19,9 @@ public sealed class MessageReader(MessageDescriptor type, int levelsMax, Message
 {
     private readonly MessageParser _parser = (parser ?? type.Parser).WithDiscardUnknownFields(true);
 
+    /// <summary>Whether top-level strings keep invalid UTF-8 as <see cref="RawText"/>.</summary>
+    public bool KeepsBytes { get; init; }
+
     /// <summary>Parses a message.</summary>
     /// <exception cref="InvalidProtocolBufferException">The message is malformed.</exception>
     /// <exception cref="MessageTooDeepException">The message is nested too deeply.</exception>
@@ -61,6 +64,9 @@ public sealed class MessageReader(MessageDescriptor type, int levelsMax, Message
         if (!UnknownGroups.TryFlatten(message, shape, levelsMax, out int levels))
             ExceptionDispatchInfo.Throw(parseError);
         using var input = CodedInputStream.CreateWithLimits(new MemoryStream(Utf8Sanitizer.Repair(message, shape)), int.MaxValue, levels);
-        return _parser.ParseFrom(input);
+        IMessage parsed = _parser.ParseFrom(input);
+        if (KeepsBytes)
+            RawText.Restore(parsed, message);
+        return parsed;
     }
 }

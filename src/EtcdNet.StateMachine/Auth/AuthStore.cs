@@ -161,7 +161,7 @@ public sealed class AuthStore
     /// <summary>
     /// Adds a permission, or updates the type of an existing permission for the same range. As in etcd, only the first
     /// permission with the same start key is compared. If a later permission has the same range, a duplicate is added,
-    /// and the more permissive of the two types applies.
+    /// and both types apply. Proposers reject a grant for which that matters.
     /// </summary>
     /// <exception cref="EtcdException">PermissionNotGiven, InvalidAuthMgmt, RoleNotFound.</exception>
     internal void GrantPermission(string name, Permission? granted)

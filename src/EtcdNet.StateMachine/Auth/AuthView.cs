@@ -34,6 +34,14 @@ public sealed class AuthView
     /// </summary>
     public ulong Revision { get; }
 
+    /// <summary>
+    /// The view that authorizes log entries. In it, void permissions (see <see cref="HasVoidPermissions"/>) do allow
+    /// access, because an entry must have the same result in every release. Proposers deny such writes beforehand.
+    /// </summary>
+    internal AuthView ForEntries => field ??= new(Enabled, Revision, _users, _roles) { KeepsVoid = true };
+
+    private bool KeepsVoid { get; init; }
+
     /// <summary>All users, sorted by the UTF-8 bytes of their names.</summary>
     public IEnumerable<User> Users => _users.Values.OrderBy(static user => user.Name, Utf8Order.Instance);
 
@@ -52,6 +60,12 @@ public sealed class AuthView
     public bool IsSameFor(string name, AuthView other) =>
         Enabled == other.Enabled && _users.TryGetValue(name, out User? user) && ReferenceEquals(user, other.UserOf(name))
         && user.Roles.All(role => ReferenceEquals(RoleOf(role), other.RoleOf(role)));
+
+    /// <summary>
+    /// Returns true if a user without the root role has permissions that allow nothing although they cover keys: one
+    /// with an empty start key, as in etcd, or those of a role with U+FFFD in its name, which may stand for several.
+    /// </summary>
+    public bool HasVoidPermissions(string name) => PermissionsOf(name) is { HasVoid: true };
 
     /// <summary>True when the caller may administer the cluster, or authentication is off.</summary>
     public bool IsAdmin(Caller caller) => !Enabled || _users.GetValueOrDefault(caller.Name) is { IsRoot: true };
@@ -125,10 +139,13 @@ public sealed class AuthView
             throw EtcdError.UserEmpty.ToException();
         if (caller.Revision < Revision)
             throw EtcdError.AuthOldRevision.ToException();
-        if (_rights.TryGetValue(caller.Name, out UserPermissions? known))
+        return PermissionsOf(caller.Name) ?? throw EtcdError.PermissionDenied.ToException();
+    }
+
+    private UserPermissions? PermissionsOf(string name)
+    {
+        if (_rights.TryGetValue(name, out UserPermissions? known))
             return known;
-        if (!_users.TryGetValue(caller.Name, out User? user))
-            throw EtcdError.PermissionDenied.ToException();
-        return _rights.GetOrAdd(caller.Name, new UserPermissions(user, _roles));
+        return UserOf(name) is { } user ? _rights.GetOrAdd(name, new UserPermissions(user, _roles, KeepsVoid)) : null;
     }
 }

@@ -15,7 +15,7 @@ public enum PermissionType
 
 /// <summary>Grants access to a range of keys.</summary>
 /// <param name="Type">The allowed operations. An unknown value allows nothing.</param>
-/// <param name="Key">The first key. It is empty only in data from old etcd releases.</param>
+/// <param name="Key">The first key. An empty one, which old etcd releases could store, allows nothing.</param>
 /// <param name="RangeEnd">
 /// The exclusive end of the range. Empty means the single key, and one zero byte means no upper bound.
 /// </param>
@@ -27,6 +27,14 @@ public sealed record Permission(PermissionType Type, ReadOnlyMemory<byte> Key, R
     /// </summary>
     public static bool IsRange(ReadOnlySpan<byte> key, ReadOnlySpan<byte> rangeEnd) =>
         !key.IsEmpty && (rangeEnd.IsEmpty || KeyIntervals.IsOpenEnd(rangeEnd) || key.SequenceCompareTo(rangeEnd) < 0);
+
+    /// <summary>
+    /// Returns true if granting this permission would leave a role with other access to the same range. A grant
+    /// replaces only the role's first permission with the same start key.
+    /// </summary>
+    public bool LeavesWiderAccess(IEnumerable<Permission> existing) =>
+        Type != PermissionType.ReadWrite && existing.Where(old => old.Key.Span.SequenceEqual(Key.Span)).Skip(1)
+            .Any(old => old.IsFor(Key.Span, RangeEnd.Span) && old.Type != Type && Enum.IsDefined(old.Type));
 
     /// <summary>Returns true if this permission is for exactly the given range.</summary>
     public bool IsFor(ReadOnlySpan<byte> key, ReadOnlySpan<byte> rangeEnd) =>

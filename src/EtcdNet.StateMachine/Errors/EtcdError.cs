@@ -45,6 +45,9 @@ public sealed record EtcdError(GrpcStatus Code, string Message)
     public static readonly EtcdError RoleNotFound = new(GrpcStatus.FailedPrecondition, "etcdserver: role name not found");
     public static readonly EtcdError RoleEmpty = new(GrpcStatus.InvalidArgument, "etcdserver: role name is empty");
     public static readonly EtcdError AuthFailed = new(GrpcStatus.InvalidArgument, "etcdserver: authentication failed, invalid user ID or password");
+    public static readonly EtcdError WiderAccessRemains = new(
+        GrpcStatus.FailedPrecondition,
+        "etcdserver: the role would keep its earlier access to these keys; revoke it, then grant the new one");
     public static readonly EtcdError PermissionNotGiven = new(GrpcStatus.InvalidArgument, "etcdserver: permission not given");
     public static readonly EtcdError PermissionDenied = new(GrpcStatus.PermissionDenied, "etcdserver: permission denied");
     public static readonly EtcdError RoleNotGranted = new(GrpcStatus.FailedPrecondition, "etcdserver: role is not granted to the user");

@@ -2,6 +2,7 @@ using System.Buffers.Binary;
 using System.Globalization;
 using System.Text;
 using System.Text.Json;
+using System.Text.Unicode;
 using EtcdNet.Protocol.Authpb;
 using EtcdNet.Protocol.Etcdnetpb;
 using EtcdNet.Protocol.Etcdserverpb;
@@ -145,6 +146,12 @@ public sealed class EtcdDatabaseReader(BoltDatabase database)
     {
         foreach (BoltPair row in database.Pairs(bucket))
         {
+            if (!Utf8.IsValid(row.Key.Span))
+            {
+                throw new InvalidDataException($"the name \"{Encoding.UTF8.GetString(row.Key.Span)}\" "
+                    + $"(hex {Convert.ToHexStringLower(row.Key.Span)}) in bucket {bucket} is not UTF-8; "
+                    + "in etcd, replace that user or role with one that has a UTF-8 name");
+            }
             T item = parser.ParseFrom(row.Value.Span);
             if (row.Key.IsEmpty || !row.Key.Span.SequenceEqual(nameOf(item).Span))
             {
@@ -160,8 +167,8 @@ public sealed class EtcdDatabaseReader(BoltDatabase database)
         Dictionary<string, byte[]> rows = Rows("auth");
         // etcd sets the auth revision to 1 at its first startup. A database without it has never been started.
         var auth = new AuthState { Enabled = rows.GetValueOrDefault("authEnabled") is [1], Revision = Math.Max(1, Number(rows, "authRevision")) };
-        auth.Users.AddRange(ReadNamed("authUsers", User.Parser, static user => user.Name));
         auth.Roles.AddRange(ReadNamed("authRoles", Role.Parser, static role => role.Name));
+        auth.Users.AddRange(ReadNamed("authUsers", User.Parser, static user => user.Name));
         return auth;
     }
 

@@ -65,14 +65,16 @@ public sealed class OwnCommandTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task A_grant_warns_if_the_server_keeps_the_earlier_access(bool isEtcd)
+    public async Task A_grant_fails_if_the_server_would_keep_the_earlier_access(bool isEtcd)
     {
         ServerTarget.RequireEtcdNet();
         await using var server = await ServerProcess.StartAsync(isEtcd ? ServerTarget.Oracle : ServerTarget.EtcdNet);
         await RoleAsync("add app");
         foreach (string grant in (string[])["readwrite a", "read a", "readwrite a b"])
             Assert.Empty((await RoleAsync($"grant-permission app {grant}")).Error);
-        Assert.Contains("keeps", (await RoleAsync("grant-permission app read a b")).Error, StringComparison.Ordinal);
+        CommandResult narrower = await RoleAsync("grant-permission app read a b");
+        Assert.Equal(1, narrower.ExitCode);
+        Assert.Contains("revoke it", narrower.Error, StringComparison.Ordinal);
         Assert.Contains("Write:\n\t[a, b)", (await RoleAsync("get app")).Output, StringComparison.Ordinal);
 
         await RoleAsync("revoke-permission app a b");

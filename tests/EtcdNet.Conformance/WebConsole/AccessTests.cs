@@ -74,7 +74,7 @@ public sealed class AccessTests(ConsoleFixture console)
         await OpenAsync(page.Rows("Roles", "app"), "Grant permission");
         await page.Dialog.GetByRole(AriaRole.Textbox).FillAsync("/app/");
         await page.ClickAsync("Grant");
-        await page.SeeAsync("Revoke it, then grant the new one.");
+        await page.SeeAsync("revoke it, then grant the new one");
     });
 
     private static async Task AddRoleAsync(ConsolePage page)

@@ -1,5 +1,6 @@
 using System.Text;
 using EtcdNet.Core.Auth;
+using EtcdNet.Protocol.Wire;
 using EtcdNet.StateMachine.Errors;
 
 namespace EtcdNet.Core.Tests.Auth;
@@ -47,6 +48,28 @@ public sealed class BcryptTests
             Assert.True(Bcrypt.Verify(password, Encoding.ASCII.GetBytes("$2y$" + hash[4..])));
             Assert.False(Bcrypt.Verify("y" + password, Encoding.ASCII.GetBytes(hash)));
         }
+    }
+
+    [Fact]
+    public void Bytes_that_are_not_utf8_are_hashed_as_they_are()
+    {
+        byte[] ofLibcrypt = "$2b$04$jDN/s/p7fJUF8dy/o8v2iuqwga/MuvPeY250N129o5B6NOohX2pvW"u8.ToArray();
+        string password = RawText.Of([.. "caf"u8, 0xe9, 0xff]);
+        foreach (byte[] hash in new[] { ofLibcrypt, Encoding.ASCII.GetBytes(Bcrypt.Hash(password, Bcrypt.CostMin)) })
+        {
+            Assert.True(Bcrypt.Verify(password, hash));
+            Assert.False(Bcrypt.Verify(RawText.Of([.. "caf"u8, 0xe9, 0xfe]), hash));
+            Assert.False(Bcrypt.Verify("caf\uFFFD\uFFFD", hash));
+        }
+    }
+
+    [Fact]
+    public async Task The_length_limit_counts_each_invalid_byte_once()
+    {
+        string password = RawText.Of([.. Enumerable.Repeat((byte)0xff, Bcrypt.PasswordBytesMax)]);
+        string hash = await new Passwords(Bcrypt.CostMin).HashAsync(password, CancellationToken.None);
+        Assert.True(Bcrypt.Verify(Bcrypt.Shorten(password + password), Encoding.ASCII.GetBytes(hash)));
+        Assert.False(Bcrypt.Verify(password[1..], Encoding.ASCII.GetBytes(hash)));
     }
 
     [Theory]

@@ -4,6 +4,7 @@ using EtcdNet.AspNetCore.Configuration.Flags;
 using EtcdNet.AspNetCore.Http.Gateway;
 using EtcdNet.Cli.Commands;
 using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Protocol.Wire;
 using EtcdNet.Testing;
 
 namespace EtcdNet.Host.Tests.Commands;
@@ -19,7 +20,7 @@ public sealed class TxnInputTests
         for (int round = 0; round < 500; round++)
         {
             (byte[] key, byte[] value) = (Bytes(), Bytes());
-            Assert.Equal(key, ArgumentEncoding.BytesOf(ArgumentEncoding.TextOf(key)).ToByteArray());
+            Assert.Equal(key, RawText.BytesOf(RawText.Of(key)).ToByteArray());
             (string k, string v) = (GoFormat.Quote(key), GoFormat.Quote(value));
             string text = $"value({k}) != {v}\n\nput -- {k} {v}\n\ndel -- {k}\n\n";
             byte[] input = Encoding.UTF8.GetBytes(round % 2 == 0 ? text : "\uFEFF" + text.ReplaceLineEndings("\r\n"));

@@ -45,6 +45,17 @@ public sealed class RootReaderTests : IDisposable
     }
 
     [Theory]
+    [InlineData("ETCD_ROOT_PASSWORD")]
+    [InlineData("ETCD_ROOT_USER")]
+    public void A_variable_that_has_lost_bytes_stops_the_start(string variable)
+    {
+        Starter run = Run(new() { ["ETCD_ROOT_PASSWORD"] = Password, [variable] = "s\uFFFDcret" });
+        Assert.Equal(1, run.Result.ExitCode);
+        Assert.Contains($"invalid value for {variable}: it must be UTF-8", run.Error, StringComparison.Ordinal);
+        Assert.DoesNotContain("cret", run.Error, StringComparison.Ordinal);
+    }
+
+    [Theory]
     [InlineData("", false)]
     [InlineData("YES", false)]
     [InlineData("\"true\"\r", false)]

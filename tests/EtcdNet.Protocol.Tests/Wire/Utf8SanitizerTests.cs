@@ -34,4 +34,23 @@ public sealed class Utf8SanitizerTests
             Assert.True(request.Equals(s_reader.Read(entry)), $"seed {seed}, round {round}: {Convert.ToHexString(entry)}");
         }
     }
+
+    [Fact]
+    public void Raw_text_keeps_any_bytes_across_the_wire()
+    {
+        int seed = TestSeed.Next();
+        var random = new Random(seed);
+        var reader = new MessageReader(AuthUserAddRequest.Descriptor, levelsMax: 10) { KeepsBytes = true };
+        byte[] alphabet = [.. "a\0é\uFFFD\U0001F480"u8, 0xed, 0xb2, 0xff];
+        for (int round = 0; round < 5_000; round++)
+        {
+            byte[] bytes = random.GetItems(alphabet, random.Next(8));
+            var request = new AuthUserAddRequest { Name = "näme", Password = RawText.Of(bytes), Options = new() };
+            var read = (AuthUserAddRequest)reader.Read(RawText.Serialize(request));
+            Assert.True(
+                request.Equals(read) && RawText.BytesOf(read.Password).Span.SequenceEqual(bytes)
+                    && RawText.IsUtf8(read.Password) == System.Text.Unicode.Utf8.IsValid(bytes),
+                $"seed {seed}, round {round}: {Convert.ToHexString(bytes)}");
+        }
+    }
 }

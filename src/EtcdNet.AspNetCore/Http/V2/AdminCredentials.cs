@@ -1,4 +1,3 @@
-using System.Text;
 using EtcdNet.AspNetCore.Http.V2.Auth;
 using EtcdNet.AspNetCore.Tls;
 using EtcdNet.Core;
@@ -55,9 +54,7 @@ internal sealed class AdminCredentials(RunningMember member, bool certificatesAr
             return null;
         if (!header.StartsWith(Basic, StringComparison.OrdinalIgnoreCase))
             return BearerToken.Of(header);
-        byte[] decoded = new byte[header.Length];
-        if (!Convert.TryFromBase64String(header[Basic.Length..], decoded, out int length)
-            || Encoding.UTF8.GetString(decoded, 0, length).Split(':', 2) is not [var name, var password])
+        if (V2BasicCredentials.Parse(header) is not var (name, password))
             throw EtcdError.InvalidAuthToken.ToException();
         AuthenticateResponse login = await member.Services.Auth.AuthenticateAsync(
             new AuthenticateRequest { Name = name, Password = password },

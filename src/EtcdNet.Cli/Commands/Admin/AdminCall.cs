@@ -5,6 +5,7 @@ using EtcdNet.AspNetCore.Configuration.Options;
 using EtcdNet.Cli.Client;
 using EtcdNet.Cli.Commands.Etcdctl;
 using EtcdNet.Cli.Terminal;
+using EtcdNet.Protocol.Wire;
 using EtcdNet.StateMachine.Errors;
 using Google.Protobuf;
 using Grpc.Core;
@@ -18,8 +19,18 @@ internal sealed record AdminCall(CommandCall Call, ClusterClient Client)
 
     public ClientOptions Options => Client.Options;
 
-    /// <summary>Returns a positional argument.</summary>
+    /// <summary>Returns a positional argument as text, in which U+FFFD replaces invalid UTF-8.</summary>
     public string this[int index] => ArgumentEncoding.BytesOf(Call, index).ToStringUtf8();
+
+    /// <summary>Returns a positional argument as <see cref="RawText"/>.</summary>
+    public string Raw(int index) => RawText.Of(ArgumentEncoding.BytesOf(Call, index).Span);
+
+    /// <summary>Returns a positional argument that names a user or role.</summary>
+    public string Name(int index) => CheckName(Raw(index));
+
+    /// <summary>Returns the name of a user or role, and rejects one that is not UTF-8.</summary>
+    public static string CheckName(string name) =>
+        RawText.IsUtf8(name) ? name : throw CommandArguments.Wrong("user and role names must be UTF-8");
 
     /// <summary>Creates a command that also takes the connection flags and <c>--write-out</c>.</summary>
     public static Command Define(string name, string words, string help, Func<AdminCall, Task> run, params Flag[] own)

@@ -1,8 +1,10 @@
 using EtcdNet.AspNetCore.Client;
 using EtcdNet.Protocol.Authpb;
 using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.StateMachine.Errors;
 using Google.Protobuf;
 using Access = EtcdNet.Protocol.Authpb.Permission.Types.Type;
+using AuthCodec = EtcdNet.StateMachine.Auth.AuthCodec;
 
 namespace EtcdNet.Cli.Commands.Admin;
 
@@ -13,9 +15,10 @@ internal static class RoleCommands
     [
         AdminCall.Define("role list", "", "Lists the roles.", static call => call.ReadAsync(
             EtcdMethods.RoleList, new AuthRoleListRequest(), static response => response.Roles)),
-        AdminCall.Define("role get", "ROLE", "Shows a role's permissions.", static call => GetAsync(call, call[0])),
+        AdminCall.Define("role get", "ROLE", "Shows a role's permissions.",
+            static call => GetAsync(call, call.Name(0))),
         AdminCall.Define("role add", "ROLE", "Adds a role.", static call => call.WriteAsync(
-            EtcdMethods.RoleAdd, new AuthRoleAddRequest { Name = call[0] }, _ => [$"Role {call[0]} created"])),
+            EtcdMethods.RoleAdd, new AuthRoleAddRequest { Name = call.Name(0) }, _ => [$"Role {call[0]} created"])),
         AdminCall.Define("role grant-permission", $"ROLE TYPE {KeyArguments.Words}", """
             Allows a role to access a key or a range.
             TYPE is read, write or readwrite. RANGE_END is exclusive.
@@ -26,7 +29,7 @@ internal static class RoleCommands
             """, RevokeAsync, KeyArguments.Prefix, KeyArguments.FromKey),
         AdminCall.Define("role delete", "ROLE", "Deletes a role.",
             static call => call.WriteAsync(
-                EtcdMethods.RoleDelete, new AuthRoleDeleteRequest { Role = call[0] },
+                EtcdMethods.RoleDelete, new AuthRoleDeleteRequest { Role = call.Name(0) },
                 _ => [$"Role {call[0]} deleted"])),
     ];
 
@@ -54,17 +57,14 @@ internal static class RoleCommands
             throw CommandArguments.Wrong("KEY is empty; add --prefix if you mean all keys");
         var permission = new Permission { PermType = type, Key = key, RangeEnd = end };
         var before = await call.Client.ReadAsync(
-            EtcdMethods.RoleGet, new AuthRoleGetRequest { Role = call[0] }).ConfigureAwait(false);
+            EtcdMethods.RoleGet, new AuthRoleGetRequest { Role = call.Name(0) }).ConfigureAwait(false);
+        // etcd would accept this grant and keep the wider access.
+        if (AuthCodec.Read(permission).LeavesWiderAccess(before.Perm.Select(AuthCodec.Read)))
+            throw new IOException(EtcdError.WiderAccessRemains.Message);
         await call.WriteAsync(
-            EtcdMethods.RoleGrantPermission, new AuthRoleGrantPermissionRequest { Name = call[0], Perm = permission },
+            EtcdMethods.RoleGrantPermission,
+            new AuthRoleGrantPermissionRequest { Name = call.Name(0), Perm = permission },
             _ => [$"Role {call[0]} updated"]).ConfigureAwait(false);
-        // Like etcd, the server replaces only the first permission with this start key.
-        if (type != Access.Readwrite
-            && before.Perm.Where(old => old.Key == key).Skip(1).Any(old => old.RangeEnd == end && old.PermType != type))
-        {
-            call.Call.Terminal.ErrorStream.WriteLine("Warning: the role also keeps its earlier access to these keys. "
-                + "To replace it, revoke the permission and then grant it again.");
-        }
     }
 
     private static Task RevokeAsync(AdminCall call)
@@ -73,7 +73,7 @@ internal static class RoleCommands
         string what = end.IsEmpty ? $"key {call[1]}" : $"range {RangeText(call[1], end)}";
         return call.WriteAsync(
             EtcdMethods.RoleRevokePermission,
-            new AuthRoleRevokePermissionRequest { Role = call[0], Key = key, RangeEnd = end },
+            new AuthRoleRevokePermissionRequest { Role = call.Name(0), Key = key, RangeEnd = end },
             _ => [$"Permission of {what} is revoked from role {call[0]}"]);
     }
 

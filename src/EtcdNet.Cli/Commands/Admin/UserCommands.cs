@@ -42,19 +42,19 @@ internal static class UserCommands
         AdminCall.Define("user passwd", "USER", "Changes the password of a user.",
             static call => call.WriteAsync(
                 EtcdMethods.UserChangePassword,
-                new AuthUserChangePasswordRequest { Name = call[0], Password = NewPassword(call, given: null) },
+                new AuthUserChangePasswordRequest { Name = call.Name(0), Password = NewPassword(call, given: null) },
                 static _ => ["Password updated"]), s_interactive),
         AdminCall.Define("user grant-role", "USER ROLE", "Grants a role to a user.",
             static call => call.WriteAsync(
-                EtcdMethods.UserGrantRole, new AuthUserGrantRoleRequest { User = call[0], Role = call[1] },
+                EtcdMethods.UserGrantRole, new AuthUserGrantRoleRequest { User = call.Name(0), Role = call.Name(1) },
                 _ => [$"Role {call[1]} is granted to user {call[0]}"])),
         AdminCall.Define("user revoke-role", "USER ROLE", "Revokes a role from a user.",
             static call => call.WriteAsync(
-                EtcdMethods.UserRevokeRole, new AuthUserRevokeRoleRequest { Name = call[0], Role = call[1] },
+                EtcdMethods.UserRevokeRole, new AuthUserRevokeRoleRequest { Name = call.Name(0), Role = call.Name(1) },
                 _ => [$"Role {call[1]} is revoked from user {call[0]}"])),
         AdminCall.Define("user delete", "USER", "Deletes a user.",
             static call => call.WriteAsync(
-                EtcdMethods.UserDelete, new AuthUserDeleteRequest { Name = call[0] },
+                EtcdMethods.UserDelete, new AuthUserDeleteRequest { Name = call.Name(0) },
                 _ => [$"User {call[0]} deleted"])),
     ];
 
@@ -76,7 +76,7 @@ internal static class UserCommands
     private static async Task GetAsync(AdminCall call)
     {
         var user = await call.Client.ReadAsync(
-            EtcdMethods.UserGet, new AuthUserGetRequest { Name = call[0] }).ConfigureAwait(false);
+            EtcdMethods.UserGet, new AuthUserGetRequest { Name = call.Name(0) }).ConfigureAwait(false);
         if (!call.Flags.Bool("detail"))
         {
             call.Print(user, [$"User: {call[0]}", string.Join(' ', user.Roles.Prepend("Roles:"))]);
@@ -95,7 +95,7 @@ internal static class UserCommands
     private static Task AddAsync(AdminCall call)
     {
         bool noPassword = call.Flags.Bool("no-password");
-        (string name, string? password) = (call[0], null);
+        (string name, string? password) = (call.Raw(0), null);
         if (call.Call.IsLink ? call.Flags.Text("new-user-password") != "" : call.Flags.IsGiven("new-user-password"))
             password = call.Flags.Text("new-user-password");
         else if (!noPassword && name.Split(':', 2) is [var before, var after])
@@ -106,7 +106,7 @@ internal static class UserCommands
             throw call.Call.Wrong("the user name is empty", "empty user name is not allowed");
         var request = new AuthUserAddRequest
         {
-            Name = name,
+            Name = CheckName(name),
             Password = noPassword ? "" : NewPassword(call, password),
             Options = new() { NoPassword = noPassword },
         };
@@ -115,12 +115,14 @@ internal static class UserCommands
 
     private static string NewPassword(AdminCall call, string? given)
     {
-        string password = given ?? PasswordPrompt.Ask(call.Call.Terminal, "New password: ");
+        string password = given is null
+            ? PasswordPrompt.Ask(call.Call.Terminal, "New password: ")
+            : ArgumentEncoding.Credential(given, call.Call.Terminal);
         // An empty password usually means that a variable is unset, and clients cannot log in with it.
         if (password.Length == 0 && !(call.Call.IsLink && (given is not null || !call.Flags.Bool(s_interactive.Name))))
             throw call.Call.Wrong("the new password is empty", "empty password");
-        if (password.Contains('\uFFFD', StringComparison.Ordinal) || password.Contains('\0', StringComparison.Ordinal))
-            throw CommandArguments.Wrong("the new password is not UTF-8 text");
+        if (password.Contains('\0', StringComparison.Ordinal))
+            throw CommandArguments.Wrong("the new password has a zero byte, as in UTF-16 text");
         if (given is null && !Console.IsInputRedirected && call.Flags.Bool(s_interactive.Name)
             && PasswordPrompt.Ask(call.Call.Terminal, "Repeat the new password: ") != password)
             throw new IOException("the passwords differ; nothing was changed");

@@ -5,6 +5,7 @@ using EtcdNet.AspNetCore.Configuration.Flags;
 using EtcdNet.AspNetCore.Configuration.Options;
 using EtcdNet.AspNetCore.Observability;
 using EtcdNet.AspNetCore.Platform;
+using EtcdNet.Protocol.Wire;
 using Grpc.Core;
 using Serilog.Events;
 
@@ -28,7 +29,7 @@ internal static class ToolLink
     {
         // The runtime resolves links, and a managed build reports its assembly as the first argument.
         string?[] paths = ProcFile.RawCommandLine() is { } raw
-            ? [ArgumentEncoding.TextOf(raw).Split('\0')[0]]
+            ? [RawText.Of(raw).Split('\0')[0]]
             : [Environment.GetCommandLineArgs().FirstOrDefault(), Environment.ProcessPath];
         return paths.Select(static path => Path.GetFileNameWithoutExtension(path)?.ToLowerInvariant())
             .FirstOrDefault(static name => name is "etcdctl" or "etcdutl");

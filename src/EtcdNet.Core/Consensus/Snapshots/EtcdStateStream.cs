@@ -53,6 +53,8 @@ internal static class EtcdStateStream
         if (EtcdVersion.FindLater(state) is { } later)
             throw new InvalidDataException(
                 $"the database is from etcd {later}, but this member supports up to {EtcdVersion.Cluster}");
+        if (EmptyKeyPermissions.FindProblem(state.Small.Auth) is { } problem)
+            throw new InvalidDataException(problem);
         if ((state.Index, state.Term) != (metadata.Index, metadata.Term))
             throw new InvalidDataException(
                 $"the database is at entry {state.Term}/{state.Index}, but the message announces "

@@ -23,7 +23,7 @@ internal sealed class AuthSession(World world, int client, AuthBook book) : Sess
                 break;
             case < 36:
                 var (change, management) = Management();
-                if (management is not AuthRoleGrantPermissionRequest grant || await HasRoomAsync(grant.Name))
+                if (management is not AuthRoleGrantPermissionRequest grant || await PrepareAsync(grant))
                     await CallAsync(change, management, Random.Next(4) == 0 ? Headers() : book.Root);
                 break;
             case < 40:
@@ -92,7 +92,7 @@ internal sealed class AuthSession(World world, int client, AuthBook book) : Sess
         for (int i = Random.Next(40); i > 0; i--)
         {
             var (change, management) = Management();
-            if (management is not AuthRoleGrantPermissionRequest grant || await HasRoomAsync(grant.Name))
+            if (management is not AuthRoleGrantPermissionRequest grant || await PrepareAsync(grant))
                 await CallAsync(change, management, Headers());
         }
 
@@ -102,10 +102,16 @@ internal sealed class AuthSession(World world, int client, AuthBook book) : Sess
 
     // Go's sort is stable only up to twelve items. Beyond that, permissions with the same start key can swap places,
     // which affects etcd's next update.
-    private async Task<bool> HasRoomAsync(string role)
+    private async Task<bool> PrepareAsync(AuthRoleGrantPermissionRequest grant)
     {
         const int mostStable = 12;
+        string role = grant.Name;
         Outcome outcome = await CallAsync("RoleGet", new AuthRoleGetRequest { Role = role }, book.Root);
+        // Only etcd accepts a grant that leaves wider access. RoleGet hides the permissions of the root role.
+        if (grant.Perm is { } granted && (role == "root" || outcome.Answer is not AuthRoleGetResponse known
+            || known.Perm.Where(old => old.Key == granted.Key).Skip(1)
+                .Any(old => old.RangeEnd == granted.RangeEnd && old.PermType != granted.PermType)))
+            granted.PermType = EtcdNet.Protocol.Authpb.Permission.Types.Type.Readwrite;
         if (outcome.Answer is not AuthRoleGetResponse { Perm.Count: >= mostStable })
             return true;
         await CallAsync("RoleDelete", new AuthRoleDeleteRequest { Role = role }, book.Root);

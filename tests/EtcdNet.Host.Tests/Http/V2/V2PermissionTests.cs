@@ -55,7 +55,7 @@ public sealed class V2PermissionTests(ITestOutputHelper output)
     [InlineData("Basic YTpiOmM=", "a", "b:c")]
     [InlineData("basic YTo=", "a", "")]
     [InlineData("Basic YQ==", null, null)]
-    [InlineData("Basic YTr/", null, null)]
+    [InlineData("Basic /zph", null, null)]
     [InlineData("Basic !", null, null)]
     [InlineData("Bearer YTpi", null, null)]
     public void Basic_credentials_are_parsed(string header, string? name, string? password)
@@ -76,6 +76,17 @@ public sealed class V2PermissionTests(ITestOutputHelper output)
         Assert.False(
             passwords.IsVerified("client", "first", await passwords.HashAsync("second", CancellationToken.None)));
         Assert.False(passwords.IsVerified("client", "second", hash));
+    }
+
+    [Fact]
+    public async Task The_cache_tells_apart_passwords_that_are_not_utf8()
+    {
+        static string Password(byte last) =>
+            V2BasicCredentials.Parse($"Basic {Convert.ToBase64String([.. "a:"u8, last])}")!.Value.Password;
+        var passwords = new V2Passwords(4);
+        string hash = await passwords.HashAsync(Password(0xfc), CancellationToken.None);
+        Assert.True(await passwords.VerifyAsync("client", Password(0xfc), hash, CancellationToken.None));
+        Assert.False(await passwords.VerifyAsync("client", Password(0xf6), hash, CancellationToken.None));
     }
 
     private Random Seeded(int seed)

@@ -1,5 +1,7 @@
 using System.Buffers;
 using System.Text;
+using System.Text.Unicode;
+using System.Web;
 using EtcdNet.Core.Metrics;
 using EtcdNet.Core.V2;
 using EtcdNet.Memory;
@@ -101,7 +103,9 @@ internal sealed class V2AuthEndpoints
         if (segments.Length == 4)
             return ServeAsync(context, "GET", false, () => isUsers ? ListUsersAsync(context) : ListRolesAsync(context));
         string name = segments[4];
-        if (segments.Length > 5 || !V2Names.IsValid(name))
+        // Uri leaves escapes that are not UTF-8 as they are, which would select the name with a literal percent sign.
+        if (segments.Length > 5 || !V2Names.IsValid(name)
+            || !Utf8.IsValid(HttpUtility.UrlDecodeToBytes(target.Split('?', 2)[0])))
             throw BadRequest("Invalid path");
         return ServeAsync(
             context, "GET,PUT,DELETE", false, () => isUsers ? UserAsync(context, name) : RoleAsync(context, name));

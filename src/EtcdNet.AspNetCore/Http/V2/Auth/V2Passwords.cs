@@ -2,6 +2,7 @@ using System.Collections.Concurrent;
 using System.Security.Cryptography;
 using System.Text;
 using EtcdNet.Core.Auth;
+using EtcdNet.Protocol.Wire;
 
 namespace EtcdNet.AspNetCore.Http.V2.Auth;
 
@@ -59,5 +60,5 @@ internal sealed class V2Passwords(int cost)
 
     private static string EntryOf(string client, string hash) => $"{hash}\n{client}";
 
-    private byte[] Mac(string password) => HMACSHA256.HashData(_key, Encoding.UTF8.GetBytes(password));
+    private byte[] Mac(string password) => HMACSHA256.HashData(_key, RawText.BytesOf(password).Span);
 }

@@ -101,14 +101,9 @@ export function grantPermission(name) {
   openForm('Grant permission', 'Grant', [
     h('p', null, 'To the role ', named(name), '. This replaces a permission for exactly the same keys.'),
     field('Access', access), field('Applies to', scope), field('Key', key), field('Up to, not including', end),
-  ], async () => {
+  ], () => {
     const [start, range_end] = ranges[scope.value](parseKey(key.value)).map(toBase64);
     const perm = { permType: Object.keys(ACCESS)[access.selectedIndex], key: start, range_end };
-    // Like etcd, the server replaces only the first permission with this start key, and would keep the old access.
-    const { perm: existing = [] } = await call('auth/role/get', { role: name });
-    if (existing.filter(old => old.key === start).slice(1).some(old => (old.range_end ?? '') === range_end)) {
-      return notice('error', 'The permission for these keys cannot be replaced.', 'Revoke it, then grant the new one.');
-    }
     return change('role/grant', { name, perm }, 'The permission was granted.');
   });
   showFields();

@@ -1,0 +1,174 @@
+using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Testing.Clusters;
+using EtcdNet.Testing.Processes;
+using Google.Protobuf;
+using Access = EtcdNet.Protocol.Authpb.Permission.Types.Type;
+
+namespace EtcdNet.Cluster.Tests.Migration;
+
+/// <summary>Tests passwords, names and permissions that only etcd, or only etcd 3.4, could store.</summary>
+public sealed class ImportedAuthTests
+{
+    private const string Denied = "permission denied";
+
+    [Fact]
+    public async Task A_sole_member_allows_what_etcd_allowed()
+    {
+        await using ProcessCluster cluster = await StartEtcdAsync(1);
+        ClusterMember member = cluster.Members[0];
+        await AssertAccessAsync(member);
+        // The last entry is a write that etcd has denied, and which the import applies again.
+        await FailsAsync(member, "etcdctl --user app:pw put secret changed", Denied);
+        await SwitchAsync(cluster, ServerTarget.EtcdNet);
+
+        await member.StartAsync();
+
+        await AssertAccessAsync(member);
+        Assert.Equal("kept", await ValueAsync(member));
+        await SucceedsAsync(member, @"printf 'caf\xe9\n' | etcdnet get own --user latin");
+        await FailsAsync(member, @"printf 'caf\xe8\n' | etcdnet get own --user latin", "invalid user ID or password");
+        await FailsAsync(member, @"etcdnet get own --user $'latin:caf\xe9'", "not UTF-8");
+        await FailsAsync(member, @"ETCDCTL_PASSWORD=$'caf\xe9' etcdnet get own --user latin", "not UTF-8");
+        string root = $"--user root:{cluster.RootPassword}";
+        await SucceedsAsync(member, $@"printf '\xfc\n' | etcdnet user passwd latin {root}");
+        await SucceedsAsync(member, @"etcdctl get own --user $'latin:\xfc'");
+        await FailsAsync(member, $@"etcdctl user add $'m\xfcller:pw' {root}", "must be UTF-8");
+        await FailsAsync(member, @"etcdctl get own --user $'m\xfcller:pw'", "invalid user ID or password");
+    }
+
+    [Theory]
+    [InlineData(2, "true", "role \\\"app\\\" has a permission with an empty key")]
+    [InlineData(1, @"etcdctl user add $'m\xfcller:pw' --user root:pw", "(hex 6dfc6c6c6572) in bucket authUsers")]
+    public async Task An_import_that_could_open_access_is_refused(int size, string step, string expected)
+    {
+        await using ProcessCluster cluster = await StartEtcdAsync(size);
+        ClusterMember member = cluster.Members[0];
+        await SucceedsAsync(member, step);
+        await SwitchAsync(cluster, ServerTarget.EtcdNet);
+
+        await member.LaunchAsync();
+
+        await Deadline.UntilAsync(() => Task.FromResult(!member.IsRunning), ProcessCluster.Limit);
+        await Deadline.UntilAsync(() => Task.FromResult(member.Log.Contains(expected)), ProcessCluster.Limit);
+        foreach (ClusterMember each in cluster.Members)
+            each.Target = ServerTarget.Installed;
+        await cluster.StartAllAsync();
+        Assert.Equal("kept", await ValueAsync(member));
+    }
+
+    [Fact]
+    public async Task An_upgraded_member_denies_what_the_release_allows_and_applies_the_same_entries()
+    {
+        await using ProcessCluster cluster = await StartEtcdAsync(3);
+        await SwitchAsync(cluster, ServerTarget.ReleasedAt("80d1ca7d"));
+        await cluster.StartAllAsync();
+        ClusterMember upgraded = cluster.Members[0], old = cluster.Members[1];
+        await SucceedsAsync(old, "etcdctl --user app:pw put secret before");
+        await upgraded.Server.KillAsync();
+        upgraded.Target = ServerTarget.EtcdNet;
+        await upgraded.StartAsync();
+        await AgreeAsync("before");
+
+        await old.CallAsync<LeaseGrantResponse>("Lease/LeaseGrant", new LeaseGrantRequest { ID = 7, TTL = 3600 });
+        await SucceedsAsync(old, "etcdctl --user app:pw put secret during --lease 7");
+        await AssertAccessAsync(upgraded);
+        await FailsAsync(upgraded, "etcdctl --user app:pw lease revoke 7", Denied);
+        await FailsAsync(upgraded, "etcdctl --user app:pw put own v --lease 7", Denied);
+        await AgreeAsync("during");
+        await upgraded.StartAsync();
+        await AgreeAsync("during");
+
+        async Task AgreeAsync(string value)
+        {
+            foreach (ClusterMember member in cluster.Members)
+                Assert.Equal(value, await ValueAsync(member));
+            HashKVResponse[] hashes = await Task.WhenAll(cluster.Members.Select(
+                static member => member.CallAsync<HashKVResponse>("Maintenance/HashKV", new HashKVRequest())));
+            Assert.Single(hashes.DistinctBy(static hash => (hash.Hash, hash.Header.Revision)));
+        }
+    }
+
+    private static async Task<ProcessCluster> StartEtcdAsync(int size)
+    {
+        Skip.If(ServerTarget.Installed.AtLeast(3, 5), "needs etcd 3.4");
+        ProcessCluster cluster = await ProcessCluster.StartAsync(
+            new() { Size = size, Target = ServerTarget.Installed, Flags = ["--bcrypt-cost", "4"] });
+        try
+        {
+            ClusterMember member = cluster.Members[0];
+            await SucceedsAsync(member, """
+                etcdctl put secret kept; etcdctl role add app
+                for user in app:pw $'latin:caf\xe9'; do
+                  etcdctl user add "$user"; etcdctl user grant-role "${user%%:*}" app
+                done
+                """);
+            (string, string)[] ranges =
+                [("", "\0"), ("", "t"), ("", ""), ("t", "a"), ("secret", "secret"), ("own", "")];
+            foreach ((string key, string end) in ranges)
+            {
+                var grant = new AuthRoleGrantPermissionRequest { Name = "app", Perm = new() };
+                (grant.Perm.Key, grant.Perm.RangeEnd) = (ByteString.CopyFromUtf8(key), ByteString.CopyFromUtf8(end));
+                grant.Perm.PermType = Access.Readwrite;
+                await member.CallAsync<AuthRoleGrantPermissionResponse>("Auth/RoleGrantPermission", grant);
+            }
+            await cluster.EnableAuthenticationAsync("pw");
+            return cluster;
+        }
+        catch
+        {
+            await cluster.DisposeAsync();
+            throw;
+        }
+    }
+
+    private static async Task SwitchAsync(ProcessCluster cluster, ServerTarget target)
+    {
+        foreach (ClusterMember member in cluster.Members)
+            await ValueAsync(member);
+        foreach (ClusterMember member in cluster.Members)
+        {
+            await member.Server.TerminateAsync();
+            member.Target = target;
+        }
+    }
+
+    private static async Task AssertAccessAsync(ClusterMember member)
+    {
+        await SucceedsAsync(member, @"etcdctl --user $'latin:caf\xe9' put own v");
+        await FailsAsync(member, @"etcdctl --user $'latin:caf\xe8' get own", "invalid user ID or password");
+        foreach (string command in (string[])["get secret", "get t", "get b c", "put secret x", "del a --from-key"])
+            await FailsAsync(member, $"etcdctl --user app:pw {command}", Denied);
+    }
+
+    private static async Task<string> ValueAsync(ClusterMember member)
+    {
+        var request = new RangeRequest { Key = ByteString.CopyFromUtf8("secret") };
+        return (await member.CallAsync<RangeResponse>("KV/Range", request)).Kvs[0].Value.ToStringUtf8();
+    }
+
+    private static async Task SucceedsAsync(ClusterMember member, string script)
+    {
+        CommandResult result = await RunAsync(member, script);
+        Assert.True(result.ExitCode == 0, $"{script}: {result}");
+    }
+
+    private static async Task FailsAsync(ClusterMember member, string script, string error)
+    {
+        CommandResult result = await RunAsync(member, script);
+        Assert.True(result.ExitCode != 0 && result.Error.Contains(error), $"{script}: {result}");
+    }
+
+    /// <summary>Uses a shell, because .NET cannot pass arguments that are not UTF-8.</summary>
+    private static Task<CommandResult> RunAsync(ClusterMember member, string script) => Command.RunAsync(
+        "/bin/bash",
+        ["-ec", $$"""etcdctl() { /usr/bin/etcdctl "$@"; }; etcdnet() { "$0" "$@"; }; {{script}}""",
+            ServerTarget.EtcdNet.Binary],
+        null,
+        new Dictionary<string, string>
+        {
+            ["ETCDCTL_ENDPOINTS"] = member.Place.Endpoint,
+            ["ETCDCTL_DIAL_TIMEOUT"] = "30s",
+            ["ETCDCTL_COMMAND_TIMEOUT"] = "30s",
+        },
+        ProcessCluster.Limit);
+}
