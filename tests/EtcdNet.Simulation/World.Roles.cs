@@ -40,7 +40,11 @@ internal sealed partial class World
         CheckHandover(arbiter);
         CheckTurns(arbiter, voters);
         if (voters.Length < 3)
+        {
+            RunUntil(() => Leader() is { } leader && Agrees(leader), Deadline(), "agree after the handover");
             return;
+        }
+
         // Without these two settings, a member that cannot reach the leader disrupts any cluster.
         if (voters.Length == 3 && Settings is { PreVote: true, CheckQuorum: true })
             CheckBrokenLink(arbiter, [.. voters.Except([arbiter])]);
