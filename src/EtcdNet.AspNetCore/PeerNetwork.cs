@@ -52,7 +52,7 @@ internal sealed class PeerNetwork : IAsyncDisposable
         _transport = new PeerTransport(settings, member.Receiver, registry, log);
         _endpoints = new PeerEndpoints(
             member.Machine.Members, self.ClusterId, () => versionJson(member.V2.Support),
-            TimeProvider.System, _transport, report);
+            TimeProvider.System, _transport, report, new PeerAccess(options, tls, member, TimeProvider.System));
         member.Connect(_transport, new PeerClient(_transport), new HistoryClient(_transport));
     }
 

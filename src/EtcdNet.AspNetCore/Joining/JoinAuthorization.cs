@@ -19,7 +19,7 @@ internal static class JoinAuthorization
         AuthView auth = leader.Machine.Auth.View;
         // Without authentication, every client may read all keys and add members.
         if (session.Settings.TokenFile.Length > 0 || !(auth.Enabled || awaitsRoot)
-            || SharedTrust.Find(session.Options, static () => [.. TrustStore.OfSystem.All]) is null)
+            || !SharedTrust.Exists(session.Options))
             return null;
         string name = CertificateNames.CommonName(certificate!);
         if (session.OwnCertificate is { } own && (own.RawDataMemory.Span.SequenceEqual(certificate!.RawDataMemory.Span)

@@ -7,10 +7,8 @@ namespace EtcdNet.AspNetCore.Tls;
 /// <summary>Finds client certificates that the peer port also accepts, where users and roles do not apply.</summary>
 internal static class SharedTrust
 {
-    /// <summary>Names the CA that clients and peers share; null if none, or if peer names are restricted.</summary>
-    /// <param name="options">The configuration.</param>
-    /// <param name="systemRoots">Reads the CAs that apply where no trusted file is set.</param>
-    public static string? Find(EtcdOptions options, Func<X509Certificate2[]> systemRoots)
+    /// <summary>Returns whether clients and peers share a CA, and the peers' names are not restricted.</summary>
+    public static bool Exists(EtcdOptions options)
     {
         (TlsOptions clients, TlsOptions peers) = (options.ClientTls, options.PeerTls);
         EtcdUrl[] clientUrls =
@@ -18,18 +16,15 @@ internal static class SharedTrust
         if (!clients.RequiresCertificate || !clientUrls.Any(static url => url.IsTls)
             || !peers.RequiresCertificate || !options.ListenPeerUrls.Any(static url => url.IsTls)
             || peers.AllowedCommonNames.Count > 0 || peers.AllowedHostNames.Count > 0)
-            return null;
-        if (clients.TrustedCaFile.Length == 0 && peers.TrustedCaFile.Length == 0)
-            return "the system's CAs";
-        X509Certificate2[] ofClients = clients.TrustedCaFile.Length > 0 ? Read(clients.TrustedCaFile) : systemRoots();
-        X509Certificate2[] ofPeers = peers.TrustedCaFile.Length > 0 ? Read(peers.TrustedCaFile) : systemRoots();
+            return false;
+        X509Certificate2[] ofClients = Read(clients.TrustedCaFile), ofPeers = Read(peers.TrustedCaFile);
         // The chains in the member's own certificate files may hold the intermediates that link two CAs.
         string[] chains = [clients.CertFile, clients.ClientCertFile, peers.CertFile, peers.ClientCertFile];
         X509Certificate2[] known =
             [.. ofClients, .. ofPeers, .. chains.Where(path => path.Length > 0).SelectMany(Read)];
-        X509Certificate2? shared = Array.Find(ofClients, ca => LeadsTo(ca, ofPeers, known))
-            ?? Array.Find(ofPeers, ca => LeadsTo(ca, ofClients, known));
-        return shared is null ? null : $"\"{shared.Subject}\"";
+        // A CA file that cannot be read now, as during its replacement, may still be shared.
+        return ofClients.Length == 0 || ofPeers.Length == 0
+            || ofClients.Any(ca => LeadsTo(ca, ofPeers, known)) || ofPeers.Any(ca => LeadsTo(ca, ofClients, known));
     }
 
     /// <summary>
@@ -64,7 +59,7 @@ internal static class SharedTrust
         && new ParsedCertificate(issuer).Key is { } key
         && new ParsedCertificate(certificate).Signature?.IsFrom(key) == true;
 
-    /// <summary>Returns nothing for a file that cannot be used, which other checks report.</summary>
+    /// <summary>Returns nothing for a file that cannot be used.</summary>
     private static X509Certificate2[] Read(string path)
     {
         try

@@ -3,7 +3,6 @@ using EtcdNet.AspNetCore.Configuration;
 using EtcdNet.AspNetCore.Configuration.Flags;
 using EtcdNet.AspNetCore.Configuration.Options;
 using EtcdNet.AspNetCore.Inspection;
-using EtcdNet.AspNetCore.Tls;
 using Serilog;
 using Serilog.Core;
 
@@ -54,7 +53,6 @@ internal sealed record ConfigurationReport(
                 .. TlsRisks.Find(options, TimeProvider.System), .. DiskRisks.Find(options, loader.Path, log)]);
             sink.Findings.AddRange(V2Risks.Find(options));
             sink.Findings.AddRange(RootPasswordRisks.Find(options));
-            sink.Findings.AddRange(SharedTrustRisks.Find(options, static () => [.. TrustStore.OfSystem.All]));
         }
         catch (ConfigurationException error)
         {

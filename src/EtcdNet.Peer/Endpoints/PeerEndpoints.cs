@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Text.Json;
 using EtcdNet.Core.Versioning;
+using EtcdNet.Peer.Endpoints.Access;
 using EtcdNet.Peer.Transport;
 using EtcdNet.Peer.Wire;
 using EtcdNet.StateMachine.Cluster;
@@ -18,27 +19,32 @@ namespace EtcdNet.Peer.Endpoints;
 /// <param name="time">The clock for probe responses.</param>
 /// <param name="transport">The peer transport; null for a standalone member.</param>
 /// <param name="report">Creates this member's report for its peers; null if it provides none.</param>
+/// <param name="access">Decides who may use the transport's routes; null for every caller.</param>
 public sealed class PeerEndpoints(
     MembershipStore members, ulong clusterId, Func<string> versionJson, TimeProvider time,
-        PeerTransport? transport = null, Func<Task<PeerReport>>? report = null)
+        PeerTransport? transport = null, Func<Task<PeerReport>>? report = null, IPeerAccess? access = null)
 {
     private readonly MemberRoutes? _routes = transport is null ? null : new MemberRoutes(transport, report);
+    private readonly PeerGate? _gate = transport is null || access is null ? null : new PeerGate(transport, access);
 
     /// <summary>Handles one request.</summary>
     public Task HandleAsync(HttpContext context)
     {
         context.Response.Headers[PeerHeaders.ClusterId] = PeerHeaders.Hex(clusterId);
         context.Response.Headers[PeerHeaders.ServerVersion] = transport?.Options.ServerVersion ?? EtcdVersion.Server;
-        return context.Request.Path.Value switch
+        return _gate?.HandleAsync(context, RouteAsync) ?? RouteAsync(context);
+    }
+
+    private Task RouteAsync(HttpContext context) =>
+        context.Request.Path.Value switch
         {
-            "/members" => IfGet(context, WriteMembers),
+            PeerGate.MembersPath => IfGet(context, WriteMembers),
             "/version" => IfGet(context, buffer => buffer.WriteRawValue(versionJson())),
             // etcd sets no content type for this route, so Go's HTTP server infers text/plain from the body.
             "/raft/probing" => IfGet(context, WriteProbe, "text/plain; charset=utf-8"),
             _ => _routes?.TryHandleAsync(context)
                 ?? PlainText.WriteAsync(context, StatusCodes.Status404NotFound, "404 page not found"),
         };
-    }
 
     private static Task IfGet(HttpContext context, Action<Utf8JsonWriter> write, string contentType = JsonResponseWriter.ContentType)
     {

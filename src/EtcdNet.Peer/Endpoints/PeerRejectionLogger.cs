@@ -20,7 +20,8 @@ internal sealed class PeerRejectionLogger(PeerTransportOptions options, ILogger 
     /// <param name="context">The request.</param>
     /// <param name="what">The kind of request.</param>
     /// <param name="reason">The error message of the response.</param>
-    public void Note(HttpContext context, string what, string reason)
+    /// <param name="commonName">The name in the caller's certificate, if that was rejected.</param>
+    public void Note(HttpContext context, string what, string reason, string? commonName = null)
     {
         if (!MayWrite(out long omitted))
             return;
@@ -30,6 +31,8 @@ internal sealed class PeerRejectionLogger(PeerTransportOptions options, ILogger 
             line = line.ForContext("remote-peer-id", PeerHeaders.Hex(from));
         if (PeerHeaders.TryParseId(headers[PeerHeaders.ClusterId], out ulong cluster) && cluster != options.ClusterId)
             line = line.ForContext("remote-peer-cluster-id", PeerHeaders.Hex(cluster)).ForContext("cluster-id", PeerHeaders.Hex(options.ClusterId));
+        if (commonName is not null)
+            line = line.ForContext("common-name", commonName);
         if (omitted > 0)
             line = line.ForContext("omitted", omitted);
         // An unknown sender is normal while the members of a new cluster are still learning of each other.

@@ -17,7 +17,7 @@ namespace EtcdNet.Peer.Endpoints;
 /// </summary>
 internal sealed class RaftEndpoints(PeerTransport transport)
 {
-    private const string StreamPath = "/raft/stream/";
+    public const string StreamPath = "/raft/stream/";
     private const int ReadBufferBytes = 128 << 10;
 
     private readonly PeerTransportOptions _options = transport.Options;

@@ -19,6 +19,9 @@ internal static class PeerHeaders
     public const string User = "X-Etcdnet-User";
     public const string RequestDigest = "X-Etcdnet-Request-Digest";
 
+    /// <summary>In a response to <c>/members</c>: a hash of the public key with which the member calls.</summary>
+    public const string Key = "X-Etcdnet-Key";
+
     /// <summary>The sender's history ID, or 0 if it has none yet. etcd and EtcdNet 0.1.0 omit it.</summary>
     public const string History = "X-Etcdnet-History";
 

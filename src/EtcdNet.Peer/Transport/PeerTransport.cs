@@ -50,6 +50,9 @@ public sealed class PeerTransport : IPeerTransport, IAsyncDisposable
 
     internal IPeerReceiver Receiver => _receiver;
 
+    /// <summary>Opens a new connection for each request.</summary>
+    internal HttpClient Unpooled => _unpooled;
+
     internal PendingRequests Pending { get; } = new();
 
     /// <summary>The IDs of the other members and of the remotes.</summary>

@@ -1,3 +1,4 @@
+using EtcdNet.Cluster.Tests.Access;
 using EtcdNet.Cluster.Tests.Overload;
 using EtcdNet.Protocol;
 using EtcdNet.Protocol.Etcdserverpb;
@@ -13,11 +14,11 @@ namespace EtcdNet.Cluster.Tests.Histories;
 /// <summary>Rolling upgrades from etcd and from released builds, and rollbacks.</summary>
 public sealed class UpgradeTests
 {
+    /// <summary>The same commit as <c>previous_release</c> in tests/tools.sh.</summary>
+    internal const string PreviousRelease = "80d1ca7d";
+
     /// <summary>More than the entries that members keep, so that a member that was down needs a snapshot.</summary>
     private const int WritesPerDowntime = 40;
-
-    /// <summary>The same commit as <c>previous_release</c> in tests/tools.sh.</summary>
-    private const string PreviousRelease = "0351769a";
 
     /// <summary>Release 0.2.0, the same commit as <c>second_release</c> in tests/tools.sh.</summary>
     private const string SecondRelease = "b3b63013";
@@ -44,6 +45,10 @@ public sealed class UpgradeTests
     [Fact]
     public Task A_rolling_upgrade_from_the_previous_release_and_back_loses_nothing() =>
         UpgradeAndRollBackAsync(PreviousRelease, hasHistoryId: true);
+
+    [Fact]
+    public Task A_rolling_upgrade_from_release_0_3_0_and_back_loses_nothing() =>
+        UpgradeAndRollBackAsync("0351769a", hasHistoryId: true);
 
     [Fact]
     public Task A_rolling_upgrade_from_release_0_2_0_and_back_loses_nothing() =>
@@ -77,6 +82,42 @@ public sealed class UpgradeTests
         }
 
         await clients.VerifyAsync(CancellationToken.None);
+    }
+
+    [Theory]
+    [InlineData(nameof(InstallerSetups.Kubeadm))]
+    [InlineData(nameof(InstallerSetups.Pigsty))]
+    [InlineData(nameof(InstallerSetups.InitAsync))]
+    [InlineData(nameof(InstallerSetups.Separate))]
+    public async Task An_installers_cluster_is_upgraded_under_load_without_a_changed_setting(string installer)
+    {
+        ServerTarget released = ServerTarget.ReleasedAt(PreviousRelease);
+        await using ProcessCluster cluster =
+            await ProcessCluster.CreateAsync(new() { Target = released, HasTls = true, MemoryMebibytes = 512 });
+        await InstallerSetups.StartAsync(cluster, installer);
+        await GrantLeaseAsync(cluster);
+        var data = new LoadData();
+        await data.CreateAsync(cluster.RootEndpoints);
+        await using var clients = new SteadyClients(cluster.RootEndpoints, new CallLog());
+        await clients.StartAsync(data);
+
+        foreach (ClusterMember member in cluster.Members)
+        {
+            await WriteAsync(member);
+            CommandResult check =
+                await Command.RunAsync(ServerTarget.EtcdNet.Binary, ["config", "check", .. member.Server.Arguments]);
+            Assert.Contains("The server would start", check.Output);
+            await member.Server.TerminateAsync();
+            member.Target = ServerTarget.EtcdNet;
+            await member.StartAsync();
+            await cluster.LeadAsync(member);
+            foreach (ClusterMember reader in cluster.Members)
+                await VerifyAsync(cluster, reader);
+            await clients.CheckAsync();
+        }
+
+        await clients.VerifyAsync(CancellationToken.None);
+        Assert.All(cluster.Members, static member => Assert.DoesNotContain(PeerPortTests.Rejection, member.Log));
     }
 
     [Fact]
@@ -209,11 +250,13 @@ public sealed class UpgradeTests
         Assert.Equal(
             Enumerable.Range(0, _written).Select(static number => ($"key/{number:D4}", $"{number}", LeaseId)),
             stored.Kvs.Select(static kv => (kv.Key.ToStringUtf8(), kv.Value.ToStringUtf8(), kv.Lease)));
-        if (cluster.Options.HasAuthentication)
+        if (cluster.RootPassword is not null)
         {
             using var anonymous = new EtcdClient(member.Server.ClientUrl, cluster.Security.Nameless);
             range.Serializable = true;
-            Assert.Equal("etcdserver: permission denied", (await anonymous.RangeAsync(range)).Message);
+            // Where clients need a token, the certificate does not count.
+            string error = cluster.Security.Root.Login is null ? "permission denied" : "user name is empty";
+            Assert.Equal($"etcdserver: {error}", (await anonymous.RangeAsync(range)).Message);
         }
     }
 }

@@ -104,6 +104,10 @@ public sealed class MemoryLimitTests
         await server.StartAsync();
         using var client = new EtcdClient(server.ClientUrl);
         ulong cluster = (await client.PutAsync("k", "v")).Answer.Header.ClusterId;
+        // A sole member rejects the message unread.
+        var learner = new MemberAddRequest { IsLearner = true, PeerURLs = { ServerPlace.OnLoopback("other").PeerUrl } };
+        var added = await client.Grpc.CallAsync<MemberAddResponse>("/etcdserverpb.Cluster/MemberAdd", learner);
+        Assert.Equal(GrpcStatus.OK, added.Status);
         using var http = new HttpClient(new SocketsHttpHandler { UseProxy = false });
         http.DefaultRequestHeaders.ExpectContinue = true;
         http.DefaultRequestHeaders.Add("X-Server-Version", "3.6.0");

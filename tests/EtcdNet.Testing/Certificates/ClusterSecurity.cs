@@ -26,7 +26,7 @@ public sealed class ClusterSecurity : IDisposable
         (string certificate, string key) = _authority.Issue("root", _wishes);
         _root = X509Certificate2.CreateFromPemFile(certificate, key);
         RootFlags = ["--cacert", _authority.Authority, "--cert", certificate, "--key", key];
-        Root = new SslClientAuthenticationOptions
+        Root = new ClientCredentials
         {
             ClientCertificateContext = SslStreamCertificateContext.Create(_root, null, offline: true),
             CertificateChainPolicy = new X509ChainPolicy
@@ -52,7 +52,7 @@ public sealed class ClusterSecurity : IDisposable
     public SslClientAuthenticationOptions Nameless { get; }
 
     /// <summary>The settings of a client that is root by its certificate.</summary>
-    public SslClientAuthenticationOptions Root { get; }
+    public ClientCredentials Root { get; }
 
     /// <summary>The same settings as flags of etcdctl and etcdnet.</summary>
     public IReadOnlyList<string> RootFlags { get; }

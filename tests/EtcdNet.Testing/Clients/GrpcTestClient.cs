@@ -28,7 +28,8 @@ public sealed class GrpcTestClient : IDisposable
             ConnectCallback = ConnectAsync,
             SslOptions = tls ?? new SslClientAuthenticationOptions(),
         };
-        _http = new HttpClient(handler)
+        _http = new HttpClient(
+            tls is ClientCredentials { Login: { } login } ? new LoginHandler(handler, login) : handler)
         {
             BaseAddress = server,
             DefaultRequestVersion = HttpVersion.Version20,
@@ -117,7 +118,8 @@ public sealed class GrpcTestClient : IDisposable
         }
     }
 
-    private static HttpRequestMessage NewRequest(string path, HttpContent content, IReadOnlyDictionary<string, string>? headers)
+    internal static HttpRequestMessage NewRequest(
+        string path, HttpContent content, IReadOnlyDictionary<string, string>? headers)
     {
         content.Headers.ContentType = new MediaTypeHeaderValue("application/grpc");
         var request = new HttpRequestMessage(HttpMethod.Post, path)

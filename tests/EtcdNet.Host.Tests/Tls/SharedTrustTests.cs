@@ -2,16 +2,15 @@ using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using EtcdNet.AspNetCore.Configuration;
 using EtcdNet.AspNetCore.Configuration.Flags;
-using EtcdNet.Cli.ConfigCheck;
+using EtcdNet.AspNetCore.Tls;
 using EtcdNet.Testing.Certificates;
 using Serilog.Core;
 
-namespace EtcdNet.Host.Tests.ConfigCheck;
+namespace EtcdNet.Host.Tests.Tls;
 
-/// <summary><c>config check</c> warns when a client certificate is also a valid peer certificate.</summary>
+/// <summary>Detects when a client certificate is also a valid peer certificate.</summary>
 public sealed class SharedTrustTests : IDisposable
 {
-    private const string Warning = "client certificates are also valid peer certificates";
     private readonly TestCertificates _root = new("root");
     private readonly TestCertificates _other = new("other");
 
@@ -26,21 +25,15 @@ public sealed class SharedTrustTests : IDisposable
     [InlineData("--peer-cert-allowed-cn=member", false)]
     [InlineData("--peer-cert-allowed-hostname=member", false)]
     [InlineData("--client-cert-allowed-hostname=app", true)]
-    public void A_shared_CA_is_reported_unless_peer_names_are_restricted(string flag, bool warns)
-    {
-        ConfigurationReport report = ConfigurationReport.Of(
-            Flags(_root.Authority, _root.Authority, flag), new Dictionary<string, string>(), withDefaults: false);
-        Assert.False(report.HasErrors);
-        Assert.Equal(warns, report.Findings.Any(finding => finding.Text.StartsWith(
-            $"{Warning}, because both ports trust \"{_root.Certificate.Subject}\"", StringComparison.Ordinal)));
-    }
+    public void A_shared_CA_is_reported_unless_peer_names_are_restricted(string flag, bool isShared) =>
+        Assert.Equal(isShared, IsShared(_root.Authority, _root.Authority, flag));
 
     [Fact]
     public void Bundles_that_overlap_are_reported()
     {
-        Assert.True(Warns(Bundle(_other.Certificate, _root.Certificate), _root.Authority));
-        Assert.True(Warns(_root.Authority, Bundle(_other.Certificate, _root.Certificate)));
-        Assert.False(Warns(_root.Authority, _other.Authority));
+        Assert.True(IsShared(Bundle(_other.Certificate, _root.Certificate), _root.Authority));
+        Assert.True(IsShared(_root.Authority, Bundle(_other.Certificate, _root.Certificate)));
+        Assert.False(IsShared(_root.Authority, _other.Authority));
     }
 
     [Fact]
@@ -49,12 +42,12 @@ public sealed class SharedTrustTests : IDisposable
         using var first = new TestCertificates("first", _root);
         using var second = new TestCertificates("second", _root);
         using var nested = new TestCertificates("nested", first);
-        Assert.True(Warns(first.Authority, _root.Authority));
-        Assert.True(Warns(_root.Authority, first.Authority));
-        Assert.True(Warns(nested.Authority, first.Authority));
-        Assert.False(Warns(first.Authority, second.Authority));
+        Assert.True(IsShared(first.Authority, _root.Authority));
+        Assert.True(IsShared(_root.Authority, first.Authority));
+        Assert.True(IsShared(nested.Authority, first.Authority));
+        Assert.False(IsShared(first.Authority, second.Authority));
         (string chain, string key) = nested.Issue("server");
-        Assert.True(Warns(nested.Authority, _root.Authority, $"--cert-file={chain}", $"--key-file={key}"));
+        Assert.True(IsShared(nested.Authority, _root.Authority, $"--cert-file={chain}", $"--key-file={key}"));
     }
 
     [Fact]
@@ -66,7 +59,7 @@ public sealed class SharedTrustTests : IDisposable
         DateTimeOffset now = DateTimeOffset.UtcNow;
         using X509Certificate2 old = request.CreateSelfSigned(now.AddDays(-9), now.AddDays(1));
         using X509Certificate2 renewed = request.CreateSelfSigned(now.AddDays(-1), now.AddDays(9));
-        Assert.True(Warns(Bundle(old), Bundle(renewed)));
+        Assert.True(IsShared(Bundle(old), Bundle(renewed)));
     }
 
     [Theory]
@@ -77,28 +70,20 @@ public sealed class SharedTrustTests : IDisposable
         var wishes = new CertificateWishes { HasKeyIdentifier = hasKeyIdentifier };
         using var namesake = new TestCertificates("root", wishes: wishes);
         using var issued = new TestCertificates("issued", namesake, wishes);
-        Assert.False(Warns(namesake.Authority, _root.Authority));
-        Assert.False(Warns(issued.Authority, _root.Authority));
+        Assert.False(IsShared(namesake.Authority, _root.Authority));
+        Assert.False(IsShared(issued.Authority, _root.Authority));
     }
 
     [Fact]
-    public void The_system_CAs_count_where_no_trusted_file_is_set()
+    public void A_file_that_cannot_be_read_counts_as_shared()
     {
-        Assert.True(Warns("", ""));
-        Assert.True(Warns(_root.Authority, ""));
-        Assert.True(Warns("", _root.Authority));
-        Assert.False(Warns(_other.Authority, ""));
-        Assert.False(Warns("", _root.Authority, "--client-cert-auth=false"));
+        Assert.True(IsShared(_root.At("missing"), _other.Authority));
+        Assert.True(IsShared(_root.Authority, _other.At("missing")));
+        Assert.False(IsShared("", _root.Authority, "--client-cert-auth=false"));
     }
 
-    /// <summary>Checks a configuration on a system whose only CA is <see cref="_root"/>.</summary>
-    private bool Warns(string clientCa, string peerCa, params string[] more)
-    {
-        var loader = new ConfigurationLoader(
-            Flags(clientCa, peerCa, more), new Dictionary<string, string>(), Logger.None);
-        return SharedTrustRisks.Find(loader.Load(), () => [_root.Certificate])
-            .Any(static finding => finding.Text.StartsWith(Warning, StringComparison.Ordinal));
-    }
+    private bool IsShared(string clientCa, string peerCa, params string[] more) => SharedTrust.Exists(
+        new ConfigurationLoader(Flags(clientCa, peerCa, more), new Dictionary<string, string>(), Logger.None).Load());
 
     private FlagValues Flags(string clientCa, string peerCa, params string[] more)
     {

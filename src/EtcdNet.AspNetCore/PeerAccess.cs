@@ -1,0 +1,67 @@
+using System.Net.Security;
+using System.Security.Cryptography;
+using System.Security.Cryptography.X509Certificates;
+using EtcdNet.AspNetCore.Configuration.Options;
+using EtcdNet.AspNetCore.Tls;
+using EtcdNet.Core;
+using EtcdNet.Peer.Endpoints.Access;
+using EtcdNet.StateMachine.Cluster;
+
+namespace EtcdNet.AspNetCore;
+
+/// <summary>
+/// Restricts the peer port to the certificates of members if it trusts the clients' CA, and the client port limits what
+/// the holder of such a certificate may do.
+/// </summary>
+internal sealed class PeerAccess(
+    EtcdOptions options, Func<SslClientAuthenticationOptions> tls, RunningMember member, TimeProvider time)
+    : IPeerAccess
+{
+    private static readonly TimeSpan s_rereadInterval = TimeSpan.FromSeconds(1);
+
+    private readonly bool _limitsCertificates = options.ClientTls
+        is { CrlFile.Length: > 0 } or { AllowedCommonNames.Count: > 0 } or { AllowedHostNames.Count: > 0 };
+
+    private volatile Verdict? _sharesCa;
+
+    public IReadOnlyList<Member> Members => member.LatestMembers.Members;
+
+    public IReadOnlyList<string> ConfiguredUrls { get; } =
+    [
+        .. options.InitialCluster.Members.Values.SelectMany(static urls => urls).Concat(options.Join?.Urls ?? [])
+            .Select(static url => url.Text).Except(options.InitialAdvertisePeerUrls.Select(static url => url.Text)),
+    ];
+
+    public PeerCertificate? Own => tls().ClientCertificateContext is { } own ? Describe(own.TargetCertificate) : null;
+
+    /// <summary>Whether the member has applied its stored log and its own addition, and so knows the users.</summary>
+    private bool IsCurrent => member.LatestMembers == member.Machine.Members
+        && member.Machine.Members.Find(member.Status.Current.MemberId) is not null;
+
+    public PeerCertificate? Restrict(X509Certificate2 certificate)
+    {
+        // Read in this order, because each state leads to the next.
+        bool isLimited = _limitsCertificates || !IsCurrent || member.AwaitsRoot || member.Machine.Auth.View.Enabled;
+        return isLimited && SharesCa() ? Describe(certificate) : null;
+    }
+
+    private PeerCertificate Describe(X509Certificate2 certificate)
+    {
+        string name = CertificateNames.CommonName(certificate);
+        string key = Convert.ToHexStringLower(SHA256.HashData(certificate.GetPublicKey()));
+        return new PeerCertificate(key, name, host => CertificateNames.Covers(certificate, host))
+        {
+            IsLimitedUser = member.Machine.Auth.View.UserOf(name) is { IsRoot: false },
+        };
+    }
+
+    /// <summary>The CA files can change while the member runs.</summary>
+    private bool SharesCa()
+    {
+        if (_sharesCa is not { } verdict || time.GetElapsedTime(verdict.Timestamp) >= s_rereadInterval)
+            _sharesCa = verdict = new(SharedTrust.Exists(options), time.GetTimestamp());
+        return verdict.IsShared;
+    }
+
+    private sealed record Verdict(bool IsShared, long Timestamp);
+}

@@ -1,0 +1,85 @@
+using EtcdNet.Peer.Transport;
+using EtcdNet.Peer.Wire;
+using Microsoft.AspNetCore.Http;
+
+namespace EtcdNet.Peer.Endpoints.Access;
+
+/// <summary>
+/// Keeps clients off the peer port, where users and roles do not apply. It never responds with 403 or 404, from which
+/// etcd concludes that it was removed or that a lease has expired.
+/// </summary>
+internal sealed class PeerGate(PeerTransport transport, IPeerAccess access)
+{
+    public const string MembersPath = "/members";
+
+    private const string Alone = "this member is the only one in its cluster; add the sender with 'etcdnet member add'";
+
+    private const string NotMember = "the certificate is not that of a member, and clients have certificates from the "
+        + "same CA; if it does belong to a member, list the names of all members' certificates in "
+        + "--peer-cert-allowed-cn or --peer-cert-allowed-hostname";
+
+    private readonly PeerRejectionLogger _rejected = new(transport.Options, transport.Log);
+
+    private readonly MemberRecognizer _members = new(
+        access, transport.Options.MemberId, transport.Receiver.IsRemoved, new MemberSurvey(transport).AskAsync);
+
+    /// <summary>Passes a request on, or rejects it.</summary>
+    public Task HandleAsync(HttpContext context, RequestDelegate next)
+    {
+        string path = context.Request.Path.Value ?? "";
+        // These routes disclose nothing, or verify the sender with a callback.
+        if (path is "/version" or "/raft/probing" or "/downgrade/enabled"
+            or PendingRequests.Path or StateEndpoint.Path or PeerReport.Path)
+            return next(context);
+        if (path == MembersPath)
+            context.Response.Headers[PeerHeaders.Key] = access.Own?.Key ?? "none";
+        else if (access.Members is [{ } only] && only.Id == transport.Options.MemberId && !ExplainsRejection(path))
+            return RejectAsync(context, StatusCodes.Status503ServiceUnavailable, Alone);
+        if (context.Connection.ClientCertificate is not { } shown || access.Restrict(shown) is not { } certificate)
+            return next(context);
+        var caller = new PeerCaller(
+            certificate, SenderOf(context), context.Request.Headers[PeerHeaders.PeerUrls].ToString().Split(',')[0]);
+        if (_members.Knows(caller))
+            return next(context);
+        if (path != MembersPath)
+            return AskAsync(context, caller, next);
+        // A new member reads the list before it listens, so it cannot be asked.
+        return certificate.IsLimitedUser ? RejectAsync(context, caller) : next(context);
+    }
+
+    /// <summary>Whether a route serves no unknown sender, but tells it which cluster and history this is.</summary>
+    private static bool ExplainsRejection(string path) =>
+        path == HistoryClient.Path || path.StartsWith(RaftEndpoints.StreamPath, StringComparison.Ordinal);
+
+    private async Task AskAsync(HttpContext context, PeerCaller caller, RequestDelegate next)
+    {
+        bool isMember =
+            !IsRemoved(context) && await _members.AskAsync(caller, context.RequestAborted).ConfigureAwait(false);
+        await (isMember ? next(context) : RejectAsync(context, caller)).ConfigureAwait(false);
+    }
+
+    private Task RejectAsync(HttpContext context, PeerCaller caller) => IsOtherCluster(context)
+        ? RejectAsync(context, StatusCodes.Status412PreconditionFailed, PeerHeaders.ClusterMismatch)
+        : RejectAsync(context, StatusCodes.Status401Unauthorized, NotMember, caller.Certificate.Name);
+
+    private Task RejectAsync(HttpContext context, int status, string reason, string? commonName = null)
+    {
+        // A removed member stops when it gets this response.
+        if (IsRemoved(context))
+            (status, reason) = (StatusCodes.Status410Gone, "removed member");
+        _rejected.Note(context, "a request", reason, commonName);
+        return PlainText.WriteAsync(context, status, reason);
+    }
+
+    private bool IsRemoved(HttpContext context) => transport.Receiver.IsRemoved(SenderOf(context));
+
+    private bool IsOtherCluster(HttpContext context) =>
+        PeerHeaders.TryParseId(context.Request.Headers[PeerHeaders.ClusterId], out ulong cluster)
+        && cluster != transport.Options.ClusterId;
+
+    /// <summary>Returns the member of this cluster that the request names as its sender, or 0.</summary>
+    private ulong SenderOf(HttpContext context) =>
+        !IsOtherCluster(context) && PeerHeaders.TryParseId(context.Request.Headers[PeerHeaders.From], out ulong from)
+            ? from
+            : 0;
+}
