@@ -1,4 +1,4 @@
-using EtcdNet.Cluster.Tests.Access;
+using EtcdNet.Cluster.Tests.Installers;
 using EtcdNet.Cluster.Tests.Overload;
 using EtcdNet.Protocol;
 using EtcdNet.Protocol.Etcdserverpb;

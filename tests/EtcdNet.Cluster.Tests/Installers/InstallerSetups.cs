@@ -3,7 +3,7 @@ using EtcdNet.Testing.Certificates;
 using EtcdNet.Testing.Clusters;
 using EtcdNet.Testing.Processes;
 
-namespace EtcdNet.Cluster.Tests.Access;
+namespace EtcdNet.Cluster.Tests.Installers;
 
 /// <summary>Gives members the settings and the kinds of certificates that installers create.</summary>
 internal static class InstallerSetups

@@ -7,9 +7,9 @@ using EtcdNet.Testing.Certificates;
 using EtcdNet.Testing.Clusters;
 using EtcdNet.Testing.Processes;
 using Google.Protobuf;
-using static EtcdNet.Cluster.Tests.Access.InstallerSetups;
+using static EtcdNet.Cluster.Tests.Installers.InstallerSetups;
 
-namespace EtcdNet.Cluster.Tests.Access;
+namespace EtcdNet.Cluster.Tests.Installers;
 
 /// <summary>The peer port serves every member and no client, although both have certificates from one CA.</summary>
 public sealed class PeerPortTests
