@@ -35,7 +35,7 @@ internal sealed class PeerAccess(
     public PeerCertificate? Own => tls().ClientCertificateContext is { } own ? Describe(own.TargetCertificate) : null;
 
     /// <summary>Whether the member has applied its stored log and its own addition, and so knows the users.</summary>
-    private bool IsCurrent => member.LatestMembers == member.Machine.Members
+    private bool IsCurrent => !member.MayLackAccessChange
         && member.Machine.Members.Find(member.Status.Current.MemberId) is not null;
 
     public PeerCertificate? Restrict(X509Certificate2 certificate)
