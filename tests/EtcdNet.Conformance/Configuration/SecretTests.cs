@@ -69,8 +69,8 @@ public sealed class SecretTests : IDisposable
         Assert.Contains("\"audit\"", server.Log, StringComparison.Ordinal);
         Assert.NotEmpty(collector.Records);
         outputs.AddRange([server.Log, string.Concat(collector.Spans), string.Concat(collector.Records)]);
-        Assert.Empty(outputs.SelectMany(static output => output.Split('\n')).Where(line =>
-            line.Contains(Canary, StringComparison.Ordinal) || line.Contains(token, StringComparison.Ordinal)));
+        Assert.DoesNotContain(outputs.SelectMany(static output => output.Split('\n')), line =>
+            line.Contains(Canary, StringComparison.Ordinal) || line.Contains(token, StringComparison.Ordinal));
     }
 
     private static async Task<string> PostAsync(HttpClient http, string path, string json)

@@ -14,7 +14,7 @@ using Access = EtcdNet.Protocol.Authpb.Permission.Types.Type;
 namespace EtcdNet.Core.Tests.Auth;
 
 /// <summary>Tests what a proposer rejects although every member would apply it.</summary>
-public sealed class ExactAccessTests : IAsyncLifetime
+public sealed class ExactAccessTests : IAsyncLifetime, IAsyncDisposable
 {
     private const string Inexact = "m\uFFFDller";
 
@@ -39,7 +39,9 @@ public sealed class ExactAccessTests : IAsyncLifetime
         Apply(Grant(Access.Read, ""));
     }
 
-    public async Task DisposeAsync() => await _world.DisposeAsync();
+    public ValueTask DisposeAsync() => _world.DisposeAsync();
+
+    Task IAsyncLifetime.DisposeAsync() => DisposeAsync().AsTask();
 
     [Fact]
     public async Task A_successful_grant_leaves_exactly_its_own_access()

@@ -82,7 +82,8 @@ public sealed class KeyBrowserTests(ITestOutputHelper output)
     {
         AuthView auth = store.Auth.View;
         var caller = new Caller(user, auth.Revision);
-        var permissions = new UserPermissions(auth.UserOf(user)!, auth.Roles.ToDictionary(static role => role.Name));
+        var permissions = new UserPermissions(
+            auth.UserOf(user)!, auth.Roles.ToDictionary(static role => role.Name), keepsVoid: false);
         var expected = new List<BrowseEntry>();
         var matches = new List<BrowseEntry>();
         foreach (Protocol.Mvccpb.KeyValue pair in store.Machine.Range("\0", "\0").Kvs)
