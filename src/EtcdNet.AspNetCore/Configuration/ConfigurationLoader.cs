@@ -102,7 +102,8 @@ internal sealed class ConfigurationLoader(
             yield return new IgnoredSetting(flag, _ => commandLine.Text(flag), "--" + flag, cause);
         foreach ((string variable, string text) in environment.OrderBy(static pair => pair.Key, StringComparer.Ordinal))
         {
-            if (variable.StartsWith("ETCD_", StringComparison.Ordinal)
+            // ETCDNET_NAME is an easy mistake for ETCD_ETCDNET_NAME.
+            if (variable.Split('_')[0] is "ETCD" or "ETCDNET"
                 && (Path.Length > 0 || !FlagTable.ByEnvironmentName.ContainsKey(variable)))
                 yield return new IgnoredSetting(variable, _ => text, variable, cause);
         }

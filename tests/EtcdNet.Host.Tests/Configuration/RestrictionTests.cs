@@ -46,6 +46,9 @@ public sealed class RestrictionTests : IDisposable
     [InlineData("ETCD_CLIENT_CERT_AUHT=true", "put its value in ETCD_CLIENT_CERT_AUTH")]
     [InlineData("ETCD_CFG_PEER_TRUSTED_CA_FILE=ca", "put its value in ETCD_PEER_TRUSTED_CA_FILE")]
     [InlineData("ETCD_POLICY_FILE=p", "put its value in ETCD_ETCDNET_POLICY_FILE")]
+    [InlineData("ETCDNET_POLICY_FILE=p", "put its value in ETCD_ETCDNET_POLICY_FILE")]
+    [InlineData("ETCDNET_CONSOLE=false", "put its value in ETCD_ETCDNET_CONSOLE")]
+    [InlineData("ETCD_CLIENT_CERT_AUTH_FILE=/run/a", "put its value in ETCD_CLIENT_CERT_AUTH")]
     public void Flags_that_would_not_be_enforced_are_refused(string settings, string message) =>
         AssertRefused(null, settings, message);
 
@@ -58,7 +61,19 @@ public sealed class RestrictionTests : IDisposable
     [InlineData("--client-cert-auth=false --trusted-ca-file= --peer-cert-allowed-cn=, " + Cluster)]
     [InlineData("ETCD_CA_FILE=a ETCD_CLIENT_CA_FILE=a ETCD_CA_CERT_FILE=a ETCD_CLIENT_CERT=a ETCD_CFG_FILE=a")]
     [InlineData("ETCD_HOST=a ETCD_CLIENT_PORT=1 ETCD_CLIENT_KEY=a ETCD_PEER_CERT=a ETCD_CLIENT_CRT_FILE=a")]
+    [InlineData("ETCD_CLIENT_CERT_PATH=/tls/a ETCD_PEER_CLIENT_CERT_PATH=a.crt ETCD_CA_PATH=/a ETCD_CACERT=/a")]
     public void Flags_that_open_nothing_are_accepted(string settings) => Assert.NotNull(Run(null, settings).Options);
+
+    [Fact]
+    public void The_variables_of_Kubernetes_services_restrict_nothing()
+    {
+        string[] services = ["", "_CLIENT", "_PEER", "_PEERS", "_CONSOLE", "_HEADLESS", "_MEMBERS", "_POLICY"];
+        string[] fields = ["PORT", "PORT_2379_TCP", "PORT_2379_TCP_ADDR", "SERVICE_HOST", "SERVICE_PORT_CLIENT"];
+        string variables = string.Join(' ', services.SelectMany(service =>
+            fields.Select(field => $"ETCD{service}_{field}=1 ETCDNET{service}_{field}=1")));
+        Assert.NotNull(Run(null, variables).Options);
+        Assert.NotNull(Run(Open, variables).Options);
+    }
 
     [Theory]
     [InlineData(Open + "client-cert-auth: true", "line 9: client-cert-auth restricts access")]

@@ -58,6 +58,10 @@ internal sealed partial record IgnoredSetting(string Name, Func<Flag, string> Te
             return [];
         if ((Exact(name) ?? Exact(bare) ?? Exact(Misspelled(name) ?? Misspelled(Letters(Name)))) is not { } flag)
             return [];
+        // ETCD_CLIENT_CERT_PATH configures clients, although only two letters differ from a switch.
+        if (flag.Kind == FlagKind.Bool && Text(flag).AsSpan().ContainsAny('/', '\\', '.')
+            && !Letters(Name).EndsWith("file", StringComparison.Ordinal))
+            return [];
         int index = Array.IndexOf(Restrictions.OfClients, flag.Name);
         if (index < 0)
             return [flag];
