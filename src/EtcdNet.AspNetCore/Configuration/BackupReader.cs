@@ -75,7 +75,10 @@ internal static class BackupReader
         if (place.Split('@') is [var user, _, ..] && user.Split('/')[0].Contains(':'))
             throw new ConfigurationException("an S3 location must not contain credentials; use AWS_ACCESS_KEY_ID");
         if (endpoint.Length > 0 && !(Uri.TryCreate(endpoint, UriKind.Absolute, out Uri? url) && url.Scheme is "http" or "https"))
-            throw new ConfigurationException($"--backup-s3-endpoint must be a URL like https://minio.example.com:9000 (set to \"{endpoint}\")");
+        {
+            throw new ConfigurationException("--backup-s3-endpoint must be a URL like https://minio.example.com:9000 "
+                + $"(set to \"{Redactor.OfValue(endpoint)}\")");
+        }
         string[] parts = place.Split('/', 2);
         string prefix = parts.Length < 2 ? "" : parts[1].TrimEnd('/');
         return new S3Options(parts[0], prefix.Length == 0 ? "" : prefix + "/", endpoint, region);

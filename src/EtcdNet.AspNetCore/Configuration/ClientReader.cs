@@ -22,6 +22,8 @@ internal sealed class ClientReader(FlagValues values, string prefix)
     /// <exception cref="ConfigurationException">The flags are invalid or inconsistent.</exception>
     public ClientOptions Read(string requestTimeout)
     {
+        if (EtcdUrl.FindUser(values.List(prefix + "endpoints")) is { } error)
+            throw new ConfigurationException($"--{prefix}endpoints: {error}");
         (string user, string password) = Credentials();
         var options = new ClientOptions
         {

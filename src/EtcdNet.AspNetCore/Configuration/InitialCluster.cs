@@ -18,6 +18,8 @@ public sealed class InitialCluster
     /// <exception cref="ConfigurationException">A URL is invalid. The message is etcd's.</exception>
     public static InitialCluster Parse(string text)
     {
+        if (EtcdUrl.FindUser(text.Split(',').Select(static part => part.Split('=', 2)[^1])) is { } user)
+            throw Error(user);
         var urls = new SortedDictionary<string, List<string>>(StringComparer.Ordinal);
         foreach (var part in text.Split(',', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries))
         {

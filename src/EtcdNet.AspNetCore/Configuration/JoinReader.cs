@@ -55,6 +55,8 @@ internal static class JoinReader
             InitialCluster = InitialCluster.Of(options.Name, options.InitialAdvertisePeerUrls),
             NamesInitialCluster = false,
             Discovery = null,
+            // Otherwise this would be the discovery token, which is a secret.
+            Member = options.Member with { ClusterToken = values.Text("initial-cluster-token") },
             OldDiscoveryUrl = "",
         };
     }
@@ -67,7 +69,7 @@ internal static class JoinReader
             return null;
         try
         {
-            string token = FileText.Read(join.TokenFile).ReplaceLineEndings("\n").Trim();
+            string token = FileText.ReadSecret(join.TokenFile).ReplaceLineEndings("\n").Trim();
             return token.Length >= TokenLengthMin && !token.Contains(FileText.Unreadable)
                 ? token
                 : throw new ConfigurationException(

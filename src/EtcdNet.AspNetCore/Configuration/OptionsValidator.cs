@@ -1,5 +1,6 @@
 using System.Runtime.InteropServices;
 using EtcdNet.AspNetCore.Common;
+using EtcdNet.AspNetCore.Configuration.Flags;
 using EtcdNet.AspNetCore.Configuration.Options;
 using EtcdNet.AspNetCore.Logging;
 using EtcdNet.Storage.Disk;
@@ -123,7 +124,7 @@ public static class OptionsValidator
         Uri.TryCreate($"http://{address}/", UriKind.Absolute, out var uri)
         && uri is { Port: > 0, PathAndQuery: "/", UserInfo: "" } && address.LastIndexOf(':') > address.LastIndexOf(']')
             ? null
-            : $"--distributed-tracing-address must be \"host:port\" (set to \"{address}\")";
+            : $"--distributed-tracing-address must be \"host:port\" (set to \"{Redactor.OfValue(address)}\")";
 
     private static void CheckLogOutputs(EtcdOptions options)
     {

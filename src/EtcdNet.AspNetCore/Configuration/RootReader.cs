@@ -80,7 +80,7 @@ internal static class RootReader
     {
         try
         {
-            string password = FileText.Read(path).TrimEnd('\r', '\n');
+            string password = FileText.ReadSecret(path).TrimEnd('\r', '\n');
             return password.Length > 0 && !password.AsSpan().ContainsAny('\n', FileText.Unreadable)
                 ? password
                 : throw new ConfigurationException($"{path} must contain the password as one line of UTF-8 text");

@@ -84,6 +84,7 @@ public sealed record EtcdUrl(string Text, string Scheme, string Host, int Port)
         var found = new List<EtcdUrl>();
         urls = found;
         if (texts.Count == 0) return "no valid URLs given";
+        if (FindUser(texts) is { } user) return user;
         foreach (var part in texts)
         {
             if (TryParse(part.Trim(), out var url) is { } error) return error;
@@ -91,6 +92,20 @@ public sealed record EtcdUrl(string Text, string Scheme, string Host, int Port)
         }
         found.Sort((a, b) => string.CompareOrdinal(a.Text, b.Text));
         return null;
+    }
+
+    /// <summary>
+    /// Returns an error if the items of a list contain credentials, or null. Check this first: a password may contain
+    /// slashes and commas, and no other error may quote a part of it.
+    /// </summary>
+    public static string? FindUser(IEnumerable<string> texts)
+    {
+        string? text = texts.Select(static item => item.Trim()).LastOrDefault(static item =>
+            item.Contains('@') && item.Split(":/")[0].ToLowerInvariant() is not ("unix" or "unixs"));
+        if (text is null)
+            return null;
+        string scheme = text.Split("://") is [var name, _, ..] && name.All(char.IsAsciiLetter) ? name + "://" : "";
+        return $"URL must not contain a user: {scheme}***{text[text.LastIndexOf('@')..]}";
     }
 
     private static string? TryParse(string text, out EtcdUrl? url)
@@ -119,8 +134,6 @@ public sealed record EtcdUrl(string Text, string Scheme, string Host, int Port)
         url = null;
         var end = rest.IndexOfAny(['/', '?', '#']);
         var authority = end < 0 ? rest : rest[..end];
-        // A password may contain a slash, and no other error may quote a part of it.
-        if (rest.Contains('@', StringComparison.Ordinal)) return $"URL must not contain a user: {text}";
         if (TrySplitHostPort(text, authority, out var host, out var port) is { } error) return error;
         if (end >= 0 && rest[end..] == "/") return $"URL must not contain a path: {text} (write {text[..^1]})";
         if (end >= 0) return $"URL must not contain a {(rest[end] == '/' ? "path" : "query")}: {text}";

@@ -44,7 +44,10 @@ internal sealed class FileSettings(string path, FlagValues values, ILogger log)
             return;
         WarnAboutUnit(flag, key, node);
         if (FlagCheck.Error(flag, text) is { } error)
-            throw Error(node, $"{key}: invalid value \"{(node as FileScalar)?.Text ?? text}\": {error}{(flag.Kind == FlagKind.Choice ? "" : $"; {FileValue.Instead(flag)}")}");
+        {
+            throw Error(node, $"{key}: invalid value \"{Redactor.Of(flag, (node as FileScalar)?.Text ?? text)}\": "
+                + $"{error}{(flag.Kind == FlagKind.Choice ? "" : $"; {FileValue.Instead(flag)}")}");
+        }
         WarnAboutTypography(key, text, node);
         values.Set(flag, text, new ValueOrigin(ValueSource.File, path, node.Line) { HasUnusualCase = key != flag.YamlPath });
     }

@@ -1,5 +1,6 @@
 using System.Text;
 using EtcdNet.AspNetCore.Common;
+using EtcdNet.AspNetCore.Configuration.Flags;
 
 namespace EtcdNet.AspNetCore.Configuration.Files;
 
@@ -29,6 +30,13 @@ internal static class FileText
             throw new ConfigurationException($"open {path}: {error.Message}");
         }
     }
+
+    /// <summary>Reads the file of a secret. No error quotes a secret that was given in place of the path.</summary>
+    /// <exception cref="ConfigurationException">The file cannot be read or is not text.</exception>
+    public static string ReadSecret(string path) => Redactor.IsPath(path)
+        ? Read(path)
+        : throw new ConfigurationException(
+            "no such file or directory, or no access to it; the value must be the path of a file, not the secret");
 
     private static string Decode(byte[] bytes, string path)
     {

@@ -23,7 +23,7 @@ public static class ArgumentParser
             {
                 var word = argument == "--" ? (i + 1 < args.Count ? args[i + 1] : null) : argument;
                 // A secret with a space becomes two arguments.
-                word = followsSecret && word is not null ? Redactor.Hidden : word;
+                word = word is not null && (followsSecret || word.Contains('@')) ? Redactor.Hidden : word;
                 return word is null ? false : throw new ConfigurationException($"\"{word}\" is not a valid command line flag");
             }
             var body = argument.AsSpan(argument.StartsWith("--", StringComparison.Ordinal) ? 2 : 1);
@@ -49,7 +49,7 @@ public static class ArgumentParser
         {
             throw Usage(Redactor.Of(flag.Kind == FlagKind.Bool
                 ? $"invalid boolean value \"{text}\" for -{flag.Name}: {error}"
-                : $"invalid value \"{text}\" for flag -{flag.Name}: {error}"));
+                : $"invalid value \"{Redactor.Of(flag, text)}\" for flag -{flag.Name}: {error}"));
         }
         values.Set(flag, text);
     }

@@ -51,10 +51,12 @@ public static class EnvironmentReader
 
     private static void Set(Flag flag, string variable, string text, FlagValues values, ILogger log)
     {
+        string shown = Redactor.Of(flag, text);
         if (FlagCheck.Error(flag, text) is { } error)
-            throw new ConfigurationException(Redactor.Of($"invalid value \"{text}\" for {variable}: {error}"));
+            throw new ConfigurationException(Redactor.Of($"invalid value \"{shown}\" for {variable}: {error}"));
         values.Set(flag, text, new ValueOrigin(ValueSource.Variable, variable));
-        log.With(("variable-name", variable), ("variable-value", Redactor.Of(flag, text))).Information("recognized and used environment variable");
+        log.With(("variable-name", variable), ("variable-value", shown))
+            .Information("recognized and used environment variable");
     }
 
     private static ConfigurationException Conflict(string variable) =>
