@@ -18,8 +18,8 @@ public sealed class ProjectDependencyTests
         {
             "EtcdNet.Core", ["EtcdNet.Memory", "EtcdNet.StateMachine", "EtcdNet.Storage"],
             [
-                "BCrypt.Net-Next", "Microsoft.Extensions.Http", "Microsoft.IdentityModel.JsonWebTokens", "Serilog",
-                "prometheus-net",
+                "BouncyCastle.Cryptography", "Microsoft.Extensions.Http", "Microsoft.IdentityModel.JsonWebTokens",
+                "Serilog", "prometheus-net",
             ]
         },
         { "EtcdNet.Epoll", ["EtcdNet.Memory"], [] },
@@ -43,7 +43,7 @@ public sealed class ProjectDependencyTests
             "EtcdNet.Embedded", ["EtcdNet.AspNetCore"],
             [
                 "AWSSDK.S3", "AWSSDK.SSO", "AWSSDK.SSOOIDC", "AWSSDK.SecurityToken",
-                "BCrypt.Net-Next", "DnsClient", "Google.Protobuf", "Grpc.AspNetCore",
+                "BouncyCastle.Cryptography", "DnsClient", "Google.Protobuf", "Grpc.AspNetCore",
                 "Grpc.AspNetCore.Server.Reflection", "Grpc.Net.Client", "Microsoft.FASTER.Core",
                 "Microsoft.IdentityModel.JsonWebTokens", "Serilog", "YamlDotNet", "prometheus-net",
                 "prometheus-net.AspNetCore",

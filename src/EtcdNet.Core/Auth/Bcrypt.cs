@@ -1,9 +1,9 @@
 using System.Buffers;
-using System.Runtime.CompilerServices;
+using System.Buffers.Text;
 using System.Security.Cryptography;
 using System.Text;
 using EtcdNet.Protocol.Wire;
-using Library = BCrypt.Net.BCrypt;
+using Org.BouncyCastle.Crypto.Generators;
 
 namespace EtcdNet.Core.Auth;
 
@@ -30,10 +30,16 @@ internal static class Bcrypt
     private const int SaltBytes = 16;
     private const int ChecksumBytes = 23;
 
-    private static readonly SearchValues<byte> s_alphabet = SearchValues.Create("./0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz"u8);
+    // Salt and checksum are in Base64 without padding, and with other digits.
+    private const string Digits = "./ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789";
+    private const string Base64UrlDigits = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
 
     /// <summary>Hashes a password with a new salt. This is slow by design.</summary>
-    public static string Hash(string password, int cost) => Hash(password, Library.GenerateSalt(cost), cost);
+    public static string Hash(string password, int cost)
+    {
+        byte[] salt = RandomNumberGenerator.GetBytes(SaltBytes);
+        return $"{Kind}{cost:D2}${Encode(salt)}{Checksum(password, salt, cost)}";
+    }
 
     /// <summary>Returns the cost of a hash, or null if it is not a bcrypt hash.</summary>
     public static int? CostOf(ReadOnlySpan<byte> hash) =>
@@ -55,32 +61,30 @@ internal static class Bcrypt
     /// </summary>
     public static bool Verify(string password, ReadOnlySpan<byte> hash)
     {
-        // Reject malformed hashes here, because the bcrypt library throws several kinds of exception for them.
-        if (CostOf(hash) is not (>= CostMin and <= CostMax and int cost)
-            || hash[SaltStart..].ContainsAnyExcept(s_alphabet) || password.Contains('\0'))
-            return false;
+        byte[] salt = new byte[SaltBytes];
         // etcd treats all bcrypt variants ($2a$, $2b$ and so on) alike.
-        string computed = Hash(password, Kind + Encoding.ASCII.GetString(hash[Kind.Length..ChecksumStart]), cost);
-        return CryptographicOperations.FixedTimeEquals(
-            Encoding.ASCII.GetBytes(computed[Kind.Length..]), hash[Kind.Length..]);
+        return CostOf(hash) is >= CostMin and <= CostMax and int cost
+            && !password.Contains('\0') && TryDecode(hash[SaltStart..ChecksumStart], salt)
+            && CryptographicOperations.FixedTimeEquals(
+                Encoding.ASCII.GetBytes(Checksum(password, salt, cost)), hash[ChecksumStart..]);
     }
 
-    // The library's public methods hash only text, so other bytes go to the internal method behind them.
-    private static string Hash(string password, string prefix, int cost)
+    // OpenBsdBCrypt would also format the hash, but it accepts only passwords that are text.
+    private static string Checksum(string password, byte[] salt, int cost)
     {
-        if (RawText.IsUtf8(password))
-            return Library.HashPassword(password, prefix);
-        byte[] salt = DecodeBase64(null, prefix[SaltStart..], SaltBytes);
-        byte[] checksum = CryptRaw(new Library(), [.. RawText.BytesOf(password).Span, 0], salt, cost);
-        return prefix + new string(EncodeBase64(null, checksum, ChecksumBytes));
+        byte[] key = [.. RawText.BytesOf(password).Take(PasswordBytesMax)];
+        return Encode(BCrypt.Generate(key, salt, cost, addTerminator: true).AsSpan(0, ChecksumBytes));
     }
 
-    [UnsafeAccessor(UnsafeAccessorKind.Method)]
-    private static extern byte[] CryptRaw(Library library, ReadOnlySpan<byte> key, ReadOnlySpan<byte> salt, int cost);
+    private static string Encode(ReadOnlySpan<byte> bytes) =>
+        Translate(Base64Url.EncodeToString(bytes), Base64UrlDigits, Digits);
 
-    [UnsafeAccessor(UnsafeAccessorKind.StaticMethod)]
-    private static extern byte[] DecodeBase64(Library? library, string text, int bytes);
+    private static bool TryDecode(ReadOnlySpan<byte> text, Span<byte> bytes) =>
+        Base64Url.DecodeFromChars(
+            Translate(Encoding.Latin1.GetString(text), Digits, Base64UrlDigits), bytes, out _, out _)
+        == OperationStatus.Done;
 
-    [UnsafeAccessor(UnsafeAccessorKind.StaticMethod)]
-    private static extern char[] EncodeBase64(Library? library, byte[] bytes, int count);
+    // Any other character becomes one that is no digit.
+    private static string Translate(string text, string from, string to) =>
+        string.Concat(text.Select(digit => from.IndexOf(digit) is >= 0 and int at ? to[at] : '?'));
 }

@@ -2,6 +2,7 @@ using System.Text;
 using EtcdNet.Core.Auth;
 using EtcdNet.Protocol.Wire;
 using EtcdNet.StateMachine.Errors;
+using Org.BouncyCastle.Crypto.Generators;
 
 namespace EtcdNet.Core.Tests.Auth;
 
@@ -51,6 +52,22 @@ public sealed class BcryptTests
     }
 
     [Fact]
+    public void Hashes_of_every_password_length_have_the_standard_format()
+    {
+        var random = new Random(1);
+        for (int length = 0; length <= Bcrypt.PasswordBytesMax + 2; length++)
+        {
+            char[] password = random.GetItems<char>("abcXYZ019 :", length);
+            byte[] salt = new byte[16];
+            random.NextBytes(salt);
+            string standard = OpenBsdBCrypt.Generate("2a", password, salt, Bcrypt.CostMin);
+            Assert.True(Bcrypt.Verify(new string(password), Encoding.ASCII.GetBytes(standard)), standard);
+            string own = Bcrypt.Hash(new string(password), Bcrypt.CostMin);
+            Assert.True(OpenBsdBCrypt.CheckPassword(own, password), own);
+        }
+    }
+
+    [Fact]
     public void Bytes_that_are_not_utf8_are_hashed_as_they_are()
     {
         byte[] ofLibcrypt = "$2b$04$jDN/s/p7fJUF8dy/o8v2iuqwga/MuvPeY250N129o5B6NOohX2pvW"u8.ToArray();
@@ -93,6 +110,8 @@ public sealed class BcryptTests
     [InlineData("$2a$99$CCCCCCCCCCCCCCCCCCCCC.7uG0VCzI2bS7j6ymqJi9CdcdxiRTWNy")]
     [InlineData("$1a$05$CCCCCCCCCCCCCCCCCCCCC.7uG0VCzI2bS7j6ymqJi9CdcdxiRTWNy")]
     [InlineData("$2a$05$\u0001CCCCCCCCCCCCCCCCCCCC.7uG0VCzI2bS7j6ymqJi9CdcdxiRTWNy")]
+    [InlineData("$2a$05$CCCCCCCCCCCCCCCCCCCCCC7uG0VCzI2bS7j6ymqJi9CdcdxiRTWNy")]
+    [InlineData("$2a$05$CCCCCCCCCCCCCCCCCCCC= 7uG0VCzI2bS7j6ymqJi9CdcdxiRTWNy")]
     public void What_is_no_hash_fits_nothing(string hash) => Assert.False(Bcrypt.Verify("", Encoding.Latin1.GetBytes(hash)));
 
     [Theory]

@@ -1,4 +1,3 @@
-using System.Text;
 using EtcdNet.Core.Auth;
 using EtcdNet.Core.Calls;
 using EtcdNet.Core.Services;
@@ -113,8 +112,8 @@ public sealed class RootUserBootstrapTests
         AuthView view = world[1].Machine.Auth.View;
         Assert.Equal("root", Assert.Single(view.Roles).Name);
         Assert.True(view.UserOf(name)!.IsRoot);
-        string hash = Encoding.ASCII.GetString(view.UserOf(name)!.PasswordHash.Span);
-        Assert.Single(Enumerable.Range(1, 3), number => BCrypt.Net.BCrypt.Verify($"m{number}", hash));
+        ReadOnlyMemory<byte> hash = view.UserOf(name)!.PasswordHash;
+        Assert.Single(Enumerable.Range(1, 3), number => Bcrypt.Verify($"m{number}", hash.Span));
     }
 
     [Fact]
