@@ -48,6 +48,7 @@ internal sealed record ConfigurationReport(
         {
             options = loader.Load();
             sink.Findings.AddRange(StartupChecks.Find(options, log).Select(Finding.Error));
+            sink.Findings.AddRange(ImportChecks.Find(options));
             sink.Findings.AddRange(PathChecks.Find(options));
             sink.Findings.AddRange([.. ClusterRisks.Find(options), .. NetworkRisks.Find(options),
                 .. TlsRisks.Find(options, TimeProvider.System), .. DiskRisks.Find(options, loader.Path, log)]);

@@ -31,6 +31,7 @@ internal interface IMigrationCluster
     Task UnlockAsync(ulong memberId);
 
     /// <summary>Saves and verifies a snapshot, and returns its path.</summary>
+    /// <exception cref="MigrationException">etcd and EtcdNet members cannot share its users and roles.</exception>
     Task<string> BackUpAsync(MemberReport source);
 
     /// <summary>Transfers leadership.</summary>

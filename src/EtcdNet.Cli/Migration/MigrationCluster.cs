@@ -5,6 +5,7 @@ using EtcdNet.AspNetCore.Configuration.Options;
 using EtcdNet.Cli.Client;
 using EtcdNet.Operations.Diagnostics;
 using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Storage.Bolt;
 using EtcdNet.Storage.Progress;
 using Grpc.Core;
 
@@ -105,7 +106,10 @@ internal sealed class MigrationCluster : IMigrationCluster, IAsyncDisposable
         string path = Path.Combine(_backupDirectory, name);
         var download = new SnapshotDownload(UrlOf(source), _options, Serilog.Core.Logger.None) { Progress = _progress };
         await download.SaveAsync(path, DateTime.UtcNow + _timeout).ConfigureAwait(false);
-        return path;
+        using SnapshotFile saved = SnapshotFile.Open(path);
+        return new EtcdDatabaseReader(saved.OpenDatabase()).FindAuthProblem() is { } problem
+            ? throw new MigrationException(problem)
+            : path;
     }
 
     public async Task MoveLeaderAsync(MemberReport leader, ulong successorId)

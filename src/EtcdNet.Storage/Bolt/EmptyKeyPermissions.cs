@@ -26,8 +26,8 @@ public static class EmptyKeyPermissions
     /// <summary>Returns why a member cannot share this state with etcd members, or null if it can.</summary>
     public static string? FindProblem(AuthState auth) => RolesOf(auth).FirstOrDefault() is { } role
         ? $"role \"{role.Name.ToStringUtf8()}\" has a permission with an empty key, for which EtcdNet and etcd members "
-            + "would apply different writes. In etcd, where it allows nothing, delete the role, create it again "
-            + "without that permission, and grant it to its users"
+            + "would apply different writes. Delete the role, create it again without that permission, which allows "
+            + "nothing, and grant it to its users"
         : null;
 
     private static IEnumerable<Role> RolesOf(AuthState auth) => auth.Roles.Where(

@@ -49,6 +49,11 @@ public sealed class EtcdDatabaseReader(BoltDatabase database)
         return state;
     }
 
+    /// <summary>Returns why the users and roles would stop an import of this database; null if they do not.</summary>
+    /// <exception cref="InvalidDataException">The file is corrupt or is not an etcd database.</exception>
+    public string? FindAuthProblem() => FindInvalidName()
+        ?? (ReadState().Small is { Members.Count: > 1 } small ? EmptyKeyPermissions.FindProblem(small.Auth) : null);
+
     /// <summary>Counts and measures all revisions of all keys.</summary>
     /// <param name="passed">Receives the total bytes read, about once per MiB. It may throw to cancel.</param>
     /// <exception cref="InvalidDataException">The database is damaged.</exception>
@@ -146,12 +151,6 @@ public sealed class EtcdDatabaseReader(BoltDatabase database)
     {
         foreach (BoltPair row in database.Pairs(bucket))
         {
-            if (!Utf8.IsValid(row.Key.Span))
-            {
-                throw new InvalidDataException($"the name \"{Encoding.UTF8.GetString(row.Key.Span)}\" "
-                    + $"(hex {Convert.ToHexStringLower(row.Key.Span)}) in bucket {bucket} is not UTF-8; "
-                    + "in etcd, replace that user or role with one that has a UTF-8 name");
-            }
             T item = parser.ParseFrom(row.Value.Span);
             if (row.Key.IsEmpty || !row.Key.Span.SequenceEqual(nameOf(item).Span))
             {
@@ -162,13 +161,30 @@ public sealed class EtcdDatabaseReader(BoltDatabase database)
         }
     }
 
+    /// <summary>Describes the first user or role whose name is not UTF-8; null if there is none.</summary>
+    internal string? FindInvalidName()
+    {
+        foreach (string bucket in (string[])["authUsers", "authRoles"])
+        {
+            foreach (BoltPair row in database.Pairs(bucket).Where(static row => !Utf8.IsValid(row.Key.Span)))
+            {
+                return $"the name \"{Encoding.UTF8.GetString(row.Key.Span)}\" "
+                    + $"(hex {Convert.ToHexStringLower(row.Key.Span)}) in bucket {bucket} is not UTF-8; "
+                    + "in etcd, replace that user or role with one that has a UTF-8 name";
+            }
+        }
+        return null;
+    }
+
     private AuthState ReadAuth()
     {
+        if (FindInvalidName() is { } problem)
+            throw new InvalidDataException(problem);
         Dictionary<string, byte[]> rows = Rows("auth");
         // etcd sets the auth revision to 1 at its first startup. A database without it has never been started.
         var auth = new AuthState { Enabled = rows.GetValueOrDefault("authEnabled") is [1], Revision = Math.Max(1, Number(rows, "authRevision")) };
-        auth.Roles.AddRange(ReadNamed("authRoles", Role.Parser, static role => role.Name));
         auth.Users.AddRange(ReadNamed("authUsers", User.Parser, static user => user.Name));
+        auth.Roles.AddRange(ReadNamed("authRoles", Role.Parser, static role => role.Name));
         return auth;
     }
 

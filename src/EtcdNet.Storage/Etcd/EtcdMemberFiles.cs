@@ -79,6 +79,27 @@ public sealed class EtcdMemberFiles : IDisposable
     }
 
     /// <summary>
+    /// Predicts <see cref="EtcdDatabaseReader.FindAuthProblem"/> for an etcd member that may be running. Returns null
+    /// if the database is missing or unreadable, which it can be while etcd writes to it.
+    /// </summary>
+    public static string? FindAuthProblem(IDisk disk, string dataDirectory)
+    {
+        try
+        {
+            var location = new MemberLocation(dataDirectory, null);
+            if (!location.IsEtcd(disk))
+                return null;
+            using IDiskFile file = disk.Open(location.EtcdDatabase, DiskOpenMode.Read);
+            return new EtcdDatabaseReader(new BoltDatabase(file)).FindAuthProblem();
+        }
+        catch (Exception error)
+            when (error is IOException or UnauthorizedAccessException or DataDirectoryException or InvalidDataException)
+        {
+            return null;
+        }
+    }
+
+    /// <summary>
     /// Returns the newest snapshot file at or before the database's applied index, which supplies the membership. If it
     /// returns null, the membership must be replayed from the start of the WAL.
     /// </summary>
@@ -134,7 +155,11 @@ public sealed class EtcdMemberFiles : IDisposable
         try
         {
             var reader = new EtcdDatabaseReader(new BoltDatabase(file));
-            return (file, reader, reader.ReadState());
+            // The hints below do not apply to such a name, which every member and backup has.
+            if (reader.FindInvalidName() is not { } problem)
+                return (file, reader, reader.ReadState());
+            file.Dispose();
+            throw new DataDirectoryException($"{problem}. Nothing was changed");
         }
         catch (InvalidDataException error)
         {

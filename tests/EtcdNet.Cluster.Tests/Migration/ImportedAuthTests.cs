@@ -20,6 +20,7 @@ public sealed class ImportedAuthTests
         // The last entry is a write that etcd has denied, and which the import applies again.
         await FailsAsync(member, "etcdctl --user app:pw put secret changed", Denied);
         await SwitchAsync(cluster, ServerTarget.EtcdNet);
+        Assert.DoesNotContain("error:", (await CheckAsync(member)).Output, StringComparison.Ordinal);
 
         await member.StartAsync();
 
@@ -37,13 +38,17 @@ public sealed class ImportedAuthTests
     }
 
     [Theory]
-    [InlineData(2, "true", "role \\\"app\\\" has a permission with an empty key")]
+    [InlineData(2, "true", "has a permission with an empty key")]
     [InlineData(1, @"etcdctl user add $'m\xfcller:pw' --user root:pw", "(hex 6dfc6c6c6572) in bucket authUsers")]
     public async Task An_import_that_could_open_access_is_refused(int size, string step, string expected)
     {
         await using ProcessCluster cluster = await StartEtcdAsync(size);
         ClusterMember member = cluster.Members[0];
         await SucceedsAsync(member, step);
+        // etcd writes its database some time after it has answered.
+        await Deadline.UntilAsync(
+            async () => await CheckAsync(member) is { ExitCode: 1 } check && check.Output.Contains(expected),
+            ProcessCluster.Limit);
         await SwitchAsync(cluster, ServerTarget.EtcdNet);
 
         await member.LaunchAsync();
@@ -87,6 +92,46 @@ public sealed class ImportedAuthTests
             Assert.Single(hashes.DistinctBy(static hash => (hash.Hash, hash.Header.Revision)));
         }
     }
+
+    [Fact]
+    public async Task A_backup_and_a_data_directory_of_the_release_open_complete()
+    {
+        await using ProcessCluster cluster = await StartEtcdAsync(1);
+        ClusterMember member = cluster.Members[0];
+        await SwitchAsync(cluster, ServerTarget.ReleasedAt("80d1ca7d"));
+        await member.StartAsync();
+        const string Describe = "etcdctl user list; etcdctl role list; etcdctl role get app";
+        string root = $"export ETCDCTL_USER=root:{cluster.RootPassword}", backup = cluster.At("backup.db");
+        await SucceedsAsync(member, $"""
+            {root}; name=$'m\xfcller'
+            etcdctl role add "$name"; etcdctl user add "$name:pw"; etcdctl user grant-role "$name" "$name"
+            etcdctl snapshot save '{backup}'
+            """);
+        string stored = (await RunAsync(member, $"{root}; {Describe}")).Output;
+        Assert.Contains("m\uFFFDller", stored, StringComparison.Ordinal);
+        await SwitchAsync(cluster, ServerTarget.EtcdNet);
+        await AssertOpensAsync();
+
+        await member.Server.TerminateAsync();
+        string restored = cluster.At("restored");
+        await SucceedsAsync(member, $"etcdnet snapshot restore '{backup}' --data-dir '{restored}' "
+            + $"--name {member.Place.Name} --initial-advertise-peer-urls {member.Place.PeerUrl} "
+            + $"--initial-cluster {member.Place.Name}={member.Place.PeerUrl}");
+        member.DataDirectory = restored;
+        await AssertOpensAsync();
+
+        async Task AssertOpensAsync()
+        {
+            await member.StartAsync();
+            Assert.Equal(stored, (await RunAsync(member, $"{root}; {Describe}")).Output);
+            Assert.Equal("kept", await ValueAsync(member));
+            await SucceedsAsync(member, "etcdctl --user app:pw put own v");
+            await FailsAsync(member, "etcdctl --user app:pw get secret", Denied);
+        }
+    }
+
+    private static Task<CommandResult> CheckAsync(ClusterMember member) =>
+        RunAsync(member, $"etcdnet config check --data-dir '{member.DataDirectory}'");
 
     private static async Task<ProcessCluster> StartEtcdAsync(int size)
     {

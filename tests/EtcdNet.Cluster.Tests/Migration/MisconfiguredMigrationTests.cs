@@ -1,4 +1,6 @@
+using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Testing.Processes;
+using Google.Protobuf;
 
 namespace EtcdNet.Cluster.Tests.Migration;
 
@@ -8,6 +10,18 @@ public sealed class MisconfiguredMigrationTests
 {
     private const string Etcd = "etcd";
     private const string Ours = "etcdnet";
+
+    [Fact]
+    public async Task A_name_that_the_import_would_refuse_does_not_stop_the_member()
+    {
+        await using var cluster = new SecureCluster();
+        await cluster.StartAsync();
+        // A string field cannot hold such a name, so this message has bytes in the same field.
+        var user = new PutRequest { Key = ByteString.CopyFrom([.. "m"u8, 0xfc]), Value = ByteString.CopyFromUtf8("p") };
+        await cluster.CallAsync<AuthUserAddResponse>(0, "Auth/UserAdd", user);
+
+        AssertFailed(await cluster.Members[0].MigrateAsync(Ours), "(hex 6dfc)", "was not stopped");
+    }
 
     [Fact]
     public async Task A_service_with_a_default_configuration_never_replaces_the_member()
