@@ -1,7 +1,10 @@
+using EtcdNet.Core.Consensus.Entries;
 using EtcdNet.Core.Consensus.Proposals;
 using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Raft;
 using EtcdNet.StateMachine.Auth;
 using EtcdNet.StateMachine.Errors;
+using EtcdNet.Storage.WriteAhead;
 using Serilog;
 
 namespace EtcdNet.Core.Auth;
@@ -11,18 +14,25 @@ namespace EtcdNet.Core.Auth;
 /// determine the next step, so several members can run the procedure at once, and it resumes after a restart.
 /// </summary>
 internal sealed class RootUserBootstrap(
-    RootAccount account, StateMachine.StateMachine machine, IProposer proposer, IReadIndexGate reads, Passwords passwords, TimeProvider time, ILogger log)
+    RootAccount account, StateMachine.StateMachine machine, WalEntryReader wal, IProposer proposer,
+    IReadIndexGate reads, Passwords passwords, TimeProvider time, ILogger log)
 {
     /// <summary>A role that exists during the steps if their result would look like <c>auth disable</c>.</summary>
     internal const string Marker = "etcdnet-enabling-authentication";
 
     private const string Root = AuthStore.RootName;
+    private const ulong ReadBytes = 1 << 20;
 
     private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(100);
 
     private readonly ILogger _log = log.ForContext<RootUserBootstrap>();
     private readonly RootProposer _asRoot = new(proposer, machine.Auth);
     private readonly HashSet<string> _created = [];
+
+    // While AuthStore.Resets has this value, no auth disable is in effect, whatever the users and roles suggest.
+    private readonly long? _notDisabledAt =
+        !account.IsOptional && RulesOutDisabling(machine, wal) ? machine.Auth.Resets : null;
+
     private volatile bool _hasBegun;
 
     /// <summary>
@@ -75,8 +85,28 @@ internal sealed class RootUserBootstrap(
         + (ulong)auth.Users.Sum(static user => 1 + user.Roles.Length)
         + (ulong)auth.Roles.Sum(static role => 1 + role.Permissions.Length);
 
-    private bool IsDueIn(AuthView auth) =>
-        !auth.Enabled && (_hasBegun || (account.IsOptional ? IsNew(auth) : !MayBeDisabled(auth)));
+    /// <summary>
+    /// Returns whether the recovered state, or else a WAL that still has all its entries, rules out <c>auth
+    /// disable</c>. Call it before the applier starts.
+    /// </summary>
+    private static bool RulesOutDisabling(StateMachine.StateMachine machine, WalEntryReader wal)
+    {
+        if (machine.Auth.View.Enabled || !MayBeDisabled(machine.Auth.View))
+            return true;
+        if (wal.FirstIndex > 1)
+            return false;
+        for (ulong next = 1; next <= machine.AppliedIndex;)
+        {
+            IReadOnlyList<Entry> entries = wal.Read(next, machine.AppliedIndex + 1, ReadBytes);
+            if (entries.Any(AccessEntry.Disables))
+                return false;
+            next += (ulong)entries.Count;
+        }
+        return true;
+    }
+
+    private bool IsDueIn(AuthView auth) => !auth.Enabled && (_hasBegun
+        || (account.IsOptional ? IsNew(auth) : !MayBeDisabled(auth) || machine.Auth.Resets == _notDisabledAt));
 
     /// <summary>
     /// Returns whether the cluster holds only the results of the steps. Keys count only before the first user exists,
@@ -91,8 +121,8 @@ internal sealed class RootUserBootstrap(
         bool isMarked = auth.RoleOf(Marker) is not null;
         if (auth.Enabled)
         {
-            // This member may have deleted a user just before another member enabled authentication.
-            return (_hasBegun ? await AdditionAsync(auth, cancellation).ConfigureAwait(false) : null)
+            // A member may have deleted a user just before another member enabled authentication.
+            return (_hasBegun || isMarked ? await AdditionAsync(auth, cancellation).ConfigureAwait(false) : null)
                 ?? (isMarked ? new() { AuthRoleDelete = new AuthRoleDeleteRequest { Role = Marker } } : null);
         }
         if (!IsDueIn(auth))

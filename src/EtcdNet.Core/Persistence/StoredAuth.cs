@@ -26,11 +26,15 @@ public static class StoredAuth
                 return false;
             StateImage? image = StoredCheckpoints.Read(disk, location).OfType<Storage.Checkpoints.Checkpoint>()
                 .Select(static checkpoint => checkpoint.Image).MaxBy(static image => image.AppliedIndex);
-            if (image is not null && SmallState.Parser.ParseFrom(image.SmallState.Span).Auth is { } auth
-                && (auth.Enabled || RootUserBootstrap.MayBeDisabled(AuthCodec.Read(auth))))
+            AuthView auth = image is not null && SmallState.Parser.ParseFrom(image.SmallState.Span).Auth is { } stored
+                ? AuthCodec.Read(stored) : AuthView.Initial;
+            if (auth.Enabled)
                 return false;
-            return !Wal.Read(disk, location.FindWal(disk), (image?.AppliedIndex ?? 0) + 1).Entries
-                .Any(static entry => AccessEntry.EffectOf(entry) == AccessEffect.EnablesAuthentication);
+            string wal = location.FindWal(disk);
+            WalContents tail = Wal.Read(disk, wal, (image?.AppliedIndex ?? 0) + 1);
+            return !tail.Entries.Any(static entry => AccessEntry.EffectOf(entry) == AccessEffect.EnablesAuthentication)
+                && (!RootUserBootstrap.MayBeDisabled(auth)
+                    || (tail.FirstStoredIndex == 1 && !Wal.Read(disk, wal).Entries.Any(AccessEntry.Disables)));
         }
         catch (WalCorruptedException)
         {

@@ -23,7 +23,7 @@ internal sealed class MemberAuth
         AuthNames.WarnOfUnusable(machine.Auth.View, log);
         Passwords = new Passwords(options.BcryptCost);
         if (options.Root is { } root)
-            RootUserBootstrap = new RootUserBootstrap(root, machine, core.Proposer, core.Reads, Passwords, time, log);
+            RootUserBootstrap = new(root, machine, storage.Log.Reader, core.Proposer, core.Reads, Passwords, time, log);
     }
 
     public ITokenProvider Tokens { get; }

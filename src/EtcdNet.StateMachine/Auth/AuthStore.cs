@@ -21,6 +21,7 @@ public sealed class AuthStore
 
     private AuthView _view = AuthView.Initial;
     private bool _isBeingReplaced;
+    private long _resets;
 
     /// <summary>Optional observer of changes that affect tokens.</summary>
     public IAuthObserver? Observer { get; set; }
@@ -34,6 +35,12 @@ public sealed class AuthStore
     /// the read saw no data from the new state. Thread-safe.
     /// </summary>
     public bool IsBeingReplaced => Volatile.Read(ref _isBeingReplaced);
+
+    /// <summary>
+    /// How often this instance has disabled authentication, or adopted a state in which that may have happened. Read it
+    /// after <see cref="View"/>. Thread-safe.
+    /// </summary>
+    public long Resets => Volatile.Read(ref _resets);
 
     /// <summary>
     /// Called on the applier thread after an auth change becomes visible and before any later entry does.
@@ -61,8 +68,7 @@ public sealed class AuthStore
     {
         if (!_view.Enabled)
             return;
-        Observer?.OnAllInvalidated();
-        Publish(_view.With(enabled: false, revision: _view.Revision + 1));
+        Reset(_view.With(enabled: false, revision: _view.Revision + 1));
     }
 
     /// <summary>
@@ -210,9 +216,15 @@ public sealed class AuthStore
     /// <summary>Replaces the auth state with one from a checkpoint or snapshot.</summary>
     internal void Adopt(AuthView view)
     {
-        Observer?.OnAllInvalidated();
-        Publish(view);
+        Reset(view);
         Volatile.Write(ref _isBeingReplaced, false);
+    }
+
+    private void Reset(AuthView view)
+    {
+        Observer?.OnAllInvalidated();
+        Interlocked.Increment(ref _resets);
+        Publish(view);
     }
 
     private void Publish(AuthView view)

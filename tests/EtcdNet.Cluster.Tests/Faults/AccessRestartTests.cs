@@ -50,12 +50,23 @@ public sealed class AccessRestartTests
         Assert.Equal(Rejected, (await ReadAsync(member)).Message);
     }
 
-    [Fact]
-    public async Task A_root_password_that_was_ignored_is_announced_and_then_enforced()
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_root_password_that_was_ignored_is_announced_and_then_enforced(bool looksDisabled)
     {
         await using ProcessCluster cluster = await ProcessCluster.StartAsync(new() { Target = Release040 });
         ClusterMember member = cluster.Members[0];
         await member.CallAsync<PutResponse>("KV/Put", new PutRequest { Key = ByteString.CopyFromUtf8("k") });
+        if (looksDisabled)
+        {
+            await member.CallAsync<AuthUserAddResponse>("Auth/UserAdd", new AuthUserAddRequest { Name = "root" });
+            await member.CallAsync<AuthUserGrantRoleResponse>(
+                "Auth/UserGrantRole", new AuthUserGrantRoleRequest { User = "root", Role = "root" });
+            await member.CallAsync<AuthUserChangePasswordResponse>(
+                "Auth/UserChangePassword", new AuthUserChangePasswordRequest { Name = "root", Password = "other" });
+            await member.Server.TerminateAsync();
+        }
         var password = new Dictionary<string, string> { ["ETCD_ROOT_PASSWORD"] = "secret" };
         member.Place = member.Place with { Environment = password };
         await member.StartAsync();

@@ -1,10 +1,12 @@
 using EtcdNet.Core.Auth;
 using EtcdNet.Core.Calls;
+using EtcdNet.Core.Options;
 using EtcdNet.Core.Services;
 using EtcdNet.Core.Tests.Cluster;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.StateMachine.Auth;
 using EtcdNet.StateMachine.Errors;
+using EtcdNet.Storage.WriteAhead;
 using Google.Protobuf;
 
 namespace EtcdNet.Core.Tests.Auth;
@@ -54,6 +56,8 @@ public sealed class RootUserBootstrapTests
     [InlineData("another password", "root")]
     [InlineData("another password", "admin")]
     [InlineData("another administrator", "root")]
+    [InlineData("a changed administrator", "root")]
+    [InlineData("a changed administrator", "admin")]
     [InlineData("no password", "root")]
     [InlineData("no role", "root")]
     [InlineData("interrupted", "root")]
@@ -82,6 +86,57 @@ public sealed class RootUserBootstrapTests
         Assert.Equal((false, view.Revision + 1), (disabled.Enabled, disabled.Revision));
     }
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task After_a_crash_the_log_tells_whether_authentication_was_disabled(bool disables)
+    {
+        await using ClusterWorld world = await StartedWithoutAsync();
+        await UseAsync(world[1], "a changed administrator");
+        if (disables)
+            await EnableAndDisableAsync(world[1]);
+        await world.AbandonAsync(1);
+        world.Adjust = static options => options with { BcryptCost = 4, Root = new RootAccount("root", "secret") };
+        await world.StartAsync(1);
+        Assert.Equal(!disables, world[1].Machine.Auth.View.Enabled);
+    }
+
+    [Fact]
+    public async Task Authentication_stays_disabled_when_the_log_no_longer_shows_that()
+    {
+        await using var world = new ClusterWorld(1) { Adjust = Small };
+        await world.StartAllAsync();
+        await UseAsync(world[1], "a changed administrator");
+        await EnableAndDisableAsync(world[1]);
+        ulong disabled = world[1].Machine.AppliedIndex;
+        await Testing.Processes.Deadline.UntilAsync(
+            async () =>
+            {
+                await ClusterWorld.PutAsync(world[1], "k", new string('v', 32 << 10));
+                return world[1].Parts.Context.Storage.Log.Reader.FirstIndex > disabled;
+            },
+            TimeSpan.FromSeconds(90));
+        await RestartAsync(world, "root");
+        Assert.False(world[1].Machine.Auth.View.Enabled);
+
+        static MemberOptions Small(MemberOptions options) => options with
+        {
+            BcryptCost = 4, LogSegmentBytes = WalOptions.SegmentBytesMin, CheckpointAfterBytes = 64 << 10,
+            CatchUpEntries = 1,
+        };
+    }
+
+    [Fact]
+    public async Task A_start_adds_the_user_that_an_interrupted_race_has_deleted()
+    {
+        await using ClusterWorld world = await StartedWithoutAsync();
+        await UseAsync(world[1], "interrupted");
+        await world[1].Services.Auth.AuthEnableAsync(new AuthEnableRequest(), s_nobody);
+        await RestartAsync(world, "admin");
+        Assert.Null(world[1].Machine.Auth.View.RoleOf(RootUserBootstrap.Marker));
+        Assert.True(world[1].Machine.Auth.View.UserOf("admin")?.IsRoot);
+    }
+
     [Fact]
     public async Task A_new_cluster_gets_authentication_although_it_may_stay_open()
     {
@@ -93,6 +148,7 @@ public sealed class RootUserBootstrapTests
     [Theory]
     [InlineData("root", "a deleted role", false)]
     [InlineData("root", "another administrator", true)]
+    [InlineData("root", "a changed administrator", false)]
     [InlineData("admin", "another password", false)]
     [InlineData("admin", "data", true)]
     public async Task Members_that_race_on_a_used_cluster_enable_it(string name, string what, bool differ)
@@ -126,9 +182,21 @@ public sealed class RootUserBootstrapTests
         Assert.Single(world.Running.Select(static member => Convert.ToHexString(AuthCodec.Write(member.Machine.Auth.View).ToByteArray())).Distinct());
     }
 
+    private static async Task EnableAndDisableAsync(RunningMember member)
+    {
+        await member.Services.Auth.AuthEnableAsync(new AuthEnableRequest(), s_nobody);
+        var call = new CallContext { Token = await AuthClusterTests.TokenAsync(member, "root", "changed") };
+        await member.Services.Auth.AuthDisableAsync(new AuthDisableRequest(), call);
+    }
+
     private static async Task UseAsync(RunningMember member, string what)
     {
         AuthService auth = member.Services.Auth;
+        if (what == "a changed administrator")
+        {
+            await UseAsync(member, "another administrator");
+            await auth.UserChangePasswordAsync(new() { Name = "root", Password = "changed" }, s_nobody);
+        }
         if (what is "another password" or "another administrator" or "no password")
             await auth.RoleAddAsync(new AuthRoleAddRequest { Name = "root" }, s_nobody);
         if (what is "another role" or "a deleted role" or "interrupted")

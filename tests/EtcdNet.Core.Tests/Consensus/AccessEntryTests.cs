@@ -21,7 +21,8 @@ public sealed class AccessEntryTests
             {
                 not ["auth", ..] or [.., "get" or "list" or "status"] => AccessEffect.None,
                 [.., "enable"] => AccessEffect.EnablesAuthentication,
-                [.., "disable" or "add"] or [.., "grant", "role"] => AccessEffect.Widens,
+                [.., "disable"] => AccessEffect.DisablesAuthentication,
+                [.., "add"] or [.., "grant", "role"] => AccessEffect.Widens,
                 _ => AccessEffect.MayRestrict,
             };
             Assert.Equal((field.Name, expected), (field.Name, EffectOf(request.ToByteArray())));

@@ -11,6 +11,7 @@ internal enum AccessEffect
 {
     None,
     Widens,
+    DisablesAuthentication,
     MayRestrict,
     EnablesAuthentication,
 }
@@ -42,8 +43,9 @@ internal static class AccessEntry
                     or AuthRoleDeleteFieldNumber or AuthRoleGrantPermissionFieldNumber
                     or AuthRoleRevokePermissionFieldNumber:
                     return AccessEffect.MayRestrict;
-                case AuthDisableFieldNumber or AuthUserAddFieldNumber or AuthUserGrantRoleFieldNumber
-                    or AuthRoleAddFieldNumber:
+                case AuthDisableFieldNumber:
+                    return AccessEffect.DisablesAuthentication;
+                case AuthUserAddFieldNumber or AuthUserGrantRoleFieldNumber or AuthRoleAddFieldNumber:
                     return AccessEffect.Widens;
             }
             if (!request.TrySkip(tag))
@@ -51,6 +53,9 @@ internal static class AccessEntry
         }
         return AccessEffect.None;
     }
+
+    /// <summary>Returns whether an entry asks to disable authentication.</summary>
+    public static bool Disables(Entry entry) => EffectOf(entry) == AccessEffect.DisablesAuthentication;
 
     // The v2 store keeps its users, its roles and whether they are enforced below /2.
     private static AccessEffect EffectOfV2(ReadOnlySpan<byte> data)
