@@ -17,7 +17,10 @@ internal sealed class PeerAccess(
     EtcdOptions options, Func<SslClientAuthenticationOptions> tls, RunningMember member, TimeProvider time)
     : IPeerAccess
 {
-    private static readonly TimeSpan s_rereadInterval = TimeSpan.FromSeconds(1);
+    private const string CommonNameOid = "2.5.4.3";
+    private const string KeyUsagesOid = "2.5.29.37";
+
+    private static readonly TimeSpan s_rereadInterval = TimeSpan.FromSeconds(10);
 
     private readonly bool _limitsCertificates = options.ClientTls
         is { CrlFile.Length: > 0 } or { AllowedCommonNames.Count: > 0 } or { AllowedHostNames.Count: > 0 };
@@ -29,7 +32,8 @@ internal sealed class PeerAccess(
     public IReadOnlyList<string> ConfiguredUrls { get; } =
     [
         .. options.InitialCluster.Members.Values.SelectMany(static urls => urls).Concat(options.Join?.Urls ?? [])
-            .Select(static url => url.Text).Except(options.InitialAdvertisePeerUrls.Select(static url => url.Text)),
+            .Where(static url => url.IsTls).Select(static url => url.Text)
+            .Except(options.InitialAdvertisePeerUrls.Select(static url => url.Text)),
     ];
 
     public PeerCertificate? Own => tls().ClientCertificateContext is { } own ? Describe(own.TargetCertificate) : null;
@@ -38,20 +42,21 @@ internal sealed class PeerAccess(
     private bool IsCurrent => !member.MayLackAccessChange
         && member.Machine.Members.Find(member.Status.Current.MemberId) is not null;
 
-    public PeerCertificate? Restrict(X509Certificate2 certificate)
-    {
-        // Read in this order, because each state leads to the next.
-        bool isLimited = _limitsCertificates || !IsCurrent || member.AwaitsRoot || member.Machine.Auth.View.Enabled;
-        return isLimited && SharesCa() ? Describe(certificate) : null;
-    }
+    // Read in this order, because each state leads to the next.
+    public bool IsRestricted =>
+        (_limitsCertificates || !IsCurrent || member.AwaitsRoot || member.Machine.Auth.View.Enabled) && SharesCa();
 
-    private PeerCertificate Describe(X509Certificate2 certificate)
+    public PeerCertificate Describe(X509Certificate2 certificate)
     {
         string name = CertificateNames.CommonName(certificate);
         string key = Convert.ToHexStringLower(SHA256.HashData(certificate.GetPublicKey()));
         return new PeerCertificate(key, name, host => CertificateNames.Covers(certificate, host))
         {
             IsLimitedUser = member.Machine.Auth.View.UserOf(name) is { IsRoot: false },
+            Kind = string.Join(',', certificate.SubjectName.EnumerateRelativeDistinguishedNames()
+                .Where(static part => part.HasMultipleElements || part.GetSingleElementType().Value != CommonNameOid)
+                .Select(static part => Convert.ToHexString(part.RawData.Span))
+                .Append(Convert.ToHexString(certificate.Extensions[KeyUsagesOid]?.RawData ?? []))),
         };
     }
 

@@ -1,6 +1,7 @@
 using System.Security.Cryptography.X509Certificates;
 using EtcdNet.Peer.Endpoints.Access;
 using EtcdNet.StateMachine.Cluster;
+using EtcdNet.Testing;
 
 namespace EtcdNet.Peer.Tests.Endpoints;
 
@@ -8,6 +9,11 @@ namespace EtcdNet.Peer.Tests.Endpoints;
 public sealed class MemberRecognizerTests
 {
     private const int Seeds = 2000;
+
+    private static readonly PeerCertificate s_own = new("own", "m1", _ => true) { Kind = "members" };
+    private static readonly PeerCertificate s_stranger = new("key", "stranger", _ => true) { Kind = "members" };
+
+    private readonly ManualTimeProvider _time = new();
 
     [Fact]
     public async Task A_member_that_can_be_reached_is_always_accepted()
@@ -51,7 +57,7 @@ public sealed class MemberRecognizerTests
         string ownName, string memberName, bool isLimitedUser, bool isAccepted)
     {
         var access = new Access([MemberOf(1), MemberOf(2) with { Name = memberName }], new("own", ownName, _ => true));
-        var recognizer = new MemberRecognizer(access, 1, _ => false, _ => Task.FromResult<SurveyResponse?>(null));
+        var recognizer = RecognizerOf(access, _ => null);
         var certificate =
             new PeerCertificate("key", "other", host => host == "host2.test") { IsLimitedUser = isLimitedUser };
 
@@ -72,14 +78,70 @@ public sealed class MemberRecognizerTests
         Assert.False(await world.AcceptsAsync(node.Caller with { ClaimedId = 0 }));
     }
 
+    [Theory]
+    [InlineData(3, "members", true)]
+    [InlineData(3, "databases", false)]
+    [InlineData(2, "members", false)]
+    [InlineData(1, "members", false)]
+    public async Task A_successor_needs_a_members_kind_of_certificate_and_peers_that_had_a_quorum(
+        int voters, string kind, bool isAccepted)
+    {
+        var access = new Access([.. Enumerable.Range(1, voters).Select(id => MemberOf((ulong)id))], s_own);
+        Member claimed = MemberOf(9);
+        MemberRecognizer recognizer =
+            RecognizerOf(access, url => url == claimed.PeerUrls[0] ? new SurveyResponse("key", [claimed]) : null);
+        var caller = new PeerCaller(s_stranger with { Kind = kind }, 9, claimed.PeerUrls[0]);
+
+        Assert.Equal(isAccepted, await recognizer.AskAsync(caller, default));
+        Assert.Equal(isAccepted, recognizer.Knows(caller));
+        _time.Advance(MemberRecognizer.GuessLifetime);
+        Assert.False(recognizer.Knows(caller));
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task A_URL_from_the_settings_counts_only_if_no_member_responds(bool isMemberUp)
+    {
+        const string Configured = "https://other.test:2380";
+        var access = new Access([MemberOf(1), MemberOf(2)], s_own) { ConfiguredUrls = [Configured] };
+        MemberRecognizer recognizer = RecognizerOf(
+            access, url => url == Configured ? new("key", []) : isMemberUp ? new("key2", access.Members) : null);
+
+        Assert.Equal(!isMemberUp, await recognizer.AskAsync(new(s_stranger, 0, ""), default));
+    }
+
+    [Fact]
+    public async Task The_stream_of_an_old_version_identifies_its_other_requests_until_it_is_upgraded()
+    {
+        string? key = null;
+        var access = new Access([MemberOf(1), MemberOf(2)], s_own);
+        MemberRecognizer recognizer = RecognizerOf(access, _ => new(key, access.Members));
+        var renewal = new PeerCaller(s_stranger with { Covers = _ => false }, 0, "");
+        Assert.False(await recognizer.AskAsync(renewal, default));
+
+        recognizer.Note(renewal with { ClaimedId = 2 });
+        Assert.False(recognizer.Knows(renewal));
+        Assert.True(await recognizer.AskAsync(renewal, default));
+
+        key = "key2";
+        _time.Advance(MemberRecognizer.GuessLifetime);
+        Assert.False(recognizer.Knows(renewal) || await recognizer.AskAsync(renewal with { ClaimedId = 2 }, default));
+    }
+
+    private MemberRecognizer RecognizerOf(Access access, Func<string, SurveyResponse?> respond) =>
+        new(access, 1, _ => false, url => Task.FromResult(respond(url)), _time);
+
     private static Member MemberOf(ulong id) =>
         new() { Id = id, Name = $"m{id}", PeerUrls = [$"https://host{id}.test:2380"] };
 
     private sealed record Access(IReadOnlyList<Member> Members, PeerCertificate? Own) : IPeerAccess
     {
-        public IReadOnlyList<string> ConfiguredUrls => [];
+        public IReadOnlyList<string> ConfiguredUrls { get; init; } = [];
 
-        public PeerCertificate Restrict(X509Certificate2 certificate) => throw new NotSupportedException();
+        public bool IsRestricted => true;
+
+        public PeerCertificate Describe(X509Certificate2 certificate) => throw new NotSupportedException();
     }
 
     private sealed class Node(Member member, PeerCertificate certificate, bool tellsKey)
@@ -111,7 +173,8 @@ public sealed class MemberRecognizerTests
                 foreach (Node node in Nodes.Skip(1))
                     node.Certificate = node.Certificate with { Covers = _ => true, IsLimitedUser = false };
             }
-            _recognizer = new MemberRecognizer(new Access(known, Nodes[0].Certificate), 1, Removed.Contains, AskAsync);
+            _recognizer = new MemberRecognizer(
+                new Access(known, Nodes[0].Certificate), 1, Removed.Contains, AskAsync, TimeProvider.System);
         }
 
         public Node[] Nodes { get; }

@@ -15,6 +15,9 @@ public interface IPeerAccess
     /// <summary>The certificate that this member presents to its peers, or null.</summary>
     PeerCertificate? Own { get; }
 
-    /// <summary>Describes a caller's certificate if it must be a member's, and otherwise returns null.</summary>
-    PeerCertificate? Restrict(X509Certificate2 certificate);
+    /// <summary>Whether only the certificates of members may use the peer port now.</summary>
+    bool IsRestricted { get; }
+
+    /// <summary>Describes a caller's certificate.</summary>
+    PeerCertificate Describe(X509Certificate2 certificate);
 }

@@ -9,6 +9,9 @@ namespace EtcdNet.Peer.Endpoints.Access;
 /// <param name="Covers">Returns whether the certificate is valid for a host name or address.</param>
 public sealed record PeerCertificate(string Key, string Name, Func<string, bool> Covers)
 {
+    /// <summary>What certificates for the same purpose share: the rest of the subject, and the key usages.</summary>
+    public string Kind { get; init; } = "";
+
     /// <summary>Whether the common name is that of a user without the root role.</summary>
     public bool IsLimitedUser { get; init; }
 

@@ -1,3 +1,4 @@
+using System.Security.Cryptography.X509Certificates;
 using EtcdNet.Peer.Transport;
 using EtcdNet.Peer.Wire;
 using Microsoft.AspNetCore.Http;
@@ -15,13 +16,14 @@ internal sealed class PeerGate(PeerTransport transport, IPeerAccess access)
     private const string Alone = "this member is the only one in its cluster; add the sender with 'etcdnet member add'";
 
     private const string NotMember = "the certificate is not that of a member, and clients have certificates from the "
-        + "same CA; if it does belong to a member, list the names of all members' certificates in "
-        + "--peer-cert-allowed-cn or --peer-cert-allowed-hostname";
+        + "same CA; if it does belong to a member, add that member to the receiver's --initial-cluster, or list the "
+        + "names of all members' certificates in --peer-cert-allowed-cn or --peer-cert-allowed-hostname";
 
     private readonly PeerRejectionLogger _rejected = new(transport.Options, transport.Log);
 
     private readonly MemberRecognizer _members = new(
-        access, transport.Options.MemberId, transport.Receiver.IsRemoved, new MemberSurvey(transport).AskAsync);
+        access, transport.Options.MemberId, transport.Receiver.IsRemoved, new MemberSurvey(transport).AskAsync,
+        transport.Options.Time);
 
     /// <summary>Passes a request on, or rejects it.</summary>
     public Task HandleAsync(HttpContext context, RequestDelegate next)
@@ -35,21 +37,33 @@ internal sealed class PeerGate(PeerTransport transport, IPeerAccess access)
             context.Response.Headers[PeerHeaders.Key] = access.Own?.Key ?? "none";
         else if (access.Members is [{ } only] && only.Id == transport.Options.MemberId && !ExplainsRejection(path))
             return RejectAsync(context, StatusCodes.Status503ServiceUnavailable, Alone);
-        if (context.Connection.ClientCertificate is not { } shown || access.Restrict(shown) is not { } certificate)
+        if (context.Connection.ClientCertificate is not { } shown)
             return next(context);
-        var caller = new PeerCaller(
-            certificate, SenderOf(context), context.Request.Headers[PeerHeaders.PeerUrls].ToString().Split(',')[0]);
+        if (!access.IsRestricted)
+        {
+            if (IsStream(path))
+                _members.Note(CallerOf(context, shown));
+            return next(context);
+        }
+        PeerCaller caller = CallerOf(context, shown);
         if (_members.Knows(caller))
             return next(context);
         if (path != MembersPath)
             return AskAsync(context, caller, next);
         // A new member reads the list before it listens, so it cannot be asked.
-        return certificate.IsLimitedUser ? RejectAsync(context, caller) : next(context);
+        return caller.Certificate.IsLimitedUser && access.Members.All(static member => member.Name.Length > 0)
+            ? RejectAsync(context, caller)
+            : next(context);
     }
 
     /// <summary>Whether a route serves no unknown sender, but tells it which cluster and history this is.</summary>
-    private static bool ExplainsRejection(string path) =>
-        path == HistoryClient.Path || path.StartsWith(RaftEndpoints.StreamPath, StringComparison.Ordinal);
+    private static bool ExplainsRejection(string path) => path == HistoryClient.Path || IsStream(path);
+
+    private static bool IsStream(string path) => path.StartsWith(RaftEndpoints.StreamPath, StringComparison.Ordinal);
+
+    private PeerCaller CallerOf(HttpContext context, X509Certificate2 certificate) => new(
+        access.Describe(certificate), SenderOf(context),
+        context.Request.Headers[PeerHeaders.PeerUrls].ToString().Split(',')[0]);
 
     private async Task AskAsync(HttpContext context, PeerCaller caller, RequestDelegate next)
     {
@@ -68,6 +82,8 @@ internal sealed class PeerGate(PeerTransport transport, IPeerAccess access)
         if (IsRemoved(context))
             (status, reason) = (StatusCodes.Status410Gone, "removed member");
         _rejected.Note(context, "a request", reason, commonName);
+        // The connection of a member may still have the certificate that it has since renewed.
+        context.Response.Headers.Connection = "close";
         return PlainText.WriteAsync(context, status, reason);
     }
 
