@@ -138,11 +138,11 @@ public sealed class EtcdToleranceTests
         Assert.Throws<InvalidDataException>(() => Restored(New().Without("key")));
 
     [Theory]
-    [InlineData("", "z", true)] // unlike etcd; stored logs can have writes that it allowed
-    [InlineData("", "\0", true)] // unlike etcd; stored logs can have writes that it allowed
+    [InlineData("", "z", false)]
+    [InlineData("", "\0", false)]
     [InlineData("z", "a", false)]
     [InlineData("a", "z", true)]
-    public void A_permission_with_an_invalid_range_keeps_its_released_meaning(string key, string end, bool isAllowed)
+    public void A_permission_with_an_invalid_range_allows_nothing_as_in_etcd(string key, string end, bool isAllowed)
     {
         EtcdRows rows = WithPermission(key, end).Row("auth", "authEnabled", [1]);
         using StoppedMember member = EtcdRows.Import(rows.ToBytes());
