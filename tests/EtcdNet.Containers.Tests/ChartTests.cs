@@ -53,6 +53,18 @@ public sealed class ChartTests
         Assert.DoesNotContain(Policy, await Helm.RenderAsync(release, "--set=networkPolicy.enabled=false"));
     }
 
+    /// <summary>Kubernetes drops unknown fields, and an empty selector admits everyone.</summary>
+    [Theory]
+    [InlineData("clients[0].namespaceSelector.name")]
+    [InlineData("clients[0].namespace")]
+    [InlineData("metrics[0].podSelector.app")]
+    public async Task A_mistyped_selector_is_rejected(string value)
+    {
+        CommandResult rejected = await Helm.TryRenderAsync($"--set=networkPolicy.{value}=shop");
+        Assert.NotEqual(0, rejected.ExitCode);
+        Assert.Contains("networkPolicy", rejected.Error);
+    }
+
     [Fact]
     public async Task Replicas_and_recovery_are_not_in_the_pod_template()
     {
