@@ -63,9 +63,12 @@ internal sealed class ConfigurationLoader(
         EtcdOptions options = JoinReader.Apply(OptionsReader.Read(Values), Values, log);
         Image?.Validate(options.DataDir, hasConfigurationFile: Path.Length > 0, log);
         IEnumerable<IgnoredSetting> keys = Path.Length > 0 ? _ignoredKeys : Image?.ReadBitnamiFile() ?? [];
-        RestrictionValidator.CheckIgnored([.. keys, .. IgnoredFlagsAndVariables()], Values, Path);
+        IgnoredSetting[] ignored = [.. keys, .. IgnoredFlagsAndVariables()];
+        RestrictionValidator.CheckIgnored(ignored, Values, Path);
         bool mayBeUpgrade = Image is not { IsDropIn: true } && DataDirectoryProbe.IsIn(options.DataDir);
         RootAccount? root = RootReader.Read(environment, mayBeUpgrade, log);
+        if (root is null && RootReader.Switch(environment, RootReader.AllowNoneVariable) != true)
+            RestrictionValidator.CheckRootPassword(ignored);
         options = options with { Member = options.Member with { Root = root } };
         options = OptionsAdjuster.Adjust(options, Values, log);
         OptionsValidator.Validate(options, log);

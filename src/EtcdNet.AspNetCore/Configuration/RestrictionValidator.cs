@@ -26,6 +26,18 @@ internal static class RestrictionValidator
             throw new ConfigurationException(string.Join(". ", problems));
     }
 
+    /// <summary>Rejects a root password among the ignored settings of a member that has none.</summary>
+    /// <exception cref="ConfigurationException">There is such a setting.</exception>
+    public static void CheckRootPassword(IEnumerable<IgnoredSetting> ignored)
+    {
+        if (ignored.FirstOrDefault(static setting => setting.IsRootPassword) is { } lost)
+        {
+            throw new ConfigurationException(
+                $"{lost.Subject} would be ignored, and authentication would stay disabled; remove it, and use the "
+                + $"variable {RootReader.PasswordVariable} or {RootReader.PasswordFileVariable}");
+        }
+    }
+
     /// <summary>Rejects restrictions of certificates that a listener or a missing CA file would defeat.</summary>
     /// <exception cref="ConfigurationException">A caller could connect without an accepted certificate.</exception>
     public static void CheckPorts(EtcdOptions options, FlagValues values)

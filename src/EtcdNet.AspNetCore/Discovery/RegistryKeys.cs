@@ -10,7 +10,7 @@ namespace EtcdNet.AspNetCore.Discovery;
 /// <param name="memberId">The ID of this member.</param>
 internal sealed class RegistryKeys(string token, ulong memberId)
 {
-    /// <summary>The keys for messages. Whoever knows the token can register as a member.</summary>
+    /// <summary>The keys for messages. A host that knows the token can register as a member.</summary>
     public static RegistryKeys Shown { get; } = new("TOKEN", 0);
 
     /// <summary>The key that holds the initial cluster size.</summary>

@@ -1,6 +1,7 @@
 using System.Net;
 using EtcdNet.AspNetCore.Configuration;
 using EtcdNet.AspNetCore.Configuration.Options;
+using Microsoft.AspNetCore.Http;
 
 namespace EtcdNet.Cli.ConfigCheck;
 
@@ -34,6 +35,14 @@ internal static class NetworkRisks
 
     private static IEnumerable<Finding> OpenToPages(EtcdOptions options, IReadOnlyList<EtcdUrl> clients)
     {
+        foreach (string origin in options.Cors.Where(static origin => origin != "*" && !IsOrigin(origin)))
+        {
+            yield return Finding.Warning(
+                $"--cors has {origin}, which matches no page; write an origin in lower case, with the scheme, and "
+                + "without a default port or a trailing slash");
+        }
+        foreach (string host in options.HostWhitelist.Where(static host => new HostString(host).Port is not null))
+            yield return Finding.Warning($"--host-whitelist has {host}, which matches no request; omit the port");
         // A page cannot use a client certificate through either wildcard.
         if (clients.All(url => url.IsUnix || (url.IsTls && options.ClientTls.RequiresCertificate)))
             yield break;
@@ -46,6 +55,9 @@ internal static class NetworkRisks
                 + "setting, or list the names instead");
         }
     }
+
+    private static bool IsOrigin(string text) => text == "null"
+        || (Uri.TryCreate(text, UriKind.Absolute, out Uri? url) && text == $"{url.Scheme}://{url.Authority}");
 
     private static IEnumerable<Finding> Unreachable(IReadOnlyList<EtcdUrl> advertised, IEnumerable<EtcdUrl> listening, string flag)
     {

@@ -84,7 +84,7 @@ internal static class Bcrypt
             Translate(Encoding.Latin1.GetString(text), Digits, Base64UrlDigits), bytes, out _, out _)
         == OperationStatus.Done;
 
-    // Any other character becomes one that is no digit.
+    // Any other character becomes one that is not a digit.
     private static string Translate(string text, string from, string to) =>
         string.Concat(text.Select(digit => from.IndexOf(digit) is >= 0 and int at ? to[at] : '?'));
 }

@@ -99,6 +99,8 @@ public sealed class ConfigCheckTests : IDisposable
     [InlineData("--advertise-client-urls has http://0.0.0.0:2379, which is not a connectable address", "--listen-client-urls=http://0.0.0.0:2379", "--advertise-client-urls=http://0.0.0.0:2379")]
     [InlineData("--advertise-client-urls has only http://localhost:2379, which other machines cannot reach", "--listen-client-urls=http://10.0.0.1:2379", "--advertise-client-urls=http://localhost:2379")]
     [InlineData("--cors has *, so any web page", "--cors=*")]
+    [InlineData("--cors has http://b.test/, which matches no page", "--cors=http://a.test:8080,http://b.test/")]
+    [InlineData("--host-whitelist has b.test:2379, which matches no request", "--host-whitelist=::1,b.test:2379")]
     [InlineData("--host-whitelist has *, so any web page", "--host-whitelist=*")]
     [InlineData("has 2 members, an even number", "--name=a", "--initial-cluster=a=http://localhost:2380,b=http://127.0.0.1:1")]
     [InlineData("--election-timeout is only 5 times --heartbeat-interval", "--election-timeout=500")]

@@ -34,6 +34,11 @@ internal sealed partial record IgnoredSetting(string Name, Func<Flag, string> Te
         (OldCaName, FlagTable.ByName["trusted-ca-file"]),
     ];
 
+    /// <summary>Whether it gives a root password under another name than the variable's, or as a key.</summary>
+    public bool IsRootPassword => Reduce(Name) is { Length: >= MisspelledLengthMin } name
+        && DidYouMean.Find(name, ["rootpassword", "rootpasswordfile"]) is not null
+        && Text(FlagTable.ByName["name"]).Length > 0;
+
     /// <summary>Returns the flags whose restriction it asks for, and which the settings in use lack.</summary>
     public IEnumerable<Flag> FindLost(FlagValues used) => FindMeant(used).Where(flag =>
         Restrictions.IsAskedBy(flag, Text(flag)) && !Restrictions.IsEnforced(flag, Text(flag), used)
@@ -47,6 +52,9 @@ internal sealed partial record IgnoredSetting(string Name, Func<Flag, string> Te
     [GeneratedRegex("^(etcd(net)?|cfg)+|(?<=file|auth)file$")]
     private static partial Regex Affixes();
 
+    [GeneratedRegex("^(tls|ssl|root|trust(ed)?)*cas?(certs?|certificates?|crt|bundle)?(file|path)?$")]
+    private static partial Regex CaName();
+
     [GeneratedRegex("^(peer)?(client)?")]
     private static partial Regex PortPrefix();
 
@@ -54,9 +62,10 @@ internal sealed partial record IgnoredSetting(string Name, Func<Flag, string> Te
     {
         string name = Reduce(Name), bare = PortPrefix().Replace(name, "");
         // etcd 3.3 had a key ca-file, but variables of that name also configure clients.
-        if (bare == OldCaName && Section is null)
+        if (bare == OldCaName && Section is null && !name.StartsWith("peer", StringComparison.Ordinal))
             return [];
-        if ((Exact(name) ?? Exact(bare) ?? Exact(Misspelled(name) ?? Misspelled(Letters(Name)))) is not { } flag)
+        Flag? known = Exact(TopicOf(bare)) ?? Exact(name) ?? Exact(bare);
+        if ((known ?? Exact(Misspelled(name) ?? Misspelled(Letters(Name)))) is not { } flag)
             return [];
         // ETCD_CLIENT_CERT_PATH configures clients, although only two letters differ from a switch.
         if (flag.Kind == FlagKind.Bool && Text(flag).AsSpan().ContainsAny('/', '\\', '.')
@@ -69,14 +78,24 @@ internal sealed partial record IgnoredSetting(string Name, Func<Flag, string> Te
         if (name.StartsWith("peer", StringComparison.Ordinal) || IsInSectionOf("peer"))
             return [peer];
         // A key that has lost its indentation may belong to either section.
-        bool mayBePeer = Section is not null && !IsInSectionOf("client") && used.HasText("peer-cert-file");
+        bool mayBePeer = Section is not null && !IsInSectionOf("client")
+            && (used.HasText("peer-cert-file") || used.Text("listen-peer-urls").Contains("https:"));
         return mayBePeer ? [flag, peer] : [flag];
 
-        static Flag? Exact(string? name) => Array.Find(Names, known => known.Name == name).Flag;
+        static Flag? Exact(string? name) => Array.Find(Names, one => one.Name == name).Flag;
 
         static string? Misspelled(string name) => name.Length < MisspelledLengthMin ? null : DidYouMean.Find(
             name, Names.Select(static known => known.Name).Where(static known => known.Length >= MisspelledLengthMin));
     }
+
+    /// <summary>Returns the restriction that an invented key in a TLS section is about, or null.</summary>
+    private string? TopicOf(string bare) => !IsInSectionOf("transport") ? null : bare switch
+    {
+        _ when bare.Contains("allow") => bare.Contains("host") ? "allowedhostname" : "allowedcn",
+        _ when bare.Contains("crl") => "crlfile",
+        _ when CaName().IsMatch(bare) => OldCaName,
+        _ => null,
+    };
 
     private bool IsInSectionOf(string port) => Section?.Contains(port, StringComparison.OrdinalIgnoreCase) == true;
 }

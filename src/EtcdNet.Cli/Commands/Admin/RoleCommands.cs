@@ -60,7 +60,7 @@ internal static class RoleCommands
             EtcdMethods.RoleGet, new AuthRoleGetRequest { Role = call.Name(0) }).ConfigureAwait(false);
         // etcd would accept this grant and keep the wider access.
         if (AuthCodec.Read(permission).LeavesWiderAccess(before.Perm.Select(AuthCodec.Read)))
-            throw new IOException(EtcdError.WiderAccessRemains.Message);
+            throw new IOException($"{EtcdError.WiderAccessRemains.Message}; see 'role revoke-permission --help'");
         await call.WriteAsync(
             EtcdMethods.RoleGrantPermission,
             new AuthRoleGrantPermissionRequest { Name = call.Name(0), Perm = permission },

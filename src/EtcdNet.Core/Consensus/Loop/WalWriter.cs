@@ -136,7 +136,7 @@ internal sealed class WalWriter
 
     /// <summary>
     /// Saves part of the batch with one write and one fdatasync, or with no I/O if only the commit index changed and
-    /// nobody has asked to store it.
+    /// no caller has asked to store it.
     /// </summary>
     private void Write(int begin, int end)
     {
