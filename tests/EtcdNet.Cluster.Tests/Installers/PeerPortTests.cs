@@ -135,6 +135,8 @@ public sealed class PeerPortTests
         foreach (string route in s_routes)
             Assert.Equal(HttpStatusCode.ServiceUnavailable, (await AskAsync(http, member, route)).Status);
 
+        Assert.Equal(HttpStatusCode.NotFound, (await AskAsync(http, member, "/health")).Status);
+
         await cluster.AddReplicaAsync();
 
         await UseLeaseAsync(cluster);

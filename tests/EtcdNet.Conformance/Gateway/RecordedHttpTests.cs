@@ -17,7 +17,9 @@ public sealed class RecordedHttpTests(ITestOutputHelper output)
         ["cluster_id", "member_id", "raft_term", "leader", "ID", "id", "dbSize", "dbSizeInUse", "raftIndex", "raftTerm", "raftAppliedIndex", "hash", "name", "peerURLs", "clientURLs", "Now"];
 
     private static readonly HashSet<string> _headersNotCompared = new(
-        ["Date", "Content-Length", "Transfer-Encoding", "X-Etcd-Cluster-Id", "X-Server-Version", "Connection", "Keep-Alive"], StringComparer.OrdinalIgnoreCase);
+        ["Date", "Content-Length", "Transfer-Encoding", "X-Etcd-Cluster-Id", "X-Server-Version",
+            "X-Etcdnet-Key", "Connection", "Keep-Alive"],
+        StringComparer.OrdinalIgnoreCase);
 
     /// <summary>The intentional differences and their reasons, keyed by the start of the request.</summary>
     private static readonly Dictionary<string, (string Why, bool IsAsked)> _otherwise = new()
@@ -35,9 +37,18 @@ public sealed class RecordedHttpTests(ITestOutputHelper output)
         using var http = new HttpClient();
         var met = new HashSet<string>();
         var differences = new List<string>();
-        var recorded = Recorded().ToList();
+        var recorded = Recorded().OrderBy(static one => NeedsPeer(one.Command)).ToList();
+        string firstWithPeer = recorded.Find(static one => NeedsPeer(one.Command)).Command;
         foreach (var (command, answer) in recorded)
         {
+            if (command == firstWithPeer)
+            {
+                using var learner = new StringContent(
+                    $$"""{"isLearner":true,"peerURLs":["{{ServerPlace.OnLoopback("other").PeerUrl}}"]}""");
+                using var added = await http.PostAsync(new Uri(server.ClientUrl, "/v3/cluster/member/add"), learner);
+                added.EnsureSuccessStatusCode();
+            }
+
             if (_otherwise.Keys.FirstOrDefault(command.StartsWith) is { } known && server.Target.IsEtcdNet)
             {
                 met.Add(known);
@@ -59,6 +70,10 @@ public sealed class RecordedHttpTests(ITestOutputHelper output)
         Assert.True(recorded.Count >= 60, $"only {recorded.Count} requests were recorded");
         Assert.True(met.Count == _otherwise.Count || !server.Target.IsEtcdNet, "a listed difference was not met");
     }
+
+    /// <summary>A sole member does not serve the peer port's other routes.</summary>
+    private static bool NeedsPeer(string command) => command.Contains(":2380/", StringComparison.Ordinal)
+        && !command.EndsWith("/members", StringComparison.Ordinal);
 
     private static IEnumerable<(string Command, string Answer)> Recorded()
     {

@@ -35,7 +35,7 @@ internal sealed class PeerGate(PeerTransport transport, IPeerAccess access)
             return next(context);
         if (path == MembersPath)
             context.Response.Headers[PeerHeaders.Key] = access.Own?.Key ?? "none";
-        else if (access.Members is [{ } only] && only.Id == transport.Options.MemberId && !ExplainsRejection(path))
+        else if (access.Members is [{ } only] && only.Id == transport.Options.MemberId && NeedsPeers(path))
             return RejectAsync(context, StatusCodes.Status503ServiceUnavailable, Alone);
         if (context.Connection.ClientCertificate is not { } shown)
             return next(context);
@@ -56,8 +56,13 @@ internal sealed class PeerGate(PeerTransport transport, IPeerAccess access)
             : next(context);
     }
 
-    /// <summary>Whether a route serves no unknown sender, but tells it which cluster and history this is.</summary>
-    private static bool ExplainsRejection(string path) => path == HistoryClient.Path || IsStream(path);
+    /// <summary>
+    /// Whether a sole member closes a route. Streams and the history serve no unknown sender anyway, and tell it which
+    /// cluster and history this is.
+    /// </summary>
+    private static bool NeedsPeers(string path) =>
+        path.Split('/') is [_, "raft" or "leases" or "members" or "etcdnet", ..]
+        && path != HistoryClient.Path && !IsStream(path);
 
     private static bool IsStream(string path) => path.StartsWith(RaftEndpoints.StreamPath, StringComparison.Ordinal);
 
