@@ -17,7 +17,6 @@ internal sealed class PeerAccess(
     EtcdOptions options, Func<SslClientAuthenticationOptions> tls, RunningMember member, TimeProvider time)
     : IPeerAccess
 {
-    private const string CommonNameOid = "2.5.4.3";
     private const string KeyUsagesOid = "2.5.29.37";
 
     private static readonly TimeSpan s_rereadInterval = TimeSpan.FromSeconds(10);
@@ -53,10 +52,8 @@ internal sealed class PeerAccess(
         return new PeerCertificate(key, name, host => CertificateNames.Covers(certificate, host))
         {
             IsLimitedUser = member.Machine.Auth.View.UserOf(name) is { IsRoot: false },
-            Kind = string.Join(',', certificate.SubjectName.EnumerateRelativeDistinguishedNames()
-                .Where(static part => part.HasMultipleElements || part.GetSingleElementType().Value != CommonNameOid)
-                .Select(static part => Convert.ToHexString(part.RawData.Span))
-                .Append(Convert.ToHexString(certificate.Extensions[KeyUsagesOid]?.RawData ?? []))),
+            Kind = certificate.Subject.Replace($"CN={name}", "", StringComparison.Ordinal)
+                + Convert.ToHexString(certificate.Extensions[KeyUsagesOid]?.RawData ?? []),
         };
     }
 
