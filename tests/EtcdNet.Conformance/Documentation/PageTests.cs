@@ -77,7 +77,14 @@ public sealed class PageTests
             Instead = "etcdnet --cert-file",
             Until = Ready,
         },
-        new Mark("--etcd-servers") { NotHere = "kube-apiserver has tests of its own" });
+        new Mark("--etcd-servers") { NotHere = "kube-apiserver has tests of its own" },
+        new Mark("etcdnet user add kube")
+        {
+            Before = """
+                export ETCDCTL_ENDPOINTS=https://127.0.0.1:2379
+                export ETCDCTL_CACERT=ca.crt ETCDCTL_CERT=client.crt ETCDCTL_KEY=client.key
+                """,
+        });
 
     [Theory]
     [InlineData("    true\n    ls /nowhere", "page:1 exited with 2: ls: cannot access '/nowhere'")]
