@@ -70,7 +70,7 @@ internal static class RestrictionValidator
     ];
 
     private static bool IsAlone(EtcdOptions options) => options is
-        { InitialCluster.Members.Count: <= 1, IsNewCluster: true, Join: null, Discovery: null, DiscoverySrv: "" };
+    { InitialCluster.Members.Count: <= 1, IsNewCluster: true, Join: null, Discovery: null, DiscoverySrv: "" };
 
     private static void CheckUrls(string asked, string flag, IEnumerable<EtcdUrl> urls, bool allowsLocal)
     {

@@ -92,7 +92,8 @@ public sealed class DiscoveryTests
         await service.RegisterAsync("url", "other", "ftp://127.0.0.1:9");
         await service.SetSizeAsync("join", "3");
         await Task.WhenAll(
-            RefusedAsync(service, "none", "discovery: size key not found: store the number of members at the discovery service first (etcdctl put /_etcd/registry/TOKEN/_config/size 3)"),
+            RefusedAsync(service, "none", "discovery: size key not found: store the number of members at the "
+                + "discovery service first (etcdctl put /_etcd/registry/TOKEN/_config/size 3)"),
             RefusedAsync(service, "bad", "discovery: size key is bad"),
             RefusedAsync(service, "full", "discovery: cluster is full: size 1, members "),
             RefusedAsync(service, "name", "discovery: found duplicate name"),

@@ -121,7 +121,9 @@ public sealed class RootUserBootstrapTests
 
         static MemberOptions Small(MemberOptions options) => options with
         {
-            BcryptCost = 4, LogSegmentBytes = WalOptions.SegmentBytesMin, CheckpointAfterBytes = 64 << 10,
+            BcryptCost = 4,
+            LogSegmentBytes = WalOptions.SegmentBytesMin,
+            CheckpointAfterBytes = 64 << 10,
             CatchUpEntries = 1,
         };
     }
