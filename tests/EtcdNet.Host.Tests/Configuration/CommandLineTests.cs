@@ -231,7 +231,7 @@ public sealed class CommandLineTests
     {
         var run = Starter.RunWith(new()
         {
-            ["ETCD_ROOT_PASSWD"] = "secret",
+            ["ETCD_CLIENT_PASSWD"] = "secret",
             ["ETCD_EXPERIMENTAL_ENABLE_V2V3"] = "/v3",
             ["ETCD_DEBUG"] = "not etcd's",
             ["ETCD_VERSION"] = "v3.6.1",
@@ -244,6 +244,15 @@ public sealed class CommandLineTests
         Assert.Contains("ETCD_VERSION", run.Error, StringComparison.Ordinal);
         Assert.DoesNotContain("secret", run.Error, StringComparison.Ordinal);
         Assert.DoesNotContain("ETCDCTL_API", run.Error, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void A_misspelled_root_password_is_refused_without_its_value()
+    {
+        var run = Starter.RunWith(new() { ["ETCD_ROOT_PASSWD"] = "secret" });
+        Assert.Null(run.Result.Options);
+        Assert.Contains("ETCD_ROOT_PASSWD would be ignored", run.Error, StringComparison.Ordinal);
+        Assert.DoesNotContain("secret", run.Error, StringComparison.Ordinal);
     }
 
     [Fact]
