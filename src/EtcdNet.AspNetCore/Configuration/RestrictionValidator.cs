@@ -10,7 +10,7 @@ internal static class RestrictionValidator
     /// <summary>Rejects restrictions in settings that the member does not read.</summary>
     /// <param name="ignored">Those settings.</param>
     /// <param name="used">The settings in use.</param>
-    /// <param name="file">The configuration file; empty if there is none.</param>
+    /// <param name="file">The path of the configuration file, or an empty string without one.</param>
     /// <exception cref="ConfigurationException">The settings in use lack such a restriction.</exception>
     public static void CheckIgnored(IEnumerable<IgnoredSetting> ignored, FlagValues used, string file)
     {

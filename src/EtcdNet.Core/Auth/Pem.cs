@@ -44,7 +44,7 @@ public static partial class Pem
     /// <summary>Returns the certificates among the blocks.</summary>
     /// <param name="blocks">The blocks of a file.</param>
     /// <param name="belongs">Whether a block of another type may be in the file.</param>
-    /// <exception cref="FormatException">There is no certificate, or a block is invalid or misplaced.</exception>
+    /// <exception cref="FormatException">A certificate is missing, or a block is invalid or misplaced.</exception>
     public static X509Certificate2[] Certificates(IReadOnlyList<PemBlock> blocks, Func<PemBlock, bool> belongs)
     {
         if (!blocks.Any(static block => block.IsCertificate))

@@ -161,7 +161,7 @@ public sealed class EtcdDatabaseReader(BoltDatabase database)
         }
     }
 
-    /// <summary>Describes the first user or role whose name is not UTF-8; null if there is none.</summary>
+    /// <summary>Describes the first user or role whose name is not UTF-8; null if all names are valid.</summary>
     internal string? FindInvalidName()
     {
         foreach (string bucket in (string[])["authUsers", "authRoles"])

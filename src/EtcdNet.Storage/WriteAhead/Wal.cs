@@ -117,7 +117,7 @@ public sealed partial class Wal : IDisposable
         _broken = false;
     }
 
-    /// <summary>Makes a deferred commit index durable. It does no I/O if there is none.</summary>
+    /// <summary>Makes a deferred commit index durable. It does no I/O if the index is already stored.</summary>
     /// <exception cref="DiskFailedException">The WAL is unusable from now on, and the member must stop.</exception>
     public void SyncCommit()
     {

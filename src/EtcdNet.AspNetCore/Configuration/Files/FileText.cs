@@ -31,7 +31,7 @@ internal static class FileText
         }
     }
 
-    /// <summary>Reads the file of a secret. No error quotes a secret that was given in place of the path.</summary>
+    /// <summary>Reads the file of a secret. No error quotes a secret that was given instead of the path.</summary>
     /// <exception cref="ConfigurationException">The file cannot be read or is not text.</exception>
     public static string ReadSecret(string path) => Redactor.IsPath(path)
         ? Read(path)
