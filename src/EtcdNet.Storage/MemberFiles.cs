@@ -176,6 +176,18 @@ public sealed class MemberFiles : IDisposable
         return old;
     }
 
+    /// <summary>
+    /// Makes a state of the open store the only one to recover, and restarts the WAL after it. The state must be ahead
+    /// of the WAL, so that a crash before the WAL's record recovers the old state.
+    /// </summary>
+    public void ResetTo(StateImage image, HardState state)
+    {
+        ArgumentOutOfRangeException.ThrowIfLessThanOrEqual(image.AppliedIndex, Wal.LastIndex);
+        Checkpointer.IsUrgent = true;
+        Checkpointer.BeginAsInstall(image).GetAwaiter().GetResult();
+        Wal.SaveSnapshot(new WalSnapshotMark(image.AppliedIndex, image.AppliedTerm), state);
+    }
+
     /// <summary>Closes all files cleanly and releases the directory.</summary>
     public void Dispose()
     {

@@ -72,12 +72,11 @@ internal static class LocationRestore
         BackupHistory history = state.History;
         output.WriteLine($"Restored revision {state.Revision} from {state.Source.Backup}.");
         Describe(output, target, state, histories);
-        if (state.Bump > 0)
-            output.WriteLine($"The revision was increased to {state.Member.Revision}.");
+        RestoreBump.Report(output, state.Member);
         output.WriteLine($"Restore the other members with: --cluster-id {history.Cluster:x} "
             + $"--history {history.SelectorAmong(histories)} --to-revision {state.Revision} --to-index {state.Index}"
             + (state.IsLatest ? " --expect-latest" : "")
-            + (state.Bump > 0 ? $" --bump-revision {state.Bump} --mark-compacted" : ""));
+            + $" --bump-revision {state.Member.Bump}" + (state.Member.Bump > 0 ? " --mark-compacted" : ""));
     }
 
     /// <summary>Prints how the state that was found may differ from the requested one.</summary>

@@ -1,9 +1,11 @@
 using EtcdNet.AspNetCore.Configuration.Flags;
 using EtcdNet.AspNetCore.Observability;
 using EtcdNet.Cli.Terminal;
+using EtcdNet.Operations.Backups;
 using EtcdNet.Operations.Migration;
 using EtcdNet.StateMachine.Cluster;
 using EtcdNet.Storage;
+using Serilog;
 using Serilog.Events;
 
 namespace EtcdNet.Cli.Commands;
@@ -21,11 +23,13 @@ internal static class RecoverCommand
         """,
     [
         .. StoppedMemberFlags.All,
+        RestoreBump.Flag,
         Command.Flag("yes", FlagKind.Bool, "false", "Do not ask for confirmation."),
     ], MemberSettings.NamingKeys(StoppedMemberFlags.Bind(Run)));
 
     private static int Run(CommandCall call, string data, string? log)
     {
+        RestoreBump bump = RestoreBump.Read(call);
         using QuorumLossRecovery member = QuorumLossRecovery.Open(data, log);
         CommandTerminal terminal = call.Terminal;
         // The user may leave the prompt with Ctrl+C.
@@ -37,14 +41,18 @@ internal static class RecoverCommand
                 "It is the only member of its cluster, so there is nothing to recover. Start it.");
             return 0;
         }
-        Warn(member, terminal.Output);
+        using var serverLog = ServerLog.ToWriter(terminal.Error, LogEventLevel.Information);
+        ILogger logger = serverLog.Logger.ForContext<QuorumLossRecovery>();
+        long amount = bump.IsAutomatic ? ChooseBump(call, member.Revision, logger) : bump.Amount;
+        Warn(member, amount, terminal.Output);
         if (!call.Flags.Bool("yes") && !terminal.Confirms("Make this member a cluster of its own?"))
         {
             terminal.Error.WriteLine("Nothing was changed.");
             return 1;
         }
-        using var serverLog = ServerLog.ToWriter(terminal.Error, LogEventLevel.Information);
-        member.ResetToSingleMember(serverLog.Logger.ForContext<QuorumLossRecovery>());
+        member.ResetToSingleMember(amount, logger);
+        if (amount > 0)
+            terminal.Output.WriteLine($"The revision was increased to {member.Revision + amount}.");
         MemberSettings? settings = MemberSettings.Read(call);
         terminal.Output.WriteLine($"It is a cluster of its own now. Start it with {settings?.File ?? "its usual flags"}"
             + ", then add new members with empty data directories (etcdnet member add).");
@@ -54,6 +62,10 @@ internal static class RecoverCommand
             terminal.Output.WriteLine("That file sets etcdnet-join, so skip the command: an empty member adds itself.");
         return 0;
     }
+
+    private static long ChooseBump(CommandCall call, long revision, ILogger log) =>
+        new RevisionBump(ConfiguredBackups.ListAsync(call, listed: null, log).GetAwaiter().GetResult()).After(revision)
+        - revision;
 
     private static void Describe(QuorumLossRecovery member, TerminalStream output)
     {
@@ -75,7 +87,7 @@ internal static class RecoverCommand
         }
     }
 
-    private static void Warn(QuorumLossRecovery member, TextWriter output)
+    private static void Warn(QuorumLossRecovery member, long bump, TextWriter output)
     {
         output.WriteLine();
         if (member.Keys == 0)
@@ -88,6 +100,10 @@ internal static class RecoverCommand
             output.WriteLine(
                 $"The last {member.Unconfirmed} entries are not known to be committed. They are kept, though clients "
                 + "may have been told that they failed.");
+        output.WriteLine(bump > 0
+            ? $"The revision will increase by {bump}, so that clients discard their caches. Earlier revisions then "
+                + "count as compacted, so revert and diff cannot read them; --bump-revision 0 keeps them."
+            : "The revisions of lost writes will be used again, so restart all clients afterwards.");
         output.WriteLine("Stop the other members first and never start them on their old data again. Keep a copy of "
             + "this data directory on another volume.");
         output.WriteLine("If this directory is a copy for a clone, leave the original running and use other URLs.");

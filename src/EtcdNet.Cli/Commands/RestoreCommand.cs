@@ -21,6 +21,7 @@ internal static class RestoreCommand
         With --config-file, all of these come from the member's configuration, and FILE defaults to its backups.
         Otherwise, without --data-dir or --initial-cluster, the directories or the cluster are taken from the server's
         ETCD_* variables, such as those of its container.
+        The revision is increased, so that clients notice the lost writes. The etcdutl and etcdctl links keep it.
         Never restore a single member of a running cluster; remove it and add it again instead.
         FILE may be compressed with gzip or zip; - reads standard input.
         FILE may also be a directory or s3://BUCKET/PREFIX with scheduled backups. The command then selects the files
@@ -40,7 +41,8 @@ internal static class RestoreCommand
         Command.Switch("expect-latest",
             "With --to-index: fail if the backups have later writes. A restore of the latest state prints this flag."),
         .. LocationRestore.Flags,
-        .. RestoreBump.Flags,
+        RestoreBump.Flag,
+        RestoreBump.CompactedFlag,
         Command.Flag("write-out", FlagKind.Choice, "simple", "Has no effect, as in etcdutl.")
             with { Choices = ["simple", "table", "json", "fields", "protobuf"] },
     ], MemberSettings.NamingKeys(Run));
@@ -50,7 +52,8 @@ internal static class RestoreCommand
         MemberSettings? settings = MemberSettings.Read(call);
         call = call with { Words = [BackupLocation.Argument(call, "snapshot restore needs FILE")] };
         RestoreTarget? target = LocationRestore.ReadTarget(call.Flags, call.Words[0]);
-        RestoreBump bump = RestoreBump.Read(call.Flags, hasLocation: target is not null);
+        RestoreBump bump = RestoreBump.Read(call);
+        bump.CheckCompacted(call);
         var progress = new ProgressMeter();
         using var display = new ProgressDisplay(call.Terminal.ErrorStream, progress, TimeProvider.System);
         using var serverLog = ServerLog.ToWriter(display.CreateLineWriter(), LogEventLevel.Information);
@@ -65,8 +68,10 @@ internal static class RestoreCommand
         using IBackupTarget? location = target is null ? null : BackupLocation.Open(call, call.Words[0], log);
         IReadOnlyList<BackupHistory> histories = BackupHistory.In(
             location is null ? Beside(plan.File) : await location.ListAsync(default).ConfigureAwait(false));
-        var revisions = new RevisionBump(histories);
-        plan = bump.ApplyTo(plan, revisions) with { Progress = progress };
+        var revisions = new RevisionBump(bump.IsOff
+            ? histories
+            : [.. histories, .. await ConfiguredBackups.ListAsync(call, location?.Location, log).ConfigureAwait(false)]);
+        plan = bump.ApplyTo(plan, revisions, isFile: location is null) with { Progress = progress };
         RestoredState? state =
             location is null ? null : DestinationRestore.Run(plan, location, histories, target!, log);
         RestoredMember member = state?.Member ?? SnapshotRestore.Run(plan);
@@ -80,12 +85,26 @@ internal static class RestoreCommand
             LocationRestore.Report(call.Terminal.Output, target!, state, histories);
             warnings.OfOtherBackups(state);
         }
+        else if (!call.IsLink)
+        {
+            Report(call.Terminal.Output, plan, member);
+        }
         // With automatic joining, one member is restored alone and the others join it.
         if (plan.Cluster.Count > 1 || settings?.HasJoin != true)
             warnings.OfOtherMembers(plan, member, ClusterSetting(call, hasClusterFlag ? null : settings));
         bump.WarnOfReuse(call.Terminal.Error, member, revisions);
         NextStep.Write(call.Terminal.ErrorStream, Advice(plan, state is null ? "file" : "state", settings));
         return 0;
+    }
+
+    private static void Report(TextWriter output, RestorePlan plan, RestoredMember member)
+    {
+        RestoreBump.Report(output, member);
+        if (member.Bump > 0 && plan.Cluster.Count > 1)
+        {
+            output.WriteLine("Members that etcdutl or EtcdNet 0.4.0 restores need: "
+                + $"--bump-revision {member.Bump} --mark-compacted");
+        }
     }
 
     private static string ClusterSetting(CommandCall call, MemberSettings? settings) =>
@@ -97,7 +116,7 @@ internal static class RestoreCommand
             _ => "--initial-cluster",
         };
 
-    /// <summary>Lists the files beside a scheduled backup. They only serve a warning, so errors are ignored.</summary>
+    /// <summary>Lists the files beside a scheduled backup. They are only evidence, so errors are ignored.</summary>
     private static string[] Beside(string file)
     {
         if (BackupName.Parse(Path.GetFileName(file)) is null)

@@ -1,6 +1,7 @@
 using EtcdNet.Core.History;
 using EtcdNet.Core.Options;
 using EtcdNet.Raft;
+using EtcdNet.StateMachine;
 using EtcdNet.StateMachine.Cluster;
 using EtcdNet.Storage;
 using EtcdNet.Storage.WriteAhead;
@@ -13,15 +14,35 @@ namespace EtcdNet.Core.Persistence;
 /// appending committed entries that remove them. Unlike etcd, it keeps entries that were not known to be committed,
 /// because they may have been acknowledged.
 /// </summary>
-internal static class SingleMemberReset
+internal sealed class SingleMemberReset
 {
+    private readonly MemberFiles _store;
+    private readonly HardState _state;
+    private readonly int _removed;
+
+    private SingleMemberReset(MemberFiles store, HardState state, List<Entry> entries, int removed) =>
+        (_store, _state, Entries, _removed) = (store, state, entries, removed);
+
+    /// <summary>The entries that remove the peers.</summary>
+    public IReadOnlyList<Entry> Entries { get; }
+
     /// <summary>Writes the entries that remove the peers, and returns the resulting log.</summary>
-    /// <exception cref="DataDirectoryException">
-    /// This member was removed, or a multi-member change is in progress.
-    /// </exception>
+    /// <inheritdoc cref="Plan" path="/exception"/>
     public static RaftEntryLog Make(
         MemberFiles store, StateMachine.StateMachine machine, ConfState configuration, HistoryFile? history,
         MemberOptions options, ILogger log)
+    {
+        SingleMemberReset reset = Plan(store, machine, configuration, options);
+        reset.Append(history, log);
+        return store.NewEntryLog(configuration, reset._state, reset.Entries);
+    }
+
+    /// <summary>Creates the entries, and writes nothing.</summary>
+    /// <exception cref="DataDirectoryException">
+    /// This member was removed, or a multi-member change is in progress.
+    /// </exception>
+    public static SingleMemberReset Plan(
+        MemberFiles store, StateMachine.StateMachine machine, ConfState configuration, MemberOptions options)
     {
         ulong self = store.Wal.Metadata.MemberId;
         (SortedSet<ulong> voters, SortedSet<ulong> learners) = After(configuration, store, machine);
@@ -37,22 +58,33 @@ internal static class SingleMemberReset
             Add(new ConfChange { Type = ConfChangeType.AddNode, NodeId = self, Context = MemberJson.WriteContext(new Member { Id = self, PeerUrls = options.PeerUrls }, isPromote: true) });
         foreach (ulong other in voters.Concat(learners).Where(id => id != self))
             Add(new ConfChange { Type = ConfChangeType.RemoveNode, NodeId = other });
-        var state = before with { Term = term, Commit = index };
-        // The dropped members may have entries that this one lacks, so a new history begins. Record it first, so that
-        // a crash cannot leave the new membership in the old history.
-        if (entries.Count > 0 && history is not null)
-        {
-            var record = HistoryRecords.Alone(store.Wal.Metadata, HistoryRecords.NewId);
-            record.BeganEmptyAt = history.Read(store.Wal.Metadata)?.BeganEmptyAt ?? 0;
-            history.Write(record);
-        }
-        store.Wal.Save(state, entries);
-        log.ForContext("local-member-id", $"{self:x}").Warning(
-            "forcing a new single-member cluster; removed {Removed} other member(s)",
-            voters.Count + learners.Count - 1);
-        return store.NewEntryLog(configuration, state, entries);
+        return new(store, before with { Term = term, Commit = index }, entries, voters.Count + learners.Count - 1);
 
         void Add(ConfChange change) => entries.Add(new Entry(EntryType.ConfChange, term, ++index, ConfChangeCodec.Encode(change)));
+    }
+
+    /// <summary>Appends the entries to the WAL.</summary>
+    public void Append(HistoryFile? history, ILogger log) =>
+        Commit(history, log, () => _store.Wal.Save(_state, Entries));
+
+    /// <summary>Replaces the WAL with a state that contains the entries.</summary>
+    public void Install(StateImage image, HistoryFile history, ILogger log) =>
+        Commit(history, log, () => _store.ResetTo(image, _state));
+
+    private void Commit(HistoryFile? history, ILogger log, Action write)
+    {
+        WalMetadata self = _store.Wal.Metadata;
+        // The dropped members may have entries that this one lacks, so a new history begins. Record it first, so that
+        // a crash cannot leave the new membership in the old history.
+        if (Entries.Count > 0 && history is not null)
+        {
+            var record = HistoryRecords.Alone(self, HistoryRecords.NewId);
+            record.BeganEmptyAt = history.Read(self)?.BeganEmptyAt ?? 0;
+            history.Write(record);
+        }
+        write();
+        log.ForContext("local-member-id", $"{self.MemberId:x}").Warning(
+            "forcing a new single-member cluster; removed {Removed} other member(s)", _removed);
     }
 
     /// <summary>Returns the voters and learners at the end of the log.</summary>

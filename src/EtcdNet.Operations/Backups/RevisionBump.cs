@@ -1,14 +1,14 @@
 namespace EtcdNet.Operations.Backups;
 
 /// <summary>
-/// Compares the revision of a restore with those that its location has seen. A client that cached a revision does not
-/// notice when a restored cluster uses the same revision for other data.
+/// Chooses the revision at which a restore or recovery continues, given those that the backups have seen. A client that
+/// cached a revision does not notice when a restored cluster uses the same revision for other data.
 /// </summary>
 /// <param name="histories">All histories in the location, because a restore can change the cluster ID.</param>
 public sealed class RevisionBump(IReadOnlyList<BackupHistory> histories)
 {
-    // Allows for writes after the last file of the location.
-    private const long Margin = 1_000_000_000;
+    /// <summary>The default bump. It allows for the writes that were lost without a trace.</summary>
+    public const long Margin = 1_000_000_000;
 
     private readonly RestoreSource[] _sources = [.. histories.SelectMany(static history => history.Sources)];
 
@@ -17,6 +17,36 @@ public sealed class RevisionBump(IReadOnlyList<BackupHistory> histories)
     /// it.
     /// </summary>
     public long SafeRevision => ((HighestPossible() / Margin) + 2) * Margin;
+
+    /// <summary>Returns the revision after the default bump, or a higher one if that has been used.</summary>
+    public long After(long revision) => FindReuse(revision + Margin, Margin) == 0 ? revision + Margin : SafeRevision;
+
+    /// <summary>
+    /// Returns the revision at which a restored member continues. Its peers may already run from the same restore, and
+    /// their backups must not make it choose another revision than they did.
+    /// </summary>
+    /// <param name="revision">The restored revision.</param>
+    /// <param name="peers">The names of the other members.</param>
+    /// <param name="isFile">Whether the source is a file, whose restore tells the other members nothing.</param>
+    public long ForRestore(long revision, IReadOnlyCollection<string> peers, bool isFile)
+    {
+        // A member that has lost its own backups may have been in the peers' history, which is then an earlier restore.
+        // If that is from a file, the peers notice it themselves.
+        if (!isFile && Array.TrueForAll(_sources, IsOfPeer))
+            return Choose(this);
+        foreach (var history in _sources.GroupBy(static source => source.Backup.History).Where(all => all.All(IsOfPeer)))
+        {
+            long theirs = Choose(new RevisionBump([.. histories.Where(other => other.Id != history.Key)]));
+            if (history.Min(static source => source.Backup.Revision) - theirs is >= 0 and < Margin / 2)
+                return theirs;
+        }
+        return Choose(this);
+
+        bool IsOfPeer(RestoreSource source) => peers.Any(source.Backup.IsOf);
+
+        long Choose(RevisionBump seen) =>
+            isFile ? seen.After(revision) : Math.Max(seen.SafeRevision, revision + Margin);
+    }
 
     /// <summary>Returns the revision that clients may have seen if a restore does not stay clear of it, or 0.</summary>
     /// <param name="revision">The revision after the bump.</param>

@@ -49,12 +49,7 @@ public sealed record BootstrapPlan(string Text)
                 return new BootstrapPlan(JoinRules.EmptyPlan);
             if (!File.Exists(path))
                 return Waiting("restore", $"the snapshot file {path} does not exist");
-            using FileStream file = File.OpenRead(path);
-            byte[] hash = await SHA256.HashDataAsync(file, cancellation).ConfigureAwait(false);
-            return new BootstrapPlan($"a snapshot file with the SHA-256 hash {Convert.ToHexStringLower(hash)}")
-            {
-                Restore = (plan, _) => SnapshotRestore.Run(plan with { File = path }),
-            };
+            return await FromFileAsync(path, backups, cancellation).ConfigureAwait(false);
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
@@ -86,6 +81,27 @@ public sealed record BootstrapPlan(string Text)
         }
     }
 
+    private static async Task<BootstrapPlan> FromFileAsync(
+        string path, BackupPlan? backups, CancellationToken cancellation)
+    {
+        using FileStream file = File.OpenRead(path);
+        byte[] hash = await SHA256.HashDataAsync(file, cancellation).ConfigureAwait(false);
+        List<BackupHistory> all = [];
+        foreach (IBackupTarget target in backups?.Targets ?? [])
+            all.AddRange(BackupHistory.In(await target.ListAsync(cancellation).ConfigureAwait(false)));
+        // The members compare their plans before they read the file, so the plan must suit any revision in it.
+        long least = new RevisionBump(all).After(0);
+        return new BootstrapPlan($"a snapshot file with the SHA-256 hash {Convert.ToHexStringLower(hash)}, "
+            + $"above revision {least}")
+        {
+            Restore = (plan, _) => SnapshotRestore.Run(plan with
+            {
+                File = path,
+                ChooseRevision = revision => Math.Max(revision + RevisionBump.Margin, least + 1),
+            }),
+        };
+    }
+
     private static async Task<BootstrapPlan> FromBackupsAsync(
         RecoveryChoice choice, BackupPlan? backups, CancellationToken cancellation)
     {
@@ -112,7 +128,8 @@ public sealed record BootstrapPlan(string Text)
             {
                 Restore = (plan, log) =>
                 {
-                    var state = DestinationRestore.Run(plan with { RevisionMin = safe }, target, all, point, log);
+                    plan = plan with { ChooseRevision = _ => safe };
+                    var state = DestinationRestore.Run(plan, target, all, point, log);
                     log.ForContext("skipped-damaged-files", state.HasSkippedFiles)
                         .Warning("the restored data ends at revision {Revision} of the old history", state.Revision);
                     if (state.AbsentVoters.Count > 0)

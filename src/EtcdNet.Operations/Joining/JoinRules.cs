@@ -95,8 +95,8 @@ public sealed class JoinRules
             if (peer.Plan != own.Plan)
             {
                 return Misconfigured($"this member would start with {own.Plan}, but {peer.Name} with {peer.Plan}; give "
-                    + "all members the same --etcdnet-join-recovery and one shared backup destination, or restore one "
-                    + "member; see \"Restore with automatic joining\" in docs/operations/recovery.md");
+                    + "all members the same release, --etcdnet-join-recovery and shared backup destination, or restore "
+                    + "one member; see \"Restore with automatic joining\" in docs/operations/recovery.md");
             }
         }
         return null;

@@ -118,7 +118,4 @@ public sealed record RestoredState(
 
     /// <summary>For the latest state of <see cref="RestoreTarget.Member"/>: a later file of another member.</summary>
     public string? ExcludedFile { get; init; }
-
-    /// <summary>The amount by which the revision was increased, or 0.</summary>
-    public long Bump => Member.Revision - Revision;
 }

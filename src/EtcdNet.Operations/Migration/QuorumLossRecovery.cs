@@ -1,12 +1,16 @@
+using EtcdNet.Core.Consensus.Apply;
 using EtcdNet.Core.History;
 using EtcdNet.Core.Options;
 using EtcdNet.Core.Persistence;
 using EtcdNet.Protocol.Etcdnetpb;
+using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Raft;
-using EtcdNet.StateMachine.Cluster;
+using EtcdNet.StateMachine;
 using EtcdNet.Storage;
 using EtcdNet.Storage.Disk;
+using Google.Protobuf;
 using Serilog;
+using Member = EtcdNet.StateMachine.Cluster.Member;
 
 namespace EtcdNet.Operations.Migration;
 
@@ -47,8 +51,9 @@ public sealed class QuorumLossRecovery : IDisposable
     /// <summary>The latest revision.</summary>
     public long Revision => _member.Machine.Store.CurrentRevision;
 
-    /// <summary>The number of live keys.</summary>
-    public long Keys => _member.Machine.Store.LiveKeys;
+    /// <summary>The number of live keys, without the empty key of a bumped revision.</summary>
+    public long Keys => _member.Machine.Store.CountNow(
+        new RangeRequest { Key = ByteString.CopyFrom(0), RangeEnd = ByteString.CopyFrom(0) });
 
     /// <summary>Whether this is already the only member, so that no recovery is needed.</summary>
     public bool IsAlone => _member.Configuration is { Learners.Count: 0, VotersOutgoing.Count: 0, Voters: [var only] } && only == MemberId;
@@ -74,14 +79,31 @@ public sealed class QuorumLossRecovery : IDisposable
     /// <summary>
     /// Removes all other members in one write, so that this member restarts as a single-member cluster.
     /// </summary>
+    /// <param name="bump">
+    /// The amount to add to the revision in the same write. All earlier revisions then count as compacted. 0 disables
+    /// both.
+    /// </param>
+    /// <param name="log">Receives the result.</param>
     /// <exception cref="DataDirectoryException">
     /// This member was removed, or a joint configuration change is in progress.
     /// </exception>
-    public void ResetToSingleMember(ILogger log)
+    /// <exception cref="InvalidDataException">The amount is too large.</exception>
+    public void ResetToSingleMember(long bump, ILogger log)
     {
         MemberOptions options = StoppedMember.OptionsOf(_member.Files.Directory.Root, null) with { PeerUrls = _member.Machine.Members.Find(MemberId)?.PeerUrls ?? [] };
         var history = new HistoryFile(options.DataDirectory, log);
-        SingleMemberReset.Make(_member.Files, _member.Machine, _member.Configuration, history, options, log);
+        StateMachine.StateMachine machine = _member.Machine;
+        var reset = SingleMemberReset.Plan(_member.Files, machine, _member.Configuration, options);
+        if (bump == 0)
+        {
+            reset.Append(history, log);
+            return;
+        }
+        // No entry can express a bump. The result therefore replaces the WAL like a leader's snapshot, so that neither
+        // a restart nor a new member can replay the entries without it.
+        foreach (Entry entry in reset.Entries)
+            DirectApply.To(machine, entry);
+        reset.Install(BumpRecord.Write(_member.Files.Backend, machine.Capture(), Revision, bump), history, log);
     }
 
     /// <inheritdoc/>

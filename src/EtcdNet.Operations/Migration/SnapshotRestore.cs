@@ -6,7 +6,6 @@ using EtcdNet.Protocol.Etcdnetpb;
 using EtcdNet.Raft;
 using EtcdNet.StateMachine;
 using EtcdNet.StateMachine.Cluster;
-using EtcdNet.StateMachine.Mvcc;
 using EtcdNet.Storage;
 using EtcdNet.Storage.Bolt;
 using EtcdNet.Storage.Disk;
@@ -69,11 +68,11 @@ public static class SnapshotRestore
             Wal = new WalOptions { SegmentBytes = options.LogSegmentBytes },
             Progress = plan.Progress,
         };
-        long dataBytes = 0;
+        long dataBytes = 0, bump = 0;
         Member[] former = [];
         StateImage Source(FasterBackend backend)
         {
-            (StateImage state, former) = Fill(backend, file, plan, members, last, options.LeaseTtlMin, advance);
+            (StateImage state, former, bump) = Fill(backend, file, plan, members, last, options.LeaseTtlMin, advance);
             dataBytes = backend.AppendedBytes + state.SmallState.Length;
             return state;
         }
@@ -87,6 +86,7 @@ public static class SnapshotRestore
         return new RestoredMember(identity.MemberId, identity.ClusterId, image.Revision, image.RecordCount)
         {
             FormerMembers = former,
+            Bump = bump,
         };
     }
 
@@ -113,7 +113,7 @@ public static class SnapshotRestore
         }
     }
 
-    private static (StateImage State, Member[] FormerMembers) Fill(
+    private static (StateImage State, Member[] FormerMembers, long Bump) Fill(
         FasterBackend backend, SnapshotFile file, RestorePlan plan, Member[] members, EntryId last, long leaseTtlMin,
         Action<StateMachine.StateMachine>? advance)
     {
@@ -127,22 +127,10 @@ public static class SnapshotRestore
         ResetMembership(state.Small, members);
         if (state.Small.V2 is not { Unknown: false })
             state.Small.V2 = V2Backup.Empty();
-        long bump = Math.Max(plan.BumpRevision, plan.RevisionMin - newest);
-        if (bump > 0)
-        {
-            // To bump the revision, write a record with an empty key, which clients cannot read, at the new revision.
-            // Earlier revisions count as compacted.
-            const long BumpedRevisionMax = (1L << 50) - (1L << 40); // The store's limit, less headroom for new writes.
-            if (bump > BumpedRevisionMax - newest)
-            {
-                throw new InvalidDataException(
-                    $"--bump-revision is too large for revision {newest}: the sum may be at most {BumpedRevisionMax}");
-            }
-            newest += bump;
-            backend.Put(new Revision(newest, 0), tombstone: false, []);
-            state.Small.CompactRevision = Math.Max(state.Small.CompactRevision, newest);
-        }
-        return (state.ToImage(newest, last.Index, last.Term), former);
+        StateImage image = state.ToImage(newest, last.Index, last.Term);
+        // As in etcdutl, the amount counts from the newest record, which a compaction can leave below the revision.
+        long bump = plan.ChooseRevision is { } choose ? choose(image.Revision) - newest : plan.BumpRevision;
+        return (bump > 0 ? BumpRecord.Write(backend, image, newest, bump) : image, former, bump);
     }
 
     /// <summary>Replaces the membership, and resets the cluster version and the downgrade state.</summary>
@@ -194,8 +182,8 @@ public sealed record RestorePlan
     /// </summary>
     public long BumpRevision { get; init; }
 
-    /// <summary>The revision to which a lower one is bumped, or 0.</summary>
-    public long RevisionMin { get; init; }
+    /// <summary>Returns the higher revision for a restored one. If set, it replaces the fixed amount.</summary>
+    public Func<long, long>? ChooseRevision { get; init; }
 
     /// <summary>Receives the progress; may be null.</summary>
     public ProgressMeter? Progress { get; init; }
@@ -204,6 +192,9 @@ public sealed record RestorePlan
 /// <summary>A summary of a restored member: its IDs, its latest revision and its number of key versions.</summary>
 public sealed record RestoredMember(ulong MemberId, ulong ClusterId, long Revision, long Records)
 {
+    /// <summary>The value of <see cref="RestorePlan.BumpRevision"/> that gives the same revision.</summary>
+    public long Bump { get; init; }
+
     /// <summary>The members of the old cluster in the restored state.</summary>
     public IReadOnlyList<Member> FormerMembers { get; init; } = [];
 

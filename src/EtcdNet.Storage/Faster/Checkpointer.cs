@@ -107,6 +107,13 @@ public sealed class Checkpointer : IDisposable
         return task;
     }
 
+    /// <summary>Like <see cref="Begin"/>, for a state that counts only once the WAL has been reset to it.</summary>
+    internal Task<CheckpointResult> BeginAsInstall(StateImage image)
+    {
+        _isInstall = true;
+        return Begin(image);
+    }
+
     /// <summary>
     /// Verifies and syncs the complete pages of a store that is being filled from a snapshot, so that its first
     /// checkpoint has little left to do. The work runs in the background, in steps. The call waits for the previous

@@ -96,17 +96,16 @@ public sealed class MistakeTests
         await EtcdCtl.UntilDoneAsync(last.Endpoint, "snapshot", "save", snapshot);
         await last.PutAsync("k", "later");
         string old = await CommonIdAsync(last);
-        string[] bump = ["--bump-revision", "1000", "--mark-compacted"];
 
-        await RestoreAsync(restored[0], bump);
+        await RestoreAsync(restored[0], []);
         await restored[0].LogsAsync("this member was restored from a snapshot, but the peer was not");
-        await RestoreAsync(restored[1], bump);
+        await RestoreAsync(restored[1], ["--bump-revision", "1000000000", "--mark-compacted"]);
         await Task.WhenAll(restored.Select(static server => server.WaitUntilReadyAsync()));
         Assert.Equal(("saved", "later"), (await restored[0].GetAsync("k"), await last.GetAsync("k", "s")));
 
-        await RestoreAsync(last, []);
+        await RestoreAsync(last, ["--bump-revision=0"]);
         await last.LogsAsync("the two members did not start from the same data");
-        await RestoreAsync(last, bump);
+        await RestoreAsync(last, []);
         Assert.Equal("saved", await last.GetAsync("k"));
         Assert.NotEqual(old, await CommonIdAsync([last, .. restored]));
 

@@ -91,7 +91,7 @@ public sealed class DisasterTests
         await source.SucceedAsync(0, "snapshot", "save", cluster.At("saved.db"));
         await cluster.AllHaveAsync("saved");
 
-        await cluster.SucceedAsync(0, "put", "key", "later");
+        Assert.Contains("\"revision\":1000000003,", await cluster.SucceedAsync(0, "put", "key", "later", "-w", "json"));
         await cluster.LoseVolumesAsync(0);
         await cluster.LaunchAsync([0, 1, 2], flags);
         await cluster.AllHaveAsync("later");

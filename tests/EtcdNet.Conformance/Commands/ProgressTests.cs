@@ -39,7 +39,8 @@ public sealed class ProgressTests : IDisposable
         CommandResult piped = await EtcdNetCommand.RunAsync("snapshot", "verify", file);
         Assert.Equal((0, "", 1), (piped.ExitCode, piped.Error, piped.Lines.Length));
         piped = await EtcdNetCommand.RunAsync("snapshot", "restore", file, "--data-dir", _directory.At("piped"));
-        Assert.Equal((0, ""), (piped.ExitCode, piped.Output));
+        Assert.Equal((0, 2), (piped.ExitCode, piped.Lines.Length));
+        Assert.StartsWith("The revision was increased to 1000000", piped.Output, StringComparison.Ordinal);
         Assert.All(piped.Error.Split('\n', StringSplitOptions.RemoveEmptyEntries), AssertIsJson);
 
         await member.TerminateAsync();

@@ -37,11 +37,40 @@ public sealed partial class RepeatedRestoreTests : IDisposable
 
         CommandResult reused = await RestoreAsync(["--to-revision", "3", .. s_bump]);
         Assert.Contains("with --bump-revision 2999999997 --mark-compacted", reused.Error, StringComparison.Ordinal);
-        CommandResult second = await RestoreAsync(["--to-revision", "3", "--bump-revision", "auto"]);
+        CommandResult second = await RestoreAsync(["--to-revision", "3"]);
         Assert.EndsWith(" --bump-revision 2999999997 --mark-compacted", second.Output.Trim(), StringComparison.Ordinal);
         CommandResult other = await RestoreAsync(second.Output.Split("other members with: ")[1].Trim().Split(' '));
         Assert.DoesNotContain("Warning", other.Error, StringComparison.Ordinal);
         Assert.Equal(3_000_000_001, await RunMemberAsync(puts: 1));
+    }
+
+    [Fact]
+    public async Task A_file_is_restored_again_above_the_first_restore_or_with_a_number_for_all_members()
+    {
+        ServerTarget.RequireEtcdNet();
+        await RunMemberAsync(puts: 1);
+        string file = _directory.At("saved.db"), settings = _directory.At("member.yml");
+        File.Copy(Assert.Single(Directory.GetFiles(Backups, "*.db")), file);
+        await File.WriteAllTextAsync(settings, $"backup-dir: {Backups}");
+        Assert.Equal(0, (await RestoreFileAsync()).ExitCode);
+        Assert.InRange(await RunMemberAsync(puts: 1), 1_000_000_001, 1_000_000_002);
+        Assert.StartsWith("The revision was increased to 3000000000,", (await RestoreFileAsync()).Output);
+
+        string cluster = $"--initial-cluster={_place.InitialCluster},n={ServerPlace.OnLoopback("n").PeerUrl}";
+        CommandResult refused = await RestoreFileAsync(cluster);
+        Assert.Equal((1, false), (refused.ExitCode, Directory.Exists(Path.Combine(Data, "member"))));
+        CommandResult followed = await RestoreFileAsync([cluster, .. refused.Error.Split("flag: ")[1].Trim().Split(' ')]);
+        Assert.Matches("^The revision was increased to (2999999999|3000000000),", followed.Output);
+        Assert.DoesNotContain("clients may have seen", followed.Error, StringComparison.Ordinal);
+
+        Task<CommandResult> RestoreFileAsync(params string[] flags)
+        {
+            _restores++;
+            return EtcdNetCommand.RunAsync([
+                "snapshot", "restore", file, "--config-file", settings, "--data-dir", Data,
+                .. EtcdNetCommand.FlagsOf(_place), .. flags,
+            ]);
+        }
     }
 
     /// <summary>Runs the member until it has a backup, writes, and returns the last revision.</summary>

@@ -11,6 +11,8 @@ namespace EtcdNet.Conformance.Commands;
 /// </summary>
 public sealed class RestoreScriptTests : IDisposable
 {
+    private const string Bump = "--bump-revision 1000000000 --mark-compacted";
+
     private readonly TempDirectory _directory = new();
 
     public void Dispose() => _directory.Dispose();
@@ -25,8 +27,8 @@ public sealed class RestoreScriptTests : IDisposable
         await using ServerProcess server = await ServerProcess.StartAsync();
         using var client = new EtcdClient(server.ClientUrl);
         await ServerContents.AddUsersAsync(client);
-        (long compacted, long last) = await ServerContents.FillAsync(client, new Random(TestSeed.Next()), keys: 1000, txns: 30);
-        string expected = await ServerContents.ReportAsync(client, compacted + 1, last);
+        (_, long last) = await ServerContents.FillAsync(client, new Random(TestSeed.Next()), keys: 1000, txns: 30);
+        string expected = await BumpedCluster.KeysAsync(client);
         ServerPlace[] places = count == 1 ? [ServerPlace.OnLoopback("m1")] : EtcdDirectory.ThreePlaces();
         string script = $"""
             set -e
@@ -34,7 +36,7 @@ public sealed class RestoreScriptTests : IDisposable
             etcdnet snapshot save backup.db --endpoints {server.Endpoint}
             etcdnet snapshot verify backup.db
             etcdnet snapshot status backup.db
-            {string.Join('\n', places.Select((place, i) => $"{(withEtcd && i == 0 ? EtcdNetCommand.EtcdUtl : "etcdnet")} snapshot restore backup.db --data-dir {place.Name} {string.Join(' ', EtcdNetCommand.FlagsOf(place))}"))}
+            {string.Join('\n', places.Select((place, i) => $"{(withEtcd && i == 0 ? EtcdNetCommand.EtcdUtl : "etcdnet")} snapshot restore backup.db --data-dir {place.Name} {string.Join(' ', EtcdNetCommand.FlagsOf(place))} {(withEtcd && i == 0 ? Bump : "")}"))}
             """;
         var environment = new Dictionary<string, string> { ["PATH"] = $"{Path.GetDirectoryName(ServerTarget.EtcdNet.Binary)}:{Environment.GetEnvironmentVariable("PATH")}" };
         CommandResult result = await Command.RunAsync("/bin/sh", ["-c", script], environment: environment, limit: TimeSpan.FromSeconds(120));
@@ -42,11 +44,13 @@ public sealed class RestoreScriptTests : IDisposable
         Assert.Equal("Snapshot saved at backup.db", result.Lines[0]);
         Assert.StartsWith($"backup.db is valid: revision {last}, ", result.Lines[1], StringComparison.Ordinal);
         Assert.Contains($", {last}, ", result.Lines[2], StringComparison.Ordinal);
+        Assert.Contains($"increased to {last + 1_000_000_000},", result.Lines[3], StringComparison.Ordinal);
+        Assert.Equal(count > 1, result.Lines[^1].EndsWith(Bump, StringComparison.Ordinal));
         await server.TerminateAsync();
-        await AssertServedAsync(places, withEtcd, expected, compacted + 1, last);
+        await AssertServedAsync(places, withEtcd, expected, last);
     }
 
-    private async Task AssertServedAsync(ServerPlace[] places, bool withEtcd, string expected, long first, long last)
+    private async Task AssertServedAsync(ServerPlace[] places, bool withEtcd, string expected, long last)
     {
         ServerProcess[] members = [.. places.Select((place, i) => ServerProcess.Create(withEtcd && i == 0 ? ServerTarget.Oracle : ServerTarget.EtcdNet, place, _directory.At(place.Name)))];
         try
@@ -54,14 +58,7 @@ public sealed class RestoreScriptTests : IDisposable
             foreach (ServerProcess member in members)
                 member.Launch();
             await Task.WhenAll(members.Select(static member => member.WaitUntilReadyAsync()));
-            using var client = new EtcdClient(members[^1].ClientUrl);
-            Assert.Equal(last + 1, (await client.PutAsync("on", "and on")).Answer.Header.Revision);
-            foreach (ServerProcess member in members)
-            {
-                using var other = new EtcdClient(member.ClientUrl);
-                Assert.Equal("and on", (await other.RangeAsync("on")).Answer.Kvs.Single().Value.ToStringUtf8());
-                Assert.Equal(expected, await ServerContents.ReportAsync(other, first, last));
-            }
+            await BumpedCluster.AssertContinuesAsync(members, expected, last, last + 1_000_000_000);
         }
         finally
         {

@@ -27,6 +27,7 @@ public sealed class EtcdFilesTests
             [
                 "snapshot", "restore", Fixture($"etcd-{release}-snapshot.db.gz"), "--data-dir", directory.At("data"),
                 "--initial-cluster", $"default={place.PeerUrl}", "--initial-advertise-peer-urls", place.PeerUrl,
+                "--bump-revision=0",
             ]);
         Assert.True(restored.ExitCode == 0, restored.Error);
         await using var member = ServerProcess.Create(ServerTarget.EtcdNet, place, directory.At("data"));

@@ -147,7 +147,7 @@ public sealed class StoredDataTests
             "This state was saved at 2026-12-26T18:18:49Z by the clock of old.\n"
             + "Precision: no write after 2026-12-26T18:18:53Z is included. Writes of the 4s before it may be missing",
             output, StringComparison.Ordinal);
-        Assert.EndsWith("--to-index 10\n", output, StringComparison.Ordinal);
+        Assert.Contains("--to-index 10 --bump-revision ", output, StringComparison.Ordinal);
     }
 
     private static async Task UnpackAsync(string fixture, string target)

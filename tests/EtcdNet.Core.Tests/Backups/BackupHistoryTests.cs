@@ -81,6 +81,40 @@ public sealed partial class BackupHistoryTests
         Assert.Equal(0, new RevisionBump(In(backup)).FindReuse(1_000_000_003, 1_000_000_000));
     }
 
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void Members_agree_on_one_restore_and_stay_above_the_earlier_ones(bool isFile)
+    {
+        int seed = TestSeed.Next();
+        var random = new Random(seed);
+        string[] members = ["a", "b", "c"];
+        long saved = random.NextInt64(1, 3_000_000_000), seen = saved;
+        List<object> files = [.. members.Select(member => Backup(1, 0, saved) with { Member = member })];
+        for (int restore = 2; restore < 20; restore++)
+        {
+            random.Shuffle(members);
+            long first = Choose(members[0]);
+            Assert.True(first > seen + 400_000_000, $"seed {seed}");
+            foreach (string member in members)
+            {
+                Assert.True(first == Choose(member), $"seed {seed}");
+                seen = first + random.Next(100_000_000);
+                files.Add(Backup((ulong)restore, 10 * restore, seen) with { Member = member });
+            }
+        }
+
+        long Choose(string member) =>
+            new RevisionBump(In([.. files])).ForRestore(saved, [.. members.Where(peer => peer != member)], isFile);
+    }
+
+    [Fact]
+    public void A_member_without_backups_does_not_take_an_earlier_restore_from_a_destination_for_its_own()
+    {
+        var seen = new RevisionBump(In(Backup(1, 0, 6), Backup(2, 10, 2_000_000_000)));
+        Assert.Equal(4_000_000_000, seen.ForRestore(6, ["m"], isFile: false));
+    }
+
     private static BackupName Backup(ulong history, int minute, long revision) =>
         new("m", DateTimeOffset.UnixEpoch.AddMinutes(minute), 0xc7, minute + 1, revision) { History = history };
 

@@ -119,7 +119,7 @@ public sealed class DamagedBackupsTests(ITestOutputHelper output)
             {
                 (int code, _) = RunAsync(
                     "snapshot", "restore", folder, target, $"--history={OwnHistory:x16}",
-                    "--data-dir", plan.DataDirectory).GetAwaiter().GetResult();
+                    "--bump-revision=0", "--data-dir", plan.DataDirectory).GetAwaiter().GetResult();
                 Assert.Equal(Directory.Exists(Path.Combine(plan.DataDirectory, "member")) ? 0 : 1, code);
                 if (code != 0)
                     throw new OperationCanceledException();

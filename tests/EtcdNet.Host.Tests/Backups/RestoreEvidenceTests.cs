@@ -63,13 +63,14 @@ public sealed class RestoreEvidenceTests : IAsyncLifetime, IDisposable
 
         Result first = await RestoreAsync(0, "~/a");
         Assert.Contains("Warning: ~/a has no backups of b, c. Theirs may have writes after revision 3", first.Error);
-        Assert.EndsWith(Claim, first.Flags);
+        Assert.EndsWith($"{Claim} --bump-revision 1999999997 --mark-compacted", first.Flags);
         Result second = await RestoreAsync(1, $"~/b {first.Flags}");
         Assert.Matches(@"revision 3 \(entry \d+\) is not the latest state: b\.h\S+ has later writes", second.Error);
         Assert.Contains("stop the members that are already restored", second.Error);
 
-        Result chosen = await RestoreAsync(0, $"~/all {first.Flags[..^Claim.Length]}");
-        Assert.Equal(first.Flags[..^Claim.Length], chosen.Flags);
+        string unclaimed = first.Flags.Replace(Claim, "", StringComparison.Ordinal);
+        Result chosen = await RestoreAsync(0, $"~/all {unclaimed}");
+        Assert.Equal(unclaimed, chosen.Flags);
         Assert.DoesNotContain("no backups", chosen.Error);
         Result together = await RestoreAsync(0, "~/all");
         Assert.StartsWith($"Restored revision {b.Revision} ", together.Output);
@@ -103,6 +104,7 @@ public sealed class RestoreEvidenceTests : IAsyncLifetime, IDisposable
 
         Result revision = await RestoreAsync(0, "~/a --to-revision 3");
         Assert.DoesNotContain(Claim, revision.Flags);
+        Assert.EndsWith(" --bump-revision 0", (await RestoreAsync(0, "~/a --to-revision 3 --bump-revision 0")).Flags);
         Assert.DoesNotContain("Warning", revision.Error);
         Result member = await RestoreAsync(0, "~/all --member a");
         Assert.DoesNotContain(Claim, member.Flags);
