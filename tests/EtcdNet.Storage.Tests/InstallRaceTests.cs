@@ -94,6 +94,36 @@ public sealed class InstallRaceTests : IDisposable
         restarted.AssertComplete(150, BytesMax);
     }
 
+    [Theory]
+    [InlineData(0)]
+    [InlineData(2)]
+    public async Task A_reset_of_the_open_store_is_atomic_and_can_be_repeated(int checkpoints)
+    {
+        for (int i = 0; i < checkpoints; i++)
+            await _member.Checkpoint();
+        List<SimDisk> crashed = [];
+        _disk.BeforeChange = (_, _) => crashed.Add(_disk.Clone());
+        _member.Reset(BytesMax);
+        _disk.BeforeChange = null;
+        AssertRecoversAfterPowerLoss(11);
+
+        Assert.NotEmpty(crashed);
+        var random = new Random(TestSeed.Next());
+        foreach (SimDisk disk in crashed)
+        {
+            disk.Crash(random);
+            using (var member = new ToyMember(disk, Data, ToyMember.SimOptions))
+            {
+                member.AssertComplete(10, BytesMax);
+                if (member.LastIndex == 10)
+                    member.Reset(BytesMax);
+            }
+            using var repeated = new ToyMember(disk, Data, ToyMember.SimOptions);
+            repeated.AssertComplete(11, BytesMax);
+            Assert.Equal((11UL, 12UL), (repeated.LastIndex, repeated.Store.Contents.FirstIndex));
+        }
+    }
+
     private async Task<IncomingStore> StoreSnapshotAsync(ulong index)
     {
         IncomingStore incoming = _member.Store.BeginInstall();

@@ -45,9 +45,8 @@ internal static class ConfiguredBackups
     {
         try
         {
-            FlagValues server = MemberSettings.Read(call)?.Values
-                ?? new ConfigurationLoader(new FlagValues(), call.Terminal.Environment, Serilog.Core.Logger.None).Read();
-            return BackupTargets.Open(BackupReader.Read(server), log);
+            var loader = new ConfigurationLoader(new FlagValues(), call.Terminal.Environment, Serilog.Core.Logger.None);
+            return BackupTargets.Open(BackupReader.Read(MemberSettings.Read(call)?.Values ?? loader.Read()), log);
         }
         catch (ConfigurationException error)
         {

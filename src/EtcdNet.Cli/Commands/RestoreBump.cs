@@ -63,10 +63,11 @@ internal sealed record RestoreBump(long Amount, bool IsAutomatic)
             // The other members may have other backups, so only the default amount is certain to be theirs too.
             if (!isFile || peers.Length == 0 || chosen == revision + RevisionBump.Margin)
                 return chosen;
-            throw new ExitException(1, "the backups show that clients may have seen revision "
-                + $"{seen.FindReuse(revision + RevisionBump.Margin, RevisionBump.Margin)}, as after an earlier restore, "
-                + "so the default bump would use their revisions again. Nothing was changed.\nRestore every member, "
-                + $"including any that is already restored, with the same flag: --bump-revision {chosen - revision}");
+            long used = seen.FindReuse(revision + RevisionBump.Margin, RevisionBump.Margin);
+            throw new ExitException(1, $"the backups show that clients may have seen revision {used}, as after an "
+                + "earlier restore, so the default bump would use their revisions again. Nothing was changed.\n"
+                + "Restore every member, including any that is already restored, with the same flag: "
+                + $"--bump-revision {chosen - revision}");
         }
     }
 

@@ -60,7 +60,8 @@ internal sealed class SingleMemberReset
             Add(new ConfChange { Type = ConfChangeType.RemoveNode, NodeId = other });
         return new(store, before with { Term = term, Commit = index }, entries, voters.Count + learners.Count - 1);
 
-        void Add(ConfChange change) => entries.Add(new Entry(EntryType.ConfChange, term, ++index, ConfChangeCodec.Encode(change)));
+        void Add(ConfChange change) =>
+            entries.Add(new Entry(EntryType.ConfChange, term, ++index, ConfChangeCodec.Encode(change)));
     }
 
     /// <summary>Appends the entries to the WAL.</summary>

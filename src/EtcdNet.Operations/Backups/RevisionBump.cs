@@ -34,7 +34,8 @@ public sealed class RevisionBump(IReadOnlyList<BackupHistory> histories)
         // If that is from a file, the peers notice it themselves.
         if (!isFile && Array.TrueForAll(_sources, IsOfPeer))
             return Choose(this);
-        foreach (var history in _sources.GroupBy(static source => source.Backup.History).Where(all => all.All(IsOfPeer)))
+        var all = _sources.GroupBy(static source => source.Backup.History);
+        foreach (IGrouping<ulong, RestoreSource> history in all.Where(sources => sources.All(IsOfPeer)))
         {
             long theirs = Choose(new RevisionBump([.. histories.Where(other => other.Id != history.Key)]));
             if (history.Min(static source => source.Backup.Revision) - theirs is >= 0 and < Margin / 2)

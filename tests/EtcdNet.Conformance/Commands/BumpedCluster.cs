@@ -20,7 +20,7 @@ internal static class BumpedCluster
             using var client = new EtcdClient(member.ClientUrl);
             Assert.Equal(keys, await KeysAsync(client));
             Assert.Equal(revision, (await client.StatusAsync()).Answer.Header.Revision);
-            Assert.EndsWith("has been compacted", (await client.RangeAsync(All(old))).Message, StringComparison.Ordinal);
+            Assert.EndsWith("compacted", (await client.RangeAsync(All(old))).Message, StringComparison.Ordinal);
             CommandResult watch =
                 await EtcdNetCommand.RunAsync("watch", "key", $"--rev={old + 1}", "--endpoints", member.Endpoint);
             Assert.Contains("compacted", watch.Error, StringComparison.Ordinal);

@@ -116,7 +116,8 @@ public sealed class RecoverTests : IDisposable
         MemberAddResponse added = (await client.Grpc.CallAsync<MemberAddResponse>("/etcdserverpb.Cluster/MemberAdd", new MemberAddRequest { PeerURLs = { place.PeerUrl } })).Answer;
         Assert.Equal(2, added.Members.Count);
         place = place with { InitialCluster = $"{alone.Name}={alone.PeerUrl},{place.InitialCluster}" };
-        ServerProcess joined = ServerProcess.Create(ServerTarget.EtcdNet, place, null, "--initial-cluster-state", "existing");
+        ServerProcess joined =
+            ServerProcess.Create(ServerTarget.EtcdNet, place, null, "--initial-cluster-state", "existing");
         await joined.StartAsync();
         return joined;
     }

@@ -59,7 +59,8 @@ public sealed partial class RepeatedRestoreTests : IDisposable
         string cluster = $"--initial-cluster={_place.InitialCluster},n={ServerPlace.OnLoopback("n").PeerUrl}";
         CommandResult refused = await RestoreFileAsync(cluster);
         Assert.Equal((1, false), (refused.ExitCode, Directory.Exists(Path.Combine(Data, "member"))));
-        CommandResult followed = await RestoreFileAsync([cluster, .. refused.Error.Split("flag: ")[1].Trim().Split(' ')]);
+        CommandResult followed =
+            await RestoreFileAsync([cluster, .. refused.Error.Split("flag: ")[1].Trim().Split(' ')]);
         Assert.Matches("^The revision was increased to (2999999999|3000000000),", followed.Output);
         Assert.DoesNotContain("clients may have seen", followed.Error, StringComparison.Ordinal);
 

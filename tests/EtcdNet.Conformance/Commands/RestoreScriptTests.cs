@@ -36,7 +36,7 @@ public sealed class RestoreScriptTests : IDisposable
             etcdnet snapshot save backup.db --endpoints {server.Endpoint}
             etcdnet snapshot verify backup.db
             etcdnet snapshot status backup.db
-            {string.Join('\n', places.Select((place, i) => $"{(withEtcd && i == 0 ? EtcdNetCommand.EtcdUtl : "etcdnet")} snapshot restore backup.db --data-dir {place.Name} {string.Join(' ', EtcdNetCommand.FlagsOf(place))} {(withEtcd && i == 0 ? Bump : "")}"))}
+            {string.Join('\n', places.Select((place, i) => RestoreOf(place, withEtcd && i == 0)))}
             """;
         var environment = new Dictionary<string, string> { ["PATH"] = $"{Path.GetDirectoryName(ServerTarget.EtcdNet.Binary)}:{Environment.GetEnvironmentVariable("PATH")}" };
         CommandResult result = await Command.RunAsync("/bin/sh", ["-c", script], environment: environment, limit: TimeSpan.FromSeconds(120));
@@ -49,6 +49,10 @@ public sealed class RestoreScriptTests : IDisposable
         await server.TerminateAsync();
         await AssertServedAsync(places, withEtcd, expected, last);
     }
+
+    private static string RestoreOf(ServerPlace place, bool isEtcd) =>
+        (isEtcd ? $"{EtcdNetCommand.EtcdUtl} snapshot restore {Bump}" : "etcdnet snapshot restore")
+        + $" backup.db --data-dir {place.Name} {string.Join(' ', EtcdNetCommand.FlagsOf(place))}";
 
     private async Task AssertServedAsync(ServerPlace[] places, bool withEtcd, string expected, long last)
     {

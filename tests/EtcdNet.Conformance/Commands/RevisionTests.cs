@@ -35,7 +35,8 @@ public sealed partial class RevisionTests : IDisposable
         await server.KillAsync();
 
         ServerPlace restored = ServerPlace.OnLoopback("restored");
-        string[] flags = ["--bump-revision=0", "--data-dir", _directory.At("restored"), .. EtcdNetCommand.FlagsOf(restored)];
+        string[] flags =
+            ["--bump-revision=0", "--data-dir", _directory.At("restored"), .. EtcdNetCommand.FlagsOf(restored)];
         await EtcdNetCommand.AssertRefusedAsync($"the archived log ends at revision {last + 1}, before revision {last + 2}", ["snapshot", "restore", backup, "--to-revision", Text(last + 2), .. flags]);
         await EtcdNetCommand.SucceedAsync(["snapshot", "restore", backup, "--to-revision", Text(last), .. flags]);
         await using ServerProcess member = ServerProcess.Create(ServerTarget.UnderTest, restored, _directory.At("restored"));
@@ -84,7 +85,8 @@ public sealed partial class RevisionTests : IDisposable
         await server.KillAsync();
 
         ServerPlace restored = ServerPlace.OnLoopback("restored");
-        await EtcdNetCommand.SucceedAsync(["snapshot", "restore", backup, "--bump-revision=0", "--data-dir", _directory.At("restored"), .. EtcdNetCommand.FlagsOf(restored)]);
+        await EtcdNetCommand.SucceedAsync(["snapshot", "restore", backup, "--bump-revision=0",
+            "--data-dir", _directory.At("restored"), .. EtcdNetCommand.FlagsOf(restored)]);
         await using (ServerProcess member = ServerProcess.Create(ServerTarget.UnderTest, restored, _directory.At("restored"), "--backup-interval", "1h", "--backup-dir", later))
         {
             await member.StartAsync();

@@ -61,7 +61,8 @@ public sealed class SnapshotFileTests : IDisposable
         await EtcdNetCommand.SucceedAsync("snapshot", "save", _directory.At("4k.db"), "--endpoints", server.Endpoint);
         OtherPageSize.Rewrite(_directory.At("4k.db"), _directory.At("8k.db"));
         ServerPlace place = ServerPlace.OnLoopback("restored");
-        await EtcdNetCommand.SucceedAsync(["snapshot", "restore", _directory.At("8k.db"), "--bump-revision=0", "--data-dir", _directory.At("data"), "--wal-dir", _directory.At("log"), .. EtcdNetCommand.FlagsOf(place)]);
+        await EtcdNetCommand.SucceedAsync(["snapshot", "restore", _directory.At("8k.db"), "--bump-revision=0",
+            "--data-dir", _directory.At("data"), "--wal-dir", _directory.At("log"), .. EtcdNetCommand.FlagsOf(place)]);
         await using ServerProcess restored = ServerProcess.Create(ServerTarget.EtcdNet, place, _directory.At("data"), "--wal-dir", _directory.At("log"));
         await restored.StartAsync();
         using var other = new EtcdClient(restored.ClientUrl);

@@ -57,7 +57,8 @@ public sealed class KilledBackupTests(ITestOutputHelper output) : IDisposable
         ServerPlace restored = ServerPlace.OnLoopback("restored");
         string directory = _directory.At("restored");
         string[] command =
-            ["snapshot", "restore", file, "--bump-revision=0", "--data-dir", directory, .. EtcdNetCommand.FlagsOf(restored)];
+            ["snapshot", "restore", file, "--bump-revision=0", "--data-dir", directory,
+                .. EtcdNetCommand.FlagsOf(restored)];
         int kills = 0;
         for (; kills < KillsMax; kills++)
         {

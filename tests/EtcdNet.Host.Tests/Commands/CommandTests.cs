@@ -54,10 +54,12 @@ public sealed class CommandTests
     [InlineData(2, "--data-dir is required", "recover")]
     [InlineData(1, "the name of the snapshot file is empty", "snapshot", "status", "")]
     [InlineData(1, "/ is a directory, not a snapshot file", "snapshot", "verify", "/")]
-    [InlineData(2, "--mark-compacted required if --bump-revision > 0", "snapshot", "restore", "f", "--data-dir=d", "--mark-compacted=false")]
+    [InlineData(2, "--mark-compacted required if --bump-revision > 0",
+        "snapshot", "restore", "f", "--data-dir=d", "--mark-compacted=false")]
     [InlineData(2, "invalid argument \"-1\" for --bump-revision", "recover", "--data-dir=d", "--bump-revision=-1")]
     [InlineData(2, "--history must be a number or an ID", "snapshot", "restore", ".", "--history=")]
-    [InlineData(2, "--mark-compacted is only for --bump-revision > 0", "snapshot", "restore", "f", "--bump-revision=0", "--mark-compacted")]
+    [InlineData(2, "--mark-compacted is only for --bump-revision > 0",
+        "snapshot", "restore", "f", "--bump-revision=0", "--mark-compacted")]
     [InlineData(1, "couldn't find local name \"a\" in the initial cluster configuration", "snapshot", "restore", "f", "--data-dir=d", "--name=a")]
     [InlineData(1, "but missing from --initial-advertise-peer-urls", "snapshot", "restore", "f", "--data-dir=d", "--initial-cluster=default=http://a:1")]
     [InlineData(2, "snapshot must be requested to one selected node, not multiple [http://a:1 http://b:1]", "snapshot", "save", "f", "--endpoints=a:1,b:1")]

@@ -80,6 +80,15 @@ internal sealed class ToyMember : IDisposable
     internal Task<CheckpointResult> Checkpoint() =>
         Store.Checkpointer.Begin(new StateImage(LastIndex, 1, (long)LastIndex, 0, 0, _known.Count, _sum, new byte[10]));
 
+    /// <summary>Applies one more entry without saving it, and resets the WAL to the result.</summary>
+    internal void Reset(int bytesMax)
+    {
+        ulong index = LastIndex + 1;
+        Apply(new Entry(EntryType.Normal, 1, index, BytesOf(index, bytesMax)));
+        var image = new StateImage(index, 1, (long)index, 0, 0, _known.Count, _sum, new byte[10]);
+        Store.ResetTo(image, new HardState(1, 1, index));
+    }
+
     internal void AssertComplete(ulong atLeast, int bytesMax)
     {
         Assert.True(LastIndex >= atLeast, $"entry {atLeast} was acknowledged, the log ends at {LastIndex}");
