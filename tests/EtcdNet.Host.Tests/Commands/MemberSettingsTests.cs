@@ -39,7 +39,7 @@ public sealed class MemberSettingsTests : IDisposable
         string output = await RunAsync(0, Member + "\netcdnet-join: http://127.0.0.1:1", "recover --yes");
         Assert.Contains(Expand("Start it with ~/member.yml"), output);
         Assert.Contains("That file sets etcdnet-join", output);
-        Assert.DoesNotContain("--", error + output);
+        Assert.DoesNotMatch("--(?!bump-revision)", error + output);
     }
 
     [Fact]
@@ -49,7 +49,7 @@ public sealed class MemberSettingsTests : IDisposable
         await File.WriteAllTextAsync(_directory.At("data/member/store/history"), "damaged");
         string output = await RunAsync(0, Member, "recover --yes");
         Assert.Contains("history     unknown (member/store/history is missing or damaged)", output);
-        Assert.Contains("revision    201, with 50 keys", output);
+        Assert.Contains("revision    1000000201, with 50 keys", output);
         Assert.DoesNotContain("has no keys", output);
         Assert.Matches("history     [0-9a-f]{16}", await RunAsync(0, Member, "recover"));
     }

@@ -79,7 +79,7 @@ public sealed class SnapshotInputTests(ITestOutputHelper output) : IDisposable
         await File.WriteAllBytesAsync(Input, s_accepted[form]());
         Assert.Equal(expected, (await RunAsync("status"), await RunAsync("verify")));
         (int code, string log) = await RunAsync("restore", "--data-dir", Target);
-        Assert.True(code == 0 && log.Contains("\"revision\":201", StringComparison.Ordinal), log);
+        Assert.True(code == 0 && log.Contains("\"revision\":1000000201", StringComparison.Ordinal), log);
         Assert.Equal([Target, Input], Directory.GetFileSystemEntries(_directory.Path).Order(StringComparer.Ordinal));
     }
 
