@@ -2,18 +2,15 @@ using EtcdNet.AspNetCore.Configuration.Options;
 using EtcdNet.AspNetCore.Joining;
 using EtcdNet.AspNetCore.Logging;
 using EtcdNet.AspNetCore.Observability;
-using EtcdNet.AspNetCore.Platform;
 using EtcdNet.AspNetCore.Tls;
 using EtcdNet.Core;
 using EtcdNet.Core.Options;
 using EtcdNet.Core.Persistence;
-using EtcdNet.Grpc;
 using EtcdNet.Operations.Joining;
 using EtcdNet.Storage;
 using EtcdNet.Storage.Disk;
 using EtcdNet.Storage.Etcd;
 using EtcdNet.Storage.Progress;
-using Microsoft.AspNetCore.Http;
 using Prometheus;
 
 namespace EtcdNet.AspNetCore;
@@ -38,9 +35,8 @@ internal sealed class AutomaticJoin(EtcdOptions options, MemberTls tls, TimeProv
         FileDisk disk = FileDisk.Create();
         if (Identity.HasFailed)
         {
-            WaitReporter reporter = NewReporter(owner);
-            await ServeWhileAsync(
-                owner, reporter, Identity.HandleAsync, () => Identity.WaitAsync(reporter, owner.Token))
+            WaitPhase waiting = NewWait(owner);
+            await waiting.RunAsync(Identity.HandleAsync, () => Identity.WaitAsync(waiting.Reporter, owner.Token))
                 .ConfigureAwait(false);
         }
         if (_last is { IsConfirmed: false })
@@ -49,12 +45,12 @@ internal sealed class AutomaticJoin(EtcdOptions options, MemberTls tls, TimeProv
             SetDataAside();
         else if (RemovedMemberData.Resume(disk, _location) is { } kept)
             LogKept(kept);
-        if (options.Join!.Recovery.HasSource)
+        if (options.Recovery.HasSource)
             NewDataDirectory.DiscardUnfinishedRestore(FileDisk.Create, _location);
         StorageCheck.Run(options.DataDir, options.WalDir, _session.Log);
         (bool isEmpty, bool staysOut) = (!_location.HasMember(disk), _last is { WasVoter: true });
         _last = null;
-        if (!isEmpty && options.Join.Recovery.Snapshot is not null)
+        if (!isEmpty && options.Recovery.Snapshot is not null)
         {
             _session.Log.Warning("remove snapshot:PATH from --etcdnet-join-recovery once the cluster runs; without "
                 + "backups, that old file would be restored again after a loss of all volumes");
@@ -102,23 +98,24 @@ internal sealed class AutomaticJoin(EtcdOptions options, MemberTls tls, TimeProv
 
     private Task ConfirmRemovalAsync(JoinedMember removed, IMemberHost owner)
     {
-        WaitReporter reporter = NewReporter(owner);
+        WaitPhase waiting = NewWait(owner);
+        WaitReporter reporter = waiting.Reporter;
         reporter.Report(new JoinStep.Wait("removed", "a peer reports that this member was removed, which no member of "
             + "its own history has confirmed yet; if this persists, as after 'etcdnet recover' on another member, stop "
             + "this member and move its data directory away to let it join again"));
-        return ServeWhileAsync(owner, reporter, WaitReporter.RejectAsync, () => removed.ConfirmAsync(owner.Token));
+        return waiting.RunAsync(WaitReporter.RejectAsync, () => removed.ConfirmAsync(owner.Token));
     }
 
     private async Task<JoinStep?> FindClusterAsync(IMemberHost owner, ProgressMeter progress, bool staysOut)
     {
-        WaitReporter reporter = NewReporter(owner);
-        using var member = new EmptyMember(_session, reporter, progress);
+        WaitPhase waiting = NewWait(owner);
+        using var member = new EmptyMember(_session, waiting.Reporter, progress);
         JoinStep? step = null;
-        await ServeWhileAsync(owner, reporter, member.HandleAsync, async () =>
+        await waiting.RunAsync(member.HandleAsync, async () =>
         {
             if (staysOut)
             {
-                reporter.Report(new JoinStep.Wait(
+                waiting.Reporter.Report(new JoinStep.Wait(
                     "removed", "this member was removed from the cluster; stop it, or restart it to join again"));
                 await Task.Delay(Timeout.InfiniteTimeSpan, time, owner.Token).ConfigureAwait(false);
             }
@@ -127,24 +124,5 @@ internal sealed class AutomaticJoin(EtcdOptions options, MemberTls tls, TimeProv
         return step;
     }
 
-    private WaitReporter NewReporter(IMemberHost owner) => new(time, _session.Log)
-    {
-        Logged = reason => owner.Notify(SystemdNotifier.NoStatus + "Waiting to join a cluster: " + reason),
-    };
-
-    private async Task ServeWhileAsync(
-        IMemberHost owner, WaitReporter reporter, RequestDelegate peerHandler, Func<Task> wait)
-    {
-        using var addresses = ListenAddresses.Bind(options, tls, servesGrpc: false);
-        int connections = Listeners.ConnectionsMax();
-        await using PeerListener peers = Listeners.ForPeers(options, addresses, connections, serverLog);
-        await using GrpcHost probes =
-            Listeners.ForProbes(options, addresses, tls, connections, serverLog, reporter.HandleAsync);
-        await peers.ServeAsync(peerHandler).ConfigureAwait(false);
-        await probes.StartAsync().ConfigureAwait(false);
-        // The other members may be started only after this one has reported that it is ready.
-        owner.Notify(SystemdNotifier.Ready);
-        await wait().ConfigureAwait(false);
-        owner.Notify(SystemdNotifier.NoStatus);
-    }
+    private WaitPhase NewWait(IMemberHost owner) => new(options, tls, owner, time, serverLog);
 }

@@ -3,6 +3,7 @@ using EtcdNet.AspNetCore.Common;
 using EtcdNet.AspNetCore.Configuration;
 using EtcdNet.AspNetCore.Configuration.Options;
 using EtcdNet.AspNetCore.Discovery;
+using EtcdNet.AspNetCore.Joining;
 using EtcdNet.AspNetCore.Logging;
 using EtcdNet.Core.Membership;
 using EtcdNet.Core.Options;
@@ -13,6 +14,7 @@ using EtcdNet.Peer.Transport;
 using EtcdNet.StateMachine.Cluster;
 using EtcdNet.Storage;
 using EtcdNet.Storage.Disk;
+using EtcdNet.Storage.Progress;
 using EtcdNet.Storage.WriteAhead;
 using Serilog;
 using static EtcdNet.AspNetCore.Configuration.MemberOptionsReader;
@@ -38,6 +40,26 @@ internal sealed class Bootstrap(
 
     /// <summary>Called when SRV discovery has found members with TLS, before any of them is contacted.</summary>
     public Action? DiscoveredTlsPeers { get; init; }
+
+    /// <summary>Creates the phase in which a member without data waits; null if it never does.</summary>
+    public Func<IMemberHost, WaitPhase>? NewWait { get; init; }
+
+    /// <summary>Waits while this member would begin a new history although its cluster has backups.</summary>
+    public async Task WaitAsync(IMemberHost owner, ProgressMeter progress)
+    {
+        if (NewWait is null || options is not { IsNewCluster: true, IsReplica: false }
+            || DataDirectoryProbe.IsIn(options.DataDir))
+            return;
+        ulong clusterId = MemberIds.OfCluster(_cluster.Members.Values.Select(IdOf));
+        using var guard = new LostDataGuard(options, clusterId, IsInRunningClusterAsync, log);
+        if (await guard.AllowsStartAsync(owner.Token).ConfigureAwait(false))
+            return;
+        // A directory that cannot be used is the likelier cause, and a restore would fail on it too.
+        StorageCheck.Run(options.DataDir, options.WalDir, _log);
+        WaitPhase waiting = NewWait(owner);
+        await waiting.RunAsync(guard.HandleAsync, () => guard.WaitAsync(waiting.Reporter, owner.Token))
+            .ConfigureAwait(false);
+    }
 
     /// <summary>Runs the bootstrap checks and returns the options to open the member with.</summary>
     /// <exception cref="ConfigurationException">A check failed. The message is etcd's.</exception>
@@ -118,6 +140,16 @@ internal sealed class Bootstrap(
 
     private ulong IdOf(IReadOnlyList<EtcdUrl> urls) =>
         MemberIds.OfMember(urls.Select(static url => url.Text), options.Member.ClusterToken);
+
+    /// <summary>
+    /// Whether a cluster that has begun lists this member, which then joins it or must be replaced. A restored cluster
+    /// awaits the restore of this member instead, which an empty member's directory would block.
+    /// </summary>
+    private async Task<bool> IsInRunningClusterAsync(CancellationToken cancellation) =>
+        _cluster.Members.TryGetValue(options.Name, out IReadOnlyList<EtcdUrl>? own)
+        && (await AskAsync(BootstrapQueryTimeout, NoResponseLogLevel.Debug, cancellation).ConfigureAwait(false))
+            .Any(cluster => cluster.Members.FirstOrDefault(one => one.Id == IdOf(own)) is { } self
+                && (HasStarted(self) || (cluster.Members.Any(HasStarted) && cluster.BeganEmptyAt is not 0)));
 
     /// <summary>
     /// Fails if the peers report that this member has run before. A member that lost its data must not return under its

@@ -153,6 +153,7 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
         IStartupMode mode = join is not null ? join : new Bootstrap(withKeys, serverLog.Logger, tls.ForPeer)
         {
             DiscoveredTlsPeers = tls.RequireDiscoveryDomain,
+            NewWait = host => new WaitPhase(withKeys, tls, host, Time, serverLog),
         };
         while (true)
         {

@@ -147,6 +147,9 @@ internal sealed class Listeners : IAsyncDisposable
         [.. addresses.Clients, .. addresses.Metrics], [],
         AccessControlOf(options, tls, log.Logger).ForMonitoring(handler));
 
+    /// <inheritdoc cref="PeerNetwork.PendingCallers"/>
+    public Task PendingCallers => _peers.PendingCallers;
+
     /// <summary>
     /// Starts the peer and metrics listeners. They run before the member is ready, because it needs its peers to become
     /// ready.

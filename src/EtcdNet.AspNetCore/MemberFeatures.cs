@@ -13,7 +13,7 @@ namespace EtcdNet.AspNetCore;
 internal sealed class MemberFeatures(EtcdOptions options, ILogger log)
 {
     private readonly BackupPlan? _backups = BackupTargets.Plan(options.Name, options.Backups, log) is { } plan
-        ? plan with { IsEmptyStartChosen = options.Join is not null }
+        ? plan with { IsEmptyStartChosen = options.Join is not null, Discarded = options.Recovery.Discard }
         : null;
 
     /// <summary>Attaches the features to an opened member, and returns the listing of its backups.</summary>

@@ -59,6 +59,9 @@ internal sealed class PeerNetwork : IAsyncDisposable
     /// <summary>The connections to the other members.</summary>
     public PeerTransport Transport => _transport;
 
+    /// <inheritdoc cref="PeerEndpoints.PendingCallers"/>
+    public Task PendingCallers => _endpoints.PendingCallers;
+
     /// <summary>Handles one request from a peer.</summary>
     public Task HandleAsync(HttpContext context) => _endpoints.HandleAsync(context);
 

@@ -17,6 +17,9 @@ internal sealed class ServePhase(
     private static readonly TimeSpan s_readyTimeout = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan s_rejoinTimeout = TimeSpan.FromMinutes(1);
 
+    // etcd dials a missing peer every 100 ms, and EtcdNet at least every 800 ms.
+    private static readonly TimeSpan s_firstCallTimeout = TimeSpan.FromSeconds(1);
+
     private readonly ILogger _log = lifecycle.Logger;
 
     /// <summary>Serves until the member must stop. Returns true if it was removed from the cluster.</summary>
@@ -49,6 +52,8 @@ internal sealed class ServePhase(
             if (started.IsCanceled && owner.Token.IsCancellationRequested)
                 lifecycle.Stopping(owner);
             await started.ConfigureAwait(false);
+            if (settings.IsFirstStart && member.History.Record.MayBeWiped)
+                await WaitForCallersAsync(listeners).ConfigureAwait(false);
             listeners.MarkReady();
             if (!servesEarly)
                 await listeners.StartClientsAsync().ConfigureAwait(false);
@@ -60,6 +65,17 @@ internal sealed class ServePhase(
         // The join protocol's watch for a removal can fail.
         await removed.ConfigureAwait(false);
         return true;
+    }
+
+    /// <summary>
+    /// Gives a cluster that has grown from this member time to call it. With a plaintext peer URL that only this host
+    /// reaches, the member is for development, and starts at once.
+    /// </summary>
+    private async Task WaitForCallersAsync(Listeners listeners)
+    {
+        if (options.InitialAdvertisePeerUrls.Any(static url => url.IsTls || !url.IsLocal))
+            await Task.Delay(s_firstCallTimeout, CancellationToken.None).ConfigureAwait(false);
+        await listeners.PendingCallers.WaitAsync(owner.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 
     /// <summary>

@@ -18,10 +18,12 @@ namespace EtcdNet.Storage;
 /// </summary>
 public static class DirectoryLayout
 {
+    /// <summary>The folder in which a restore builds the member.</summary>
+    public const string RestoreName = "unfinished-restore";
+
     internal const string FixturesName = "fixtures";
     internal const string KeptMemberName = "etcd-member";
     internal const string KeptWalName = "etcd-wal";
-    internal const string RestoreName = "unfinished-restore";
     internal const string ExportName = "unfinished-export";
 
     /// <summary>The directories that commands create in a data directory and delete with all their contents.</summary>

@@ -24,19 +24,26 @@ internal static class JoinReader
     /// <exception cref="ConfigurationException">A value is invalid, or joins would not be authenticated.</exception>
     public static EtcdOptions Apply(EtcdOptions options, FlagValues values, ILogger log)
     {
+        RecoveryChoice? choice = RecoveryChoice.Parse(values.List(Recovery));
         if (values.Urls(Join) is not [_, ..] urls)
         {
             // The member would start without the data that the operator wants to restore.
-            if (values.List(Recovery).Count > 0 && !DataDirectoryProbe.IsIn(options.DataDir))
-                throw new ConfigurationException($"--{Recovery} requires --{Join}");
+            if (choice is not { HasSource: false } && !DataDirectoryProbe.IsIn(options.DataDir))
+            {
+                throw new ConfigurationException($"--{Recovery} requires --{Join}, unless it is discard:ID; restore "
+                    + "with 'etcdnet snapshot restore' instead");
+            }
             if (values.Text(Token).Length > 0)
                 log.With(("flag-name", Token)).Warning("flag has no effect without --" + Join);
-            return options;
+            return options with { Recovery = choice ?? new() };
         }
-        RecoveryChoice choice = RecoveryChoice.Parse(values.List(Recovery)) ?? throw new ConfigurationException(
-            $"invalid value \"{values.Text(Recovery)}\" for --{Recovery}: use restore:ID, restore:ID@REVISION, "
-            + "snapshot:PATH or discard:ID, with the ID that the waiting members log");
-        var join = new JoinOptions([.. urls.Distinct()], values.Text(Token), choice);
+        if (choice is null)
+        {
+            throw new ConfigurationException($"invalid value \"{values.Text(Recovery)}\" for --{Recovery}: use "
+                + "restore:ID, restore:ID@REVISION, snapshot:PATH or discard:ID, with the ID that the waiting "
+                + "members log");
+        }
+        var join = new JoinOptions([.. urls.Distinct()], values.Text(Token));
         if (ReadToken(join) is null && (options.PeerTls is not { TrustedCaFile: [_, ..], IsEmpty: false }
             || !urls.Concat([.. options.InitialAdvertisePeerUrls, .. options.ListenPeerUrls])
                 .All(static url => url.IsTls)))
@@ -51,6 +58,7 @@ internal static class JoinReader
         return options with
         {
             Join = join,
+            Recovery = choice,
             AutoRecovery = AutoRecoveryReader.Read(values),
             InitialCluster = InitialCluster.Of(options.Name, options.InitialAdvertisePeerUrls),
             NamesInitialCluster = false,

@@ -111,7 +111,7 @@ internal sealed class EmptyMember(JoinSession session, WaitReporter reporter, Pr
     {
         if (_plan is null || session.Time.GetElapsedTime(_plannedAt) >= s_planLifetime)
         {
-            _plan = await BootstrapPlan.MakeAsync(bootstrap, session.Settings.Recovery, _backups, cancellation)
+            _plan = await BootstrapPlan.MakeAsync(bootstrap, session.Options.Recovery, _backups, cancellation)
                 .ConfigureAwait(false);
             // The listing may have been slow, so the peers are asked once more.
             (_plannedAt, mayBootstrap) = (session.Time.GetTimestamp(), false);

@@ -22,7 +22,7 @@ internal sealed class WaitReporter
     private readonly MetricsEndpoint _metrics;
     private readonly Gauge _waiting;
     private readonly HashSet<string> _logged = [];
-    private volatile string _reason = "asking the members in --etcdnet-join";
+    private volatile string _reason = "asking the other members";
     private long _warnedAt;
 
     public WaitReporter(TimeProvider time, ILogger log)

@@ -35,7 +35,7 @@ internal static class RecoverCommand
         // The user may leave the prompt with Ctrl+C.
         FileOwnership.Keep(data, log, terminal.Error);
         Describe(member, terminal.OutputStream);
-        if (member.IsAlone)
+        if (member is { IsAlone: true, History: not { IsWiped: true } })
         {
             terminal.Output.WriteLine(
                 "It is the only member of its cluster, so there is nothing to recover. Start it.");

@@ -5,9 +5,9 @@ using EtcdNet.StateMachine.Errors;
 namespace EtcdNet.Core.Consensus;
 
 /// <summary>
-/// Whether this member has found that its state differs from that of a majority. The finding lasts until the process
-/// ends. The member's log is still valid, so it keeps voting and acknowledging entries, but nothing may rely on its
-/// state. Thread-safe.
+/// Whether this member has found that its state differs from that of a majority, or that it is the wiped member of a
+/// larger cluster. The finding lasts until the process ends. The member's log is still valid, so it keeps voting and
+/// acknowledging entries, but nothing may rely on its state. Thread-safe.
 /// </summary>
 [SuppressMessage("Design", "CA1001", Justification = "A token source without a timer holds no resources.")]
 public sealed class Divergence

@@ -15,6 +15,15 @@ public static class HistoryCards
     public static HistoryCard FromMemberList(ulong clusterId, ulong memberId, IEnumerable<Member> members) =>
         Of(new HistoryRecord { ClusterId = clusterId, MemberId = memberId, IsAdmitted = true }, members, 0);
 
+    /// <summary>
+    /// Returns the card with which a member that awaits a restore keeps an empty peer from beginning a history, or null
+    /// for any other peer. The peer remembers the other origin until the member returns without it.
+    /// </summary>
+    public static HistoryCard? AwaitingRestore(HistoryCard peer, ulong memberId) =>
+        peer?.Record is { IsAdmitted: false, HasOrigin: true, Origin: EmptyOrigin, ClusterId: var cluster }
+            ? Of(new HistoryRecord { ClusterId = cluster, MemberId = memberId, Instance = 1, Origin = 1 }, [], 0)
+            : null;
+
     internal static HistoryCard Of(HistoryRecord record, IEnumerable<Member> members, ulong appliedIndex) => new()
     {
         Record = record,

@@ -29,6 +29,14 @@ internal sealed class HistoryReporter(TimeProvider time, ILogger log)
     public void Report(HistoryAgreement agreement)
     {
         HistoryRecord own = agreement.Record;
+        if (own.IsWiped && IsDue(own.MemberId, HistoryConflict.None))
+        {
+            _log.Error(
+                "this member serves no clients, because it started empty although a larger cluster lists it as member "
+                + "{LocalMemberId:x}. It keeps what clients have written since. To return to that cluster, mount the "
+                + "member's volume again, or replace the member: {Replace:l}. To keep this member's data instead, stop "
+                + "all members, run 'etcdnet recover' on this one and start it", own.MemberId, Replace);
+        }
         foreach ((HistoryCard card, HistoryConflict kind) in agreement.Conflicts)
         {
             if (!IsDue(card.Record.MemberId, kind))

@@ -78,6 +78,9 @@ public sealed class MemberHistory
     public bool LacksKnownData =>
         _agreement.Record is { IsAdmitted: false } record && (_conflicts > 0 || record.PeersWithData.Count > 0);
 
+    /// <summary>Called when <see cref="HistoryRecord.IsWiped"/> is about to be set.</summary>
+    internal Action? Wiped { get; set; }
+
     // The member list shows who has started only once the log is applied.
     private bool IsReady => _isRunning && _machine.AppliedIndex >= _committedAtStart;
 
@@ -86,10 +89,11 @@ public sealed class MemberHistory
     /// <param name="self">The member's IDs.</param>
     /// <param name="entries">The recovered log.</param>
     /// <param name="machine">The recovered state.</param>
+    /// <param name="isForced">Whether the member starts with <c>--force-new-cluster</c>.</param>
     /// <param name="time">The clock.</param>
     /// <param name="log">The process log.</param>
     internal static MemberHistory Open(
-        HistoryFile? file, WalMetadata self, RaftEntryLog entries, StateMachine.StateMachine machine,
+        HistoryFile? file, WalMetadata self, RaftEntryLog entries, StateMachine.StateMachine machine, bool isForced,
         TimeProvider time, ILogger log)
     {
         HardState state = entries.InitialState().HardState;
@@ -99,7 +103,10 @@ public sealed class MemberHistory
         // A member that joins has an empty log, and learns the time from the history that it enters.
         if (!ReferenceEquals(record, stored) && state.Term <= HistoryRecords.BootstrapTerm && entries.LastIndex > 0
             && machine.Store.CurrentRevision <= 1)
+        {
             record.BeganEmptyAt = time.GetUtcNow().ToUnixTimeSeconds();
+            record.MayBeWiped = record.IsAdmitted && !isForced;
+        }
         var agreement = new HistoryAgreement(
             record, ReferenceEquals(record, stored), next => file?.TryWrite(next) ?? true, HistoryRecords.NewId);
         agreement.Flush();
@@ -128,7 +135,7 @@ public sealed class MemberHistory
     {
         HistoryRecord next = HistoryRecords.Alone(new(Record.MemberId, Record.ClusterId), HistoryRecords.NewId);
         next.RivalUrls.Add(Record.RivalUrls);
-        next.BeganEmptyAt = Record.BeganEmptyAt;
+        (next.BeganEmptyAt, next.IsWiped) = (Record.BeganEmptyAt, Record.IsWiped);
         _agreement.Replace(next);
         _reporter.ReportIdentity(Record);
     }
@@ -149,6 +156,21 @@ public sealed class MemberHistory
             return true;
         },
         cancellation);
+
+    /// <summary>Takes the member out of service, also on a full disk, and stores that.</summary>
+    public Task MarkWipedAsync() => InTurnAsync(
+        () =>
+        {
+            if (!_isRunning || Record.IsWiped)
+                return false;
+            Wiped?.Invoke();
+            HistoryRecord next = Record.Clone();
+            (next.IsWiped, next.Sequence) = (true, next.Sequence + 1);
+            _agreement.Replace(next);
+            Advance();
+            return true;
+        },
+        CancellationToken.None);
 
     /// <inheritdoc cref="HistoryConflicts.MayReplicate"/>
     public bool MayReplicate(ulong? peer) => HistoryConflicts.MayReplicate(_agreement.Record, peer);

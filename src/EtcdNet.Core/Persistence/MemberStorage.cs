@@ -146,7 +146,8 @@ internal sealed class MemberStorage : IStateStore, IDisposable
             {
                 UnappliedBytes = replayed + entries.BytesAfter(machine.ConsistentIndex),
                 Tokens = disk is FileDisk ? OpenTokens(store, options, isNew, lastSign) : null,
-                History = MemberHistory.Open(history, store.Wal.Metadata, entries, machine, time, log),
+                History = MemberHistory.Open(
+                    history, store.Wal.Metadata, entries, machine, options.ForceNewCluster, time, log),
             };
             long keptBytes = EntryTrimmer.BytesMax(storage.Configuration, options.CatchUpBytes) / 2;
             entries.Trim(machine.AppliedIndex, ulong.MaxValue, keptBytes);

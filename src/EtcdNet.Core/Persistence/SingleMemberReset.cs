@@ -84,6 +84,12 @@ internal sealed class SingleMemberReset
             history.Write(record);
         }
         write();
+        // The operator has chosen this data over that of any larger cluster.
+        if (history?.Read(self) is { } kept && (kept.MayBeWiped || kept.IsWiped))
+        {
+            (kept.MayBeWiped, kept.IsWiped, kept.Sequence) = (false, false, kept.Sequence + 1);
+            history.Write(kept);
+        }
         log.ForContext("local-member-id", $"{self.MemberId:x}").Warning(
             "forcing a new single-member cluster; removed {Removed} other member(s)", _removed);
     }

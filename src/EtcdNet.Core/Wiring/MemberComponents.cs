@@ -44,6 +44,9 @@ internal sealed class MemberComponents : IDisposable
         _serving = CancellationTokenSource.CreateLinkedTokenSource(context.Stopping, core.State.Divergence.Found);
         Services = MemberServices.Create(this, _serving.Token);
         core.State.Divergence.Found.Register(Leases.Expirer.StopExpiring);
+        storage.History.Wiped = () => core.State.Divergence.Declare([]);
+        if (storage.History.Record.IsWiped)
+            storage.History.Wiped();
         V2 = new V2Service(
             machine, core, Serving, () => V2Sizing.StoreBytes(options, Capacity.Quota.Memory.UsedBytes));
         Receiver = new PeerReceiver(

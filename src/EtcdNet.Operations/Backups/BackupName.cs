@@ -26,6 +26,9 @@ public sealed partial record BackupName(string Member, DateTimeOffset Time, ulon
     /// <summary>The ID of the history, or 0 if the history began before it had one.</summary>
     public ulong History { get; init; }
 
+    /// <summary>The ID by which an operator names the history, which may have no ID of its own.</summary>
+    internal ulong ChoiceId => History != 0 ? History : Cluster;
+
     /// <summary>The part of the file name before the time.</summary>
     public string Writer => History == 0 ? Member : $"{Member}.h{History:x16}";
 

@@ -16,6 +16,9 @@ public sealed record BackupPlan(
     /// <summary>Whether a member starts empty beside backups only after an operator has discarded those.</summary>
     public bool IsEmptyStartChosen { get; init; }
 
+    /// <summary>The history that the operator has chosen to start without, or 0.</summary>
+    public ulong Discarded { get; init; }
+
     /// <summary>Returns the names of the cluster's members. If null, only the member's own backups expire.</summary>
     internal Func<IReadOnlyList<string>>? ClusterMembers { get; init; }
 

@@ -35,7 +35,7 @@ internal sealed class BackupSchedule
         _log = log.ForContext<BackupSchedule>().ForContext("target", target.Location);
         _catalog = new BackupCatalog(plan, owner, target, time, _log);
         _pruner = new BackupPruner(plan, owner, target, _catalog, archive, time, _log);
-        Unrestored = new UnrestoredBackups(owner, target, time, _log);
+        Unrestored = new UnrestoredBackups(owner, target, time, _log) { Discarded = plan.Discarded };
     }
 
     /// <summary>The destination.</summary>

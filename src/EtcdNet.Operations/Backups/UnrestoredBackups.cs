@@ -6,7 +6,7 @@ namespace EtcdNet.Operations.Backups;
 
 /// <summary>
 /// Finds out whether a member started empty although a destination has keys from another history of its cluster. That
-/// is what a lost volume looks like, or a restore to the wrong directory. It lasts until those backups are gone.
+/// is what a lost volume looks like, or a restore to the wrong directory. It lasts until they are gone or discarded.
 /// </summary>
 internal sealed class UnrestoredBackups(BackupOwner owner, IBackupTarget target, TimeProvider time, ILogger log)
 {
@@ -25,6 +25,9 @@ internal sealed class UnrestoredBackups(BackupOwner owner, IBackupTarget target,
 
     /// <inheritdoc cref="Core.History.HistoryIdentity.BeganEmptyAt"/>
     public long BeganEmptyAt { get; set; }
+
+    /// <inheritdoc cref="BackupPlan.Discarded"/>
+    public ulong Discarded { get; init; }
 
     /// <summary>Whether no key had ever been written when the member began to serve.</summary>
     public bool HasStartedEmpty { get; set; }
@@ -75,6 +78,8 @@ internal sealed class UnrestoredBackups(BackupOwner owner, IBackupTarget target,
             .Concat(await ListFormerClustersAsync(files, cancellation).ConfigureAwait(false))
             .OrderByDescending(static backup => backup.Time).GroupBy(HistoryOf))
         {
+            if (history.First().ChoiceId == Discarded)
+                break;
             // A later history was abandoned in favor of this one, as when the right volumes are mounted again.
             if (!HasStartedEmpty && history.Last().Time.ToUnixTimeSeconds() >= BeganEmptyAt)
                 continue;

@@ -29,7 +29,10 @@ internal static class EmptyStartCheck
         string history = Unrestored(empty[0])!.Label("history") is { Length: > 0 } id ? id : "NUMBER";
         string cluster = Unrestored(empty[0])!.Label("cluster_id");
         bool isInUse = report.Members.Any(static member => member.Status?.Header?.Revision > 1);
-        string files = history == "NUMBER" ? "without a history ID" : $"with .h{history} in their names";
+        string intended = history == "NUMBER"
+            ? "move the files without a history ID out of each member's backup destination, and check again after 30 "
+                + "seconds"
+            : $"set etcdnet-join-recovery to discard:{history} and restart one member at a time";
         return Finding.Problem("started-empty", Finding.Error,
             $"{Wording.Names(empty)} started empty, but the backups have keys from another history of this cluster."
                 + (isInUse ? " Clients have written keys since, which a restore would lose." : ""),
@@ -37,8 +40,8 @@ internal static class EmptyStartCheck
             + "mounted, or a restore wrote to another directory.",
             (cluster.Length == 0 ? "" : $"The backups have the cluster ID {cluster}. If that cluster still runs, keep "
                 + "its files, because this error ends after its next backup. ")
-            + $"If the empty start is intended, move the files {files} out of each member's backup destination, and "
-            + "check again after 30 seconds. Otherwise stop the members. If the old data directories still exist, or "
+            + $"If the empty start is intended, {intended}. "
+            + "Otherwise stop the members. If the old data directories still exist, or "
             + "other members have the data, use those. If not, copy the backups of all members to one LOCATION, and "
             + "check with 'etcdnet snapshot list LOCATION' that this history has your data. Move the empty data "
             + "directories away, run the command on each host with those backups and the member's own settings, and "

@@ -1,3 +1,4 @@
+using EtcdNet.Operations.Joining;
 using EtcdNet.Protocol.Etcdnetpb;
 
 namespace EtcdNet.Operations.Diagnostics;
@@ -7,7 +8,8 @@ internal static class JoinCheck
 {
     /// <summary>Whether members add and replace themselves, so that nobody should be told to do it by hand.</summary>
     public static bool IsEnabled(ClusterReport report) =>
-        report.Waiting.Count > 0 || report.Members.Any(static m => m.Metrics?.Value(MetricNames.JoinEnabled) > 0);
+        report.Waiting.Any(static member => !EmptyStart.IsReason(member.Error))
+        || report.Members.Any(static m => m.Metrics?.Value(MetricNames.JoinEnabled) > 0);
 
     public static List<DoctorFinding> Joining(ClusterReport report)
     {
@@ -16,7 +18,8 @@ internal static class JoinCheck
             .. report.Waiting.GroupBy(static member => member.Error).Select(group => Finding.Problem(
                 "join-waiting", Finding.Error, Wording.Sentence($"{Wording.Names(group)}: {group.Key}"),
                 "A waiting member serves no clients and does not vote.",
-                "Follow the advice in the reason, which the command shows. Do not add the member by hand.",
+                "Follow the advice in the reason, which the command shows."
+                    + (EmptyStart.IsReason(group.Key) ? "" : " Do not add the member by hand."),
                 ShellCommand.Curl(report, group.First(), "/readyz"))),
         ];
         MemberReport[] voters = [.. report.Members.Where(static member => !member.Member.IsLearner)];

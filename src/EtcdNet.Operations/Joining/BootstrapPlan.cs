@@ -9,9 +9,9 @@ namespace EtcdNet.Operations.Joining;
 /// <param name="Text">A description, which must be equal on all members. It is empty if the member has to wait.</param>
 public sealed record BootstrapPlan(string Text)
 {
-    private const string Flag = "--etcdnet-join-recovery";
+    internal const string Flag = "--etcdnet-join-recovery";
 
-    private const string OtherCluster = ". Only their member names match, as is usual after scaling, so check that no "
+    internal const string OtherCluster = ". Only their member names match, as is usual after scaling, so check that no "
         + "other cluster uses this destination";
 
     /// <summary>Why the cluster must not start yet, or null.</summary>
@@ -34,7 +34,7 @@ public sealed record BootstrapPlan(string Text)
             }
             // A choice that was left in place after an earlier disaster must not decide about a newer history.
             if (await FindNewestAsync(cluster, backups, cancellation).ConfigureAwait(false) is { } newest
-                && IdOf(newest) is var id && id != choice.Restore && id != choice.Discard)
+                && newest.ChoiceId is var id && id != choice.Restore && id != choice.Discard)
             {
                 return Waiting("choice", "all members are empty, but the cluster has backups, the last from "
                     + $"{RestoreTarget.Format(newest.Time)}; restart all members with {Flag}=restore:{id:x16} to "
@@ -60,10 +60,7 @@ public sealed record BootstrapPlan(string Text)
     /// <summary>Returns a plan that cannot be carried out yet.</summary>
     public static BootstrapPlan Waiting(string kind, string text) => new("") { Wait = new JoinStep.Wait(kind, text) };
 
-    // The backups of a history that began before EtcdNet 0.2.0 have no history ID.
-    private static ulong IdOf(BackupName backup) => backup.History != 0 ? backup.History : backup.Cluster;
-
-    private static async Task<BackupName?> FindNewestAsync(
+    internal static async Task<BackupName?> FindNewestAsync(
         JoinStep.Bootstrap cluster, BackupPlan? backups, CancellationToken cancellation)
     {
         BackupName? newest = null;
@@ -76,7 +73,7 @@ public sealed record BootstrapPlan(string Text)
             // The cluster ID depends on the members of the first bootstrap, so their names count too.
             if (BackupName.Parse(name) is { } backup
                 && (backup.Cluster == cluster.ClusterId || cluster.Members.Any(member => backup.IsOf(member.Name)))
-                && (newest is null || (backup.Time, IdOf(backup)).CompareTo((newest.Time, IdOf(newest))) > 0))
+                && (newest is null || (backup.Time, backup.ChoiceId).CompareTo((newest.Time, newest.ChoiceId)) > 0))
                 newest = backup;
         }
     }
@@ -113,7 +110,7 @@ public sealed record BootstrapPlan(string Text)
             IReadOnlyList<BackupHistory> all =
                 BackupHistory.In(await target.ListAsync(cancellation).ConfigureAwait(false));
             // The bucket comes last. All members share it, so it is preferred unless it has fallen behind.
-            if (all.LastOrDefault(one => IdOf(one.Sources[0].Backup) == choice.Restore) is not { } history
+            if (all.LastOrDefault(one => one.Sources[0].Backup.ChoiceId == choice.Restore) is not { } history
                 || history.End + (backups!.WithLog ? TimeSpan.FromMinutes(1) : backups.Interval) < bestEnd)
                 continue;
             RestoreTarget point = new()

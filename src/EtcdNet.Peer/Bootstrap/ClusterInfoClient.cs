@@ -15,6 +15,9 @@ public sealed record RunningCluster(
     /// <summary>The peer URL that responded.</summary>
     public string Url { get; init; } = "";
 
+    /// <summary>When its history began without keys; 0 if it was restored or is older, and null if unknown.</summary>
+    public long? BeganEmptyAt { get; init; }
+
     /// <summary>
     /// The member that responded, or a placeholder with only that URL if no listed member has <c>Url</c>.
     /// </summary>
@@ -54,8 +57,11 @@ public sealed class ClusterInfoClient : IDisposable
         string url, Action<string, string> refused, CancellationToken cancellation)
     {
         RunningCluster? members = await GetAsync("/members", (response, body) =>
-            new(response.RequiredClusterId(), PeerResponses.ReadMembers(body), null, null) { Url = url })
-            .ConfigureAwait(false);
+            new(response.RequiredClusterId(), PeerResponses.ReadMembers(body), null, null)
+            {
+                Url = url,
+                BeganEmptyAt = response.BeganEmptyAt(),
+            }).ConfigureAwait(false);
         if (members is null)
             return null;
         // Keep the member list even if the version request fails. The list may show that this member has run before, in

@@ -27,11 +27,18 @@ public sealed class PeerEndpoints(
     private readonly MemberRoutes? _routes = transport is null ? null : new MemberRoutes(transport, report);
     private readonly PeerGate? _gate = transport is null || access is null ? null : new PeerGate(transport, access);
 
+    private readonly WipeDetector? _wipe =
+        transport?.Options.History is { } history && access is not null ? new(transport, access, history) : null;
+
+    /// <inheritdoc cref="WipeDetector.Pending"/>
+    public Task PendingCallers => _wipe?.Pending ?? Task.CompletedTask;
+
     /// <summary>Handles one request.</summary>
     public Task HandleAsync(HttpContext context)
     {
         context.Response.Headers[PeerHeaders.ClusterId] = PeerHeaders.Hex(clusterId);
         context.Response.Headers[PeerHeaders.ServerVersion] = transport?.Options.ServerVersion ?? EtcdVersion.Server;
+        _wipe?.Observe(context);
         return _gate?.HandleAsync(context, RouteAsync) ?? RouteAsync(context);
     }
 

@@ -22,6 +22,9 @@ internal static class PeerHeaders
     /// <summary>In a response to <c>/members</c>: a hash of the public key with which the member calls.</summary>
     public const string Key = "X-Etcdnet-Key";
 
+    /// <summary>In a response to <c>/members</c>: when the history began without keys, in Unix seconds, or 0.</summary>
+    public const string BeganEmptyAt = "X-Etcdnet-Began-Empty-At";
+
     /// <summary>The sender's history ID, or 0 if it has none yet. etcd and EtcdNet 0.1.0 omit it.</summary>
     public const string History = "X-Etcdnet-History";
 

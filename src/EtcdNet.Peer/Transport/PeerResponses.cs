@@ -1,3 +1,4 @@
+using System.Globalization;
 using System.Text.Json;
 using EtcdNet.StateMachine.Cluster;
 
@@ -17,6 +18,10 @@ internal static class PeerResponses
     /// <summary>Returns the cluster that a member list belongs to.</summary>
     public static ulong RequiredClusterId(this HttpResponseMessage response) =>
         response.ClusterId() ?? throw new JsonException($"the response has no {PeerHeaders.ClusterId}");
+
+    /// <summary>Returns the value of <see cref="PeerHeaders.BeganEmptyAt"/>, or null.</summary>
+    public static long? BeganEmptyAt(this HttpResponseMessage response) =>
+        long.TryParse(response.Header(PeerHeaders.BeganEmptyAt), CultureInfo.InvariantCulture, out long at) ? at : null;
 
     /// <summary>Parses a JSON member list.</summary>
     public static Member[] ReadMembers(byte[] body)

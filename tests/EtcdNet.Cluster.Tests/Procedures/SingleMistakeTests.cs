@@ -26,7 +26,7 @@ public sealed partial class SingleMistakeTests(ITestOutputHelper output)
         ["restart", "shared-files", "empty-start", "history", "divergence", "hash"];
 
     /// <summary>These checks also report members that are starting, so they count only if they persist.</summary>
-    private static readonly string[] s_availability = ["quorum", "fault-tolerance", "peer-links", "coverage"];
+    private static readonly string[] s_availability = ["quorum", "fault-tolerance", "peer-links", "coverage", "join"];
 
     /// <summary>The checks that depend on the machine. A correct run must pass all others.</summary>
     private static readonly string[] s_unrelated =

@@ -110,8 +110,9 @@ internal sealed class Site : IAsyncDisposable
 
     public bool IsRunning(int host) => _members.TryGetValue(host, out var member) && !member.Process.HasExited;
 
-    public bool IsReady(int host) =>
-        IsRunning(host) && LogOf(host).Exists(static line => line.Contains("ready to serve client requests"));
+    public bool IsReady(int host) => HasLogged(host, "ready to serve client requests");
+
+    public bool HasLogged(int host, string text) => IsRunning(host) && LogOf(host).Exists(line => line.Contains(text));
 
     /// <summary>Takes a step. Like <c>systemctl --no-block</c>, a start succeeds even if the member fails.</summary>
     public async Task<CommandResult> TakeAsync(Step step)

@@ -31,8 +31,11 @@ public sealed class SecretTests : IDisposable
         await using var store = await S3Store.StartAsync();
         await using var discovery = await DiscoveryService.StartAsync();
         await discovery.SetSizeAsync(Canary, "1");
-        // A member that joins waits until it can list the backups.
-        store.Refusal = joins ? 0 : 403;
+        // A member without data waits until it can list the backups.
+        int requests = 0;
+        store.Before = context => joins || Interlocked.Increment(ref requests) == 1
+            ? Task.FromResult(false)
+            : S3Store.RejectAsync(context, 403, "AccessDenied", "denied");
         ServerPlace place = ServerPlace.OnLoopback("m") with { InitialCluster = "" };
         Dictionary<string, string> settings = Settings(collector, store);
         settings["discovery-endpoints"] = joins ? "" : discovery.Server.Endpoint;

@@ -125,13 +125,20 @@ public sealed class DoctorStoreTests
         // A return to the right volume is not reported, although the abandoned history has keys too.
         await member.Server.TerminateAsync();
         Directory.Move(member.DataDirectory, cluster.At("unmounted"));
-        await member.StartAsync(flags);
+        await StartWithoutDataAsync();
         await cluster.EtcdctlAsync("put heartbeat 1");
         await doctor.UntilAsync("empty-start", "error");
         await member.Server.TerminateAsync();
         member.DataDirectory = cluster.At("unmounted");
         await member.StartAsync(flags);
         await doctor.UntilAsync("empty-start", "ok");
+
+        // With its destination, a member without data would wait.
+        async Task StartWithoutDataAsync(params string[] more)
+        {
+            await member.StartAsync([flags[^1], .. more]);
+            await member.StartAsync([.. flags, .. more]);
+        }
 
         async Task StartEmptyAsync(string severity, params string[] more)
         {
@@ -142,7 +149,7 @@ public sealed class DoctorStoreTests
             await Deadline.UntilAsync(
                 () => Task.FromResult(DateTimeOffset.UtcNow.ToUnixTimeSeconds() > stopped), DoctorClient.Limit,
                 "the next second");
-            await member.StartAsync([.. flags, .. more]);
+            await StartWithoutDataAsync(more);
             await doctor.UntilAsync("empty-start", severity);
         }
     }

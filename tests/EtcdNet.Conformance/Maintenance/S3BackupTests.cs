@@ -144,7 +144,7 @@ public sealed class S3BackupTests : IAsyncLifetime, IDisposable
         Write(".aws/config", "[profile backups]\naws_access_key_id = other\naws_secret_access_key = other\n");
         _environment["AWS_CONFIG_FILE"] = _home.At("late");
         _environment["AWS_PROFILE"] = "backups";
-        await using ServerProcess server = CreateServer();
+        await using ServerProcess server = await CreateWithDataAsync();
         var failed = new TaskCompletionSource<string>(TaskCreationOptions.RunContinuationsAsynchronously);
         var saved = new TaskCompletionSource<string>(TaskCreationOptions.RunContinuationsAsynchronously);
         server.LineWritten = line =>
@@ -206,7 +206,7 @@ public sealed class S3BackupTests : IAsyncLifetime, IDisposable
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             return true;
         };
-        await using ServerProcess server = CreateServer();
+        await using ServerProcess server = await CreateWithDataAsync();
         await server.StartAsync();
         await asked.Task.WaitAsync(s_limit);
         using var client = new EtcdClient(server.ClientUrl);
@@ -220,7 +220,7 @@ public sealed class S3BackupTests : IAsyncLifetime, IDisposable
     {
         ServerTarget.RequireEtcdNet();
         Configure("variables");
-        await using ServerProcess server = CreateServer("--backup-log");
+        await using ServerProcess server = CreateServer(ServerPlace.OnLoopback("default"), null, "--backup-log");
         await server.StartAsync();
         await Deadline.UntilAsync(() => Task.FromResult(server.Log.Contains(Saved, StringComparison.Ordinal)), s_limit);
         Assert.Equal(0, (await RunAsync("put k old")).ExitCode);
@@ -378,16 +378,23 @@ public sealed class S3BackupTests : IAsyncLifetime, IDisposable
         return path;
     }
 
-    private ServerProcess CreateServer(params string[] flags) => ServerProcess.Create(
-        ServerTarget.UnderTest,
-        ServerPlace.OnLoopback("default") with { Environment = _environment },
-        null,
+    private ServerProcess CreateServer(ServerPlace place, string? data, params string[] flags) => ServerProcess.Create(
+        ServerTarget.UnderTest, place with { Environment = _environment }, data,
         ["--backup-interval", "1h", "--backup-s3-bucket", "backups/prod", .. flags]);
+
+    /// <summary>Creates a member that has run before. One without data waits until it can list the bucket.</summary>
+    private async Task<ServerProcess> CreateWithDataAsync(params string[] flags)
+    {
+        (ServerPlace place, string data) = (ServerPlace.OnLoopback("default"), _home.At($"{Guid.NewGuid():N}"));
+        await using (ServerProcess first = ServerProcess.Create(ServerTarget.UnderTest, place, data))
+            await first.StartAsync();
+        return CreateServer(place, data, flags);
+    }
 
     /// <summary>Runs a server until its first backup has ended; returns the error, or null for success.</summary>
     private async Task<string?> FirstErrorAsync(params string[] flags)
     {
-        await using ServerProcess server = CreateServer(flags);
+        await using ServerProcess server = await CreateWithDataAsync(flags);
         var result = new TaskCompletionSource<string>(TaskCreationOptions.RunContinuationsAsynchronously);
         server.LineWritten = line =>
         {

@@ -23,6 +23,8 @@ public sealed class UnrestoredBackupsTests
     [InlineData("m:7:2:5:7:40", 2)] // A moved member has changed the cluster ID.
     [InlineData("m:7:2:5:7:40 m:7:2:6:7:60", 0)] // That cluster still runs.
     [InlineData("other:7:2:5:7:40", 0)]
+    [InlineData("m:1:2:5:7:10 m:1:8:1:1:20 m:1:8:2:2:30", 0)] // History 8 was discarded, and with it the earlier ones.
+    [InlineData("m:1:8:5:900:10 m:1:3:1:1:20 m:1:3:2:2:30", 3)]
     public async Task The_history_with_the_lost_keys_is_found_until_its_files_are_gone(string backups, ulong history)
     {
         using var directory = new TempDirectory();
@@ -33,6 +35,7 @@ public sealed class UnrestoredBackupsTests
         var search = new UnrestoredBackups(new("m", 1) { History = 9 }, target, TimeProvider.System, Logger.None)
         {
             BeganEmptyAt = 50,
+            Discarded = 8,
             Finished = backup => found.Add(backup?.History ?? 0),
         };
 

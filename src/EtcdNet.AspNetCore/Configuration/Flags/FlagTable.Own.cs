@@ -51,7 +51,7 @@ public static partial class FlagTable
             { Versions = "EtcdNet" },
         new("etcdnet-join-recovery", FlagKind.List, "", FlagGroup.Clustering, FlagStatus.Built,
             "What to start with if all members are empty: restore:ID[@REVISION] or discard:ID for a history in the "
-            + "backups, or snapshot:PATH.") { Versions = "EtcdNet" },
+            + "backups, or snapshot:PATH. Only discard:ID works without --etcdnet-join.") { Versions = "EtcdNet" },
         new("etcdnet-auto-promote", FlagKind.Bool, "false", FlagGroup.Clustering, FlagStatus.Built,
             "As the leader, promote learners that have caught up and stayed healthy.") { Versions = "EtcdNet" },
         new("etcdnet-auto-promote-after", FlagKind.Duration, "30s", FlagGroup.Clustering, FlagStatus.Built,

@@ -130,6 +130,9 @@ public sealed record EtcdOptions
     /// <summary>Automatic joining; null if it is off.</summary>
     public JoinOptions? Join { get; init; }
 
+    /// <summary>What the cluster starts with if all members are empty.</summary>
+    public Operations.Joining.RecoveryChoice Recovery { get; init; } = new();
+
     /// <summary>2 GiB, the quota when none is given.</summary>
     public const long QuotaDefaultBytes = 2L * 1024 * 1024 * 1024;
 

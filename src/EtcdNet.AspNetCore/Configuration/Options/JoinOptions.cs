@@ -1,9 +1,6 @@
-using EtcdNet.Operations.Joining;
-
 namespace EtcdNet.AspNetCore.Configuration.Options;
 
 /// <summary>The settings of automatic joining.</summary>
 /// <param name="Urls">The sorted peer URLs of <c>--etcdnet-join</c>.</param>
 /// <param name="TokenFile">The file with the shared secret; empty if peer certificates are used instead.</param>
-/// <param name="Recovery">What the cluster starts with if all members are empty.</param>
-public sealed record JoinOptions(IReadOnlyList<EtcdUrl> Urls, string TokenFile, RecoveryChoice Recovery);
+public sealed record JoinOptions(IReadOnlyList<EtcdUrl> Urls, string TokenFile);

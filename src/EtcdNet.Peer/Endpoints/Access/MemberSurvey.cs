@@ -6,7 +6,8 @@ namespace EtcdNet.Peer.Endpoints.Access;
 /// <summary>The response of a member of this cluster to <c>GET /members</c>.</summary>
 /// <param name="Key">The <see cref="PeerCertificate.Key"/> with which it calls; null if it does not say.</param>
 /// <param name="Members">Its member list; empty if it withholds the list.</param>
-internal sealed record SurveyResponse(string? Key, IReadOnlyList<Member> Members);
+/// <param name="BeganEmptyAt">When its history began without keys, in Unix seconds; 0 if it does not say.</param>
+internal sealed record SurveyResponse(string? Key, IReadOnlyList<Member> Members, long BeganEmptyAt = 0);
 
 /// <summary>
 /// Asks peer URLs for their member list and their key. Any client can cause these requests, so callers share the
@@ -47,7 +48,7 @@ internal sealed class MemberSurvey(PeerTransport transport)
             if (response.ClusterId() != _options.ClusterId)
                 return null;
             Member[] members = response.IsSuccessStatusCode ? PeerResponses.ReadMembers(body) : [];
-            return new SurveyResponse(response.Header(PeerHeaders.Key), members);
+            return new SurveyResponse(response.Header(PeerHeaders.Key), members, response.BeganEmptyAt() ?? 0);
         }
         catch (Exception error) when (error is HttpRequestException or IOException or OperationCanceledException
             || PeerResponses.IsMalformed(error))

@@ -1,3 +1,4 @@
+using System.Globalization;
 using System.Security.Cryptography.X509Certificates;
 using EtcdNet.Peer.Transport;
 using EtcdNet.Peer.Wire;
@@ -34,7 +35,7 @@ internal sealed class PeerGate(PeerTransport transport, IPeerAccess access)
             or PendingRequests.Path or StateEndpoint.Path or PeerReport.Path)
             return next(context);
         if (path == MembersPath)
-            context.Response.Headers[PeerHeaders.Key] = access.Own?.Key ?? "none";
+            Describe(context.Response.Headers);
         else if (access.Members is [{ } only] && only.Id == transport.Options.MemberId && NeedsPeers(path))
             return RejectAsync(context, StatusCodes.Status503ServiceUnavailable, Alone);
         if (context.Connection.ClientCertificate is not { } shown)
@@ -65,6 +66,13 @@ internal sealed class PeerGate(PeerTransport transport, IPeerAccess access)
         && path != HistoryClient.Path && !IsStream(path);
 
     private static bool IsStream(string path) => path.StartsWith(RaftEndpoints.StreamPath, StringComparison.Ordinal);
+
+    private void Describe(IHeaderDictionary headers)
+    {
+        headers[PeerHeaders.Key] = access.Own?.Key ?? "none";
+        headers[PeerHeaders.BeganEmptyAt] =
+            transport.Options.History?.Record.BeganEmptyAt.ToString(CultureInfo.InvariantCulture);
+    }
 
     private PeerCaller CallerOf(HttpContext context, X509Certificate2 certificate) => new(
         access.Describe(certificate), SenderOf(context),

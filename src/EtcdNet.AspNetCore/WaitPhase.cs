@@ -1,0 +1,36 @@
+using EtcdNet.AspNetCore.Configuration.Options;
+using EtcdNet.AspNetCore.Joining;
+using EtcdNet.AspNetCore.Observability;
+using EtcdNet.AspNetCore.Platform;
+using EtcdNet.AspNetCore.Tls;
+using EtcdNet.Grpc;
+using Microsoft.AspNetCore.Http;
+
+namespace EtcdNet.AspNetCore;
+
+/// <summary>Serves probes and the peer port while no member can start. It writes no files.</summary>
+internal sealed class WaitPhase(
+    EtcdOptions options, MemberTls tls, IMemberHost owner, TimeProvider time, ServerLog serverLog)
+{
+    /// <summary>Receives the reason for the wait.</summary>
+    public WaitReporter Reporter { get; } = new(time, serverLog.Logger.ForContext<WaitPhase>())
+    {
+        Logged = reason => owner.Notify(SystemdNotifier.NoStatus + "Waiting to join a cluster: " + reason),
+    };
+
+    /// <summary>Serves until <paramref name="wait"/> has completed.</summary>
+    public async Task RunAsync(RequestDelegate peerHandler, Func<Task> wait)
+    {
+        using var addresses = ListenAddresses.Bind(options, tls, servesGrpc: false);
+        int connections = Listeners.ConnectionsMax();
+        await using PeerListener peers = Listeners.ForPeers(options, addresses, connections, serverLog);
+        await using GrpcHost probes =
+            Listeners.ForProbes(options, addresses, tls, connections, serverLog, Reporter.HandleAsync);
+        await peers.ServeAsync(peerHandler).ConfigureAwait(false);
+        await probes.StartAsync().ConfigureAwait(false);
+        // The other members may be started only after this one has reported that it is ready.
+        owner.Notify(SystemdNotifier.Ready);
+        await wait().ConfigureAwait(false);
+        owner.Notify(SystemdNotifier.NoStatus);
+    }
+}

@@ -1,0 +1,132 @@
+using System.Net;
+using EtcdNet.Protocol;
+using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Protocol.Health;
+using EtcdNet.Testing.Clients;
+using EtcdNet.Testing.Clusters;
+using EtcdNet.Testing.Processes;
+using Google.Protobuf;
+
+namespace EtcdNet.Cluster.Tests.Histories;
+
+/// <summary>A cluster has grown from a member whose <c>--initial-cluster</c> still names only itself.</summary>
+public sealed class WipedFounderTests
+{
+    private const string Stopped = "it started empty although a larger cluster lists it";
+
+    [Fact]
+    public async Task It_stays_out_of_service_until_it_is_replaced()
+    {
+        await using var cluster = await ProcessCluster.StartAsync(
+            new() { Target = ServerTarget.EtcdNet, Size = 1, HasTls = true, HasAuthentication = true });
+        ClusterMember first = cluster.Members[0];
+        await PutAsync(first, "old");
+        ClusterMember[] others = [await GrowAsync(cluster), await GrowAsync(cluster)];
+        ulong id = (await first.StatusAsync())!.Header.MemberId;
+
+        await first.WipeAsync();
+        await first.LaunchAsync();
+        await first.Server.LogsAsync(Stopped);
+        Assert.False(await first.ServesAsync());
+
+        await others[0].CallAsync<MemberRemoveResponse>("Cluster/MemberRemove", new MemberRemoveRequest { ID = id });
+        await first.StartAsync();
+        Assert.False(await first.ServesAsync());
+        await first.WipeAsync();
+        await cluster.AddLearnerAsync(first);
+        await first.StartAsync();
+        Assert.Equal("old", await GetAsync(first));
+    }
+
+    [Theory]
+    [InlineData("this", false)]
+    [InlineData("released", true)]
+    [InlineData("etcd", false)]
+    public async Task It_keeps_its_writes_and_serves_again_after_a_recovery(string callers, bool usesFlag)
+    {
+        ServerTarget old = callers switch
+        {
+            "this" => ServerTarget.EtcdNet,
+            "released" => ServerTarget.ReleasedAt("80d1ca7d"),
+            _ => ServerTarget.Oracle,
+        };
+        await using var cluster = await ProcessCluster.StartAsync(new() { Target = old, Size = 1 });
+        (ClusterMember first, ClusterMember second) = (cluster.Members[0], await GrowAsync(cluster));
+        await second.StopAsync();
+        await first.WipeAsync();
+        first.Target = ServerTarget.EtcdNet;
+        await first.StartAsync("--enable-v2");
+        await PutAsync(first, "acknowledged");
+        using var client = new EtcdClient(first.Server.ClientUrl);
+        using var watch = client.Watch();
+        watch.Send(new WatchRequest { CreateRequest = new() { Key = ByteString.CopyFromUtf8("k") } });
+        Assert.True((await watch.NextAsync()).Created);
+
+        await second.LaunchAsync();
+        await first.Server.LogsAsync(Stopped);
+        Assert.Null(await watch.ReadAsync());
+        await AssertOutOfServiceAsync(first);
+        await second.StopAsync();
+        await first.StartAsync("--enable-v2");
+        await AssertOutOfServiceAsync(first);
+        using (var saving = new GrpcTestClient(first.Server.ClientUrl))
+        {
+            using var snapshot = saving.Open<SnapshotRequest, SnapshotResponse>("/etcdserverpb.Maintenance/Snapshot");
+            snapshot.Send(new SnapshotRequest());
+            snapshot.CompleteRequests();
+            Assert.NotEmpty((await snapshot.NextAsync()).Blob);
+        }
+
+        await first.Server.TerminateAsync();
+        if (!usesFlag)
+            await Command.RunAsync(first.Target.Binary, ["recover", "--data-dir", first.DataDirectory, "--yes"]);
+        await second.LaunchAsync();
+        await first.StartAsync(usesFlag ? ["--force-new-cluster"] : []);
+        await first.Server.LogsAsync("from a peer");
+        Assert.Equal("acknowledged", await GetAsync(first));
+        Assert.DoesNotContain(Stopped, first.Server.Log);
+    }
+
+    private static async Task AssertOutOfServiceAsync(ClusterMember member)
+    {
+        using var client = new EtcdClient(member.Server.ClientUrl);
+        Assert.Equal(GrpcStatus.Unavailable, (await client.PutAsync("k", "lost")).Status);
+        var local = new RangeRequest { Key = ByteString.CopyFromUtf8("k"), Serializable = true };
+        Assert.Equal(GrpcStatus.Unavailable, (await client.RangeAsync(local)).Status);
+        var health =
+            await client.Grpc.CallAsync<HealthCheckResponse>("/grpc.health.v1.Health/Check", new HealthCheckRequest());
+        Assert.Equal(HealthCheckResponse.Types.ServingStatus.NotServing, health.Answer.Status);
+        using var http = new HttpClient { BaseAddress = member.Server.ClientUrl };
+        foreach (string path in (string[])["/readyz", "/health", "/v2/keys/", "/livez"])
+        {
+            using HttpResponseMessage response = await http.GetAsync(new Uri(path, UriKind.Relative));
+            HttpStatusCode expected = path == "/livez" ? HttpStatusCode.OK : HttpStatusCode.ServiceUnavailable;
+            Assert.Equal((path, expected), (path, response.StatusCode));
+        }
+    }
+
+    private static async Task<ClusterMember> GrowAsync(ProcessCluster cluster)
+    {
+        ClusterMember first = cluster.Members[0];
+        ServerPlace place = ServerPlace.OnLoopback($"m{cluster.Count}");
+        if (cluster.Options.HasTls)
+            place = place.WithPeerTls() with { ClientScheme = "https" };
+        var added = await first.CallAsync<MemberAddResponse>(
+            "Cluster/MemberAdd", new MemberAddRequest { IsLearner = true, PeerURLs = { place.PeerUrl } });
+        string all = string.Join(',', cluster.Places.Append(place).Select(static one => $"{one.Name}={one.PeerUrl}"));
+        ClusterMember member = cluster.Join(place, all);
+        await member.StartAsync("--initial-cluster-state=existing");
+        await first.CallAsync<MemberPromoteResponse>(
+            "Cluster/MemberPromote", new MemberPromoteRequest { ID = added.Member.ID });
+        await member.CallAsync<PutResponse>("KV/Put", new PutRequest { Key = ByteString.CopyFromUtf8("joined") });
+        return member;
+    }
+
+    private static Task<PutResponse> PutAsync(ClusterMember member, string value) => member.CallAsync<PutResponse>(
+        "KV/Put", new PutRequest { Key = ByteString.CopyFromUtf8("k"), Value = ByteString.CopyFromUtf8(value) });
+
+    private static async Task<string> GetAsync(ClusterMember member) => Assert.Single(
+        (await member.CallAsync<RangeResponse>(
+            "KV/Range", new RangeRequest { Key = ByteString.CopyFromUtf8("k"), Serializable = true })).Kvs)
+        .Value.ToStringUtf8();
+}
