@@ -107,6 +107,10 @@ public sealed class WipedFounderTests
 
     private static async Task<ClusterMember> GrowAsync(ProcessCluster cluster)
     {
+        // A history that began in the same second would be taken for a copy.
+        long began = DateTimeOffset.UtcNow.ToUnixTimeSeconds();
+        await Deadline.UntilAsync(
+            () => Task.FromResult(DateTimeOffset.UtcNow.ToUnixTimeSeconds() > began), ProcessCluster.Limit);
         ClusterMember first = cluster.Members[0];
         ServerPlace place = ServerPlace.OnLoopback($"m{cluster.Count}");
         if (cluster.Options.HasTls)
