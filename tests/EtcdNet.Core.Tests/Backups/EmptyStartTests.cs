@@ -37,7 +37,7 @@ public sealed class EmptyStartTests
         JoinStep.Wait? wait = await EmptyStart.CheckAsync(
             new(1, [new JoinCard { Name = "m" }, new JoinCard { Name = "n" }]),
             RecoveryChoice.Parse(choice.Split(',', StringSplitOptions.RemoveEmptyEntries))!,
-            new BackupPlan("m", TimeSpan.FromHours(1), null!, [missing, target]), CancellationToken.None);
+            new BackupPlan("m", TimeSpan.FromHours(1), default, [missing, target]), CancellationToken.None);
 
         Assert.Equal(awaited == 0 ? null : "choice", wait?.Kind);
         Assert.Equal(awaited != 0, EmptyStart.IsReason(wait?.Text));
