@@ -156,7 +156,7 @@ groups:
         annotations:
           summary: "proposals of {{ $labels.instance }} fail"
       - alert: EtcdStoreNearlyFull
-        expr: etcd_mvcc_db_total_size_in_bytes{job="etcd"} / etcd_server_quota_backend_bytes{job="etcd"} > 0.8
+        expr: etcd_mvcc_db_total_size_in_bytes{job="etcd"} / (etcd_server_quota_backend_bytes{job="etcd"} > 0) > 0.8
         for: 5m
         labels: { severity: warning }
         annotations:
@@ -180,7 +180,7 @@ groups:
         annotations:
           summary: "the {{ $labels.dir }} volume of {{ $labels.instance }} is low on space or inodes: run etcdnet doctor"
       - alert: EtcdDiskFull
-        # A full replica raises no alarm, and EtcdDiskNearlyFull reports it.
+        # A full replica raises no alarm, and EtcdReplicaFull reports it.
         expr: >-
           (etcdnet_disk_free_bytes{job="etcd"} < etcdnet_disk_reserve_bytes
           or etcdnet_disk_free_inodes{job="etcd"} < etcdnet_disk_reserve_inodes) unless on (instance)
@@ -189,6 +189,19 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "the {{ $labels.dir }} volume of {{ $labels.instance }} is full, so writes fail: run etcdnet doctor"
+      - alert: EtcdReplicaFull
+        # A write is rejected if it would cross a limit, so the usage may stay just below it.
+        expr: >-
+          (etcd_server_is_learner{job="etcd"} == 1 and ignoring (role) etcdnet_server_role{job="etcd", role="replica"})
+          and on (instance) (
+          etcd_mvcc_db_total_size_in_use_in_bytes{job="etcd"} / (etcd_server_quota_backend_bytes{job="etcd"} > 0) > 0.95
+          or etcdnet_memory_quota_used_bytes{job="etcd"} / (etcdnet_memory_quota_bytes{job="etcd"} > 0) > 0.95
+          or etcdnet_disk_free_bytes{job="etcd"} < 1.1 * etcdnet_disk_reserve_bytes
+          or etcdnet_disk_free_inodes{job="etcd"} < etcdnet_disk_reserve_inodes)
+        for: 30s
+        labels: { severity: warning }
+        annotations:
+          summary: "replica {{ $labels.instance }} is out of space, so its clients cannot write: run etcdnet doctor"
       - alert: EtcdLogLinesDropped
         expr: increase(etcdnet_log_dropped_lines_total{job="etcd"}[15m]) > 0
         labels: { severity: warning }
@@ -231,6 +244,17 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} cannot save its backups: its log says why"
+      - alert: EtcdBackupOverdue
+        # The ranges bridge restarts. The first is as long as "for", so that a member that is removed, or stops saving
+        # backups on purpose, raises no alert.
+        expr: >-
+          last_over_time(etcdnet_backup_interval_seconds{job="etcd"}[30m])
+          unless time() - last_over_time(etcdnet_backup_last_success_timestamp_seconds{job="etcd"}[7d])
+          < last_over_time(etcdnet_backup_interval_seconds{job="etcd"}[30m]) + 300
+        for: 30m
+        labels: { severity: warning }
+        annotations:
+          summary: "the {{ $labels.target }} backup of {{ $labels.instance }} is overdue: its log says why"
       - alert: EtcdBackupLogGap
         expr: time() - etcdnet_backup_log_last_gap_timestamp_seconds{job="etcd"} < 3600
         labels: { severity: warning }

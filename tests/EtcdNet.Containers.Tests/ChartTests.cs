@@ -85,6 +85,8 @@ public sealed class ChartTests
         string rules = objects.Single(static text => text.Contains("kind: PrometheusRule", StringComparison.Ordinal));
         Assert.Equal(Read("docker/alerts.yml").Split("job=\"etcd\"").Length, rules.Split("job=\"test/store\"").Length);
         Assert.DoesNotContain("haproxy_", rules);
+        // The Prometheus Operator routes alerts by this label.
+        Assert.All(rules.Split("- alert: ")[1..], static rule => Assert.Contains(" namespace: test\n", rule));
         using var directory = new TempDirectory();
         await File.WriteAllTextAsync(directory.At("rules.yml"), rules.Split("\nspec:\n")[1]);
         CommandResult result = await Command.RunAsync(

@@ -34,9 +34,9 @@ spec:
       rules:
         {{- range required "monitoring needs a checkout with symbolic links" $alerts.groups }}
         {{- range .rules }}
-        {{- /* This omits the rules for HAProxy. The label tells clusters apart in rules that aggregate. */}}
+        {{- /* This omits the rules for HAProxy. Rules that aggregate drop the labels by which alerts are routed. */}}
         {{- if contains $job .expr }}
-        {{- merge . (dict "labels" (dict "job" $job)) | list | toYaml | nindent 8 }}
+        {{- merge . (dict "labels" (dict "job" $job "namespace" $.Release.Namespace)) | list | toYaml | nindent 8 }}
         {{- end }}
         {{- end }}
         {{- end }}

@@ -28,7 +28,7 @@ public sealed class ClusterTests
         "etcdnet_server_cpu_saturated", "etcdnet_server_restartable", "etcdnet_server_state_mismatches_total",
         "etcd_server_id", "etcd_server_is_leader", "etcd_server_is_learner", "etcdnet_server_role",
         "etcd_server_proposals_applied_total", "etcd_server_proposals_committed_total",
-        "process_max_fds", "process_open_fds",
+        "etcd_mvcc_db_total_size_in_use_in_bytes", "process_max_fds", "process_open_fds",
     ];
 
     [Fact]

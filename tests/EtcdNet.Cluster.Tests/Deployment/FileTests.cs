@@ -11,6 +11,8 @@ namespace EtcdNet.Cluster.Tests.Deployment;
 /// </summary>
 public sealed partial class FileTests
 {
+    private const string FullReplica = "EtcdDiskNearlyFull EtcdReplicaFull";
+
     private static readonly string[] _composeFiles = ["compose.yaml", "compose.cluster.yaml"];
 
     public static TheoryData<string> ComposeFiles => [.. _composeFiles];
@@ -73,7 +75,13 @@ public sealed partial class FileTests
     [InlineData("etcdnet_server_stalled", "1x70", "EtcdMemberStalled", "")]
     [InlineData("etcd_server_proposals_applied_total", "0+10x70", "", "EtcdReplicaBehind")]
     [InlineData("etcd_server_proposals_applied_total", "-500000+1000000x70", "", "")]
-    [InlineData("etcdnet_disk_free_inodes", "1x70", "EtcdDiskNearlyFull EtcdDiskFull", "EtcdDiskNearlyFull")]
+    [InlineData("etcdnet_disk_free_inodes", "1x70", "EtcdDiskNearlyFull EtcdDiskFull", FullReplica)]
+    [InlineData("etcdnet_disk_free_bytes", "101x70", "EtcdDiskNearlyFull", FullReplica)]
+    [InlineData("etcdnet_disk_free_bytes", "150x70", "EtcdDiskNearlyFull", "EtcdDiskNearlyFull")]
+    [InlineData("etcd_mvcc_db_total_size_in_use_in_bytes", "90x70", "", "")]
+    [InlineData("etcd_mvcc_db_total_size_in_use_in_bytes", "99x70", "", "EtcdReplicaFull")]
+    [InlineData(
+        "etcdnet_memory_quota_used_bytes", "99x70", "EtcdMemoryNearlyFull", "EtcdMemoryNearlyFull EtcdReplicaFull")]
     public async Task A_replica_in_trouble_only_warns(string metric, string values, string asVoter, string asReplica)
     {
         await AssertAsync(0, asVoter);
@@ -83,8 +91,40 @@ public sealed partial class FileTests
             (Series("etcdnet_server_role", "r", ",role=\"replica\""), "1x70"),
             (Series("etcd_server_is_learner", "r"), $"{isLearner}x70"),
             (Series("etcdnet_disk_reserve_inodes", "r"), "100x70"),
+            (Series("etcdnet_disk_reserve_bytes", "r"), "100x70"),
+            (Series("etcd_server_quota_backend_bytes", "r"), "100x70"),
+            (Series("etcdnet_memory_quota_bytes", "r"), "100x70"),
             (Series("etcd_server_proposals_committed_total", "a"), "0+1000000x70"));
     }
+
+    [Fact]
+    public Task A_store_without_a_quota_is_never_full() => AssertFiringAsync("",
+        (Series("etcd_mvcc_db_total_size_in_bytes", "a"), "99x70"),
+        (Series("etcd_server_quota_backend_bytes", "a"), "0x70"));
+
+    [Theory]
+    // Backups succeed: regularly, rarely, more often than they are scraped, or before a restart.
+    [InlineData("600x70", "-300+60x70", "")]
+    [InlineData("86400x70", "-80000x70", "")]
+    [InlineData("1x70", "-59+60x70", "")]
+    [InlineData("86400x70", "1x5 stale", "")]
+    // The member is new, has stopped saving backups on purpose, or has recovered.
+    [InlineData("_x50 3600x20", "_x70", "")]
+    [InlineData("60x33 stale", "0+60x33 stale", "")]
+    [InlineData("600x70", "1x63 3840x6", "")]
+    // Backups have stopped or have never succeeded, also in a crash loop.
+    [InlineData("600x70", "1x70", "EtcdBackupOverdue")]
+    [InlineData("86400x70", "-86400x70", "EtcdBackupOverdue")]
+    [InlineData("86400x70", "_x70", "EtcdBackupOverdue")]
+    [InlineData("86400 stale _x18 86400 stale _x18 86400 stale _x18 86400 stale", "_x70", "EtcdBackupOverdue")]
+    [InlineData("600x40 stale _x18 600 stale", "1x40 stale", "EtcdBackupOverdue")]
+    public Task The_newest_backup_must_keep_up_with_the_interval(string interval, string saved, string firing) =>
+        AssertFiringAsync(firing, (Series("etcdnet_backup_interval_seconds", "a", ",target=\"s3\""), interval),
+            (Series("etcdnet_backup_last_success_timestamp_seconds", "a", ",target=\"s3\""), saved));
+
+    [Fact]
+    public void The_chart_has_no_copy_of_the_alerts() =>
+        Assert.Equal("../../alerts.yml", new FileInfo(DockerFolder.PathOf("chart/files/alerts.yml")).LinkTarget);
 
     [Theory]
     [InlineData("0x5", "EtcdMemberMissing EtcdSlowPeer")]
