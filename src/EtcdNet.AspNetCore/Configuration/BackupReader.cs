@@ -2,41 +2,45 @@ using System.Globalization;
 using EtcdNet.AspNetCore.Common;
 using EtcdNet.AspNetCore.Configuration.Flags;
 using EtcdNet.Operations.Backups;
-using Serilog;
 
 namespace EtcdNet.AspNetCore.Configuration;
 
 /// <summary>Reads and validates the backup flags.</summary>
 internal static class BackupReader
 {
+    // Whoever sets only a destination may not have planned space for many copies of the store.
+    private const string DefaultScheduleRetention = "4";
+
     private static readonly TimeSpan s_intervalMin = TimeSpan.FromSeconds(1);
 
     /// <exception cref="ConfigurationException">The retention or the endpoint is invalid.</exception>
-    public static BackupOptions Read(FlagValues values) => new()
+    public static BackupOptions Read(FlagValues values)
     {
-        Interval = values.Duration("backup-interval"),
-        Retention = Retention(values.Text("backup-retention")),
-        WithLog = values.Bool("backup-log"),
-        Compress = values.Text("backup-compression") == "gzip",
-        Directory = values.Text("backup-dir"),
-        S3 = Bucket(values),
-    };
-
-    /// <summary>Validates the options, and warns if a destination is set without an interval.</summary>
-    /// <exception cref="ConfigurationException">The interval is too short, or there is no destination.</exception>
-    public static void Validate(BackupOptions options, ILogger log)
-    {
-        bool hasTarget = options.Directory.Length > 0 || options.S3 is not null;
-        if (options.Interval == TimeSpan.Zero)
+        S3Options? bucket = Bucket(values);
+        bool hasInterval = values.IsGiven("backup-interval");
+        bool hasDefaultSchedule = !hasInterval && (values.HasText("backup-dir") || bucket is not null);
+        if (hasDefaultSchedule && !values.IsGiven("backup-retention"))
+            values.Set(FlagTable.ByName["backup-retention"], DefaultScheduleRetention, ValueOrigin.Default);
+        return new BackupOptions
         {
-            if (hasTarget)
-                log.Warning(
-                    "backups are disabled: --backup-dir or --backup-s3-bucket is set, but --backup-interval is not");
+            Interval = hasInterval || hasDefaultSchedule ? values.Duration("backup-interval") : TimeSpan.Zero,
+            Retention = Retention(values.Text("backup-retention")),
+            WithLog = values.Bool("backup-log"),
+            Compress = values.Text("backup-compression") == "gzip",
+            Directory = values.Text("backup-dir"),
+            S3 = bucket,
+        };
+    }
+
+    /// <summary>Validates the options.</summary>
+    /// <exception cref="ConfigurationException">The interval is too short, or there is no destination.</exception>
+    public static void Validate(BackupOptions options)
+    {
+        if (options.Interval == TimeSpan.Zero)
             return;
-        }
         if (options.Interval < s_intervalMin)
             throw new ConfigurationException($"--backup-interval must be at least {GoValue.FormatDuration(s_intervalMin)} (set to {GoValue.FormatDuration(options.Interval)})");
-        if (!hasTarget)
+        if (options is { Directory: "", S3: null })
             throw new ConfigurationException(
                 "--backup-interval requires a destination: --backup-dir or --backup-s3-bucket");
     }

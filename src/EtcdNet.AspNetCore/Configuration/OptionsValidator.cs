@@ -37,7 +37,7 @@ public static class OptionsValidator
         CheckLimits(options, log);
         CheckTelemetry(options.Telemetry);
         DiscoveryReader.Validate(options);
-        BackupReader.Validate(options.Backups, log);
+        BackupReader.Validate(options.Backups);
         TlsValidator.Validate(options, log);
         if (options.Name == "default")
             log.With(("name", options.Name)).Warning("it isn't recommended to use default name, please set a "

@@ -71,8 +71,9 @@ internal static class BackupCheck
             return Finding.Skip("The members do not report their backup interval.");
         return Finding.Problem("no-backups", Finding.Info, "No responding member has scheduled backups.",
             "Replication does not protect against an accidental deletion or the loss of all members.",
-            "Unless another tool saves snapshots, set --backup-interval and either --backup-dir or --backup-s3-bucket. "
-            + "The command saves one snapshot now.", ShellCommand.Etcdnet(report, "snapshot save backup.db"));
+            "Unless another tool saves snapshots, set --backup-dir or --backup-s3-bucket, and do not set "
+            + "--backup-interval to 0. The command saves one snapshot now.",
+            ShellCommand.Etcdnet(report, "snapshot save backup.db"));
     }
 
     /// <summary>The backups of one member to one destination. Times are in seconds.</summary>

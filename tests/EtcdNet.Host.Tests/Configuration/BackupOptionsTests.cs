@@ -32,9 +32,26 @@ public sealed class BackupOptionsTests
         Assert.Contains(message, start.Error, StringComparison.Ordinal);
     }
 
-    [Fact]
-    public void A_place_without_an_interval_is_warned_of() =>
-        Assert.Contains("backups are disabled", Run("--backup-dir", "b").Error, StringComparison.Ordinal);
+    [Theory]
+    [InlineData(0, 24)]
+    [InlineData(0, 24, "--backup-dir=", "--backup-s3-bucket=s3://")]
+    [InlineData(6, 4, "--backup-dir=b")]
+    [InlineData(6, 4, "--backup-s3-bucket=b")]
+    [InlineData(6, 24, "--backup-dir=b", "--backup-retention=24")]
+    [InlineData(1, 24, "--backup-dir=b", "--backup-interval=1h")]
+    [InlineData(0, 24, "--backup-dir=b", "--backup-interval=0")]
+    public void A_destination_is_enough_for_a_few_backups(int hours, int count, params string[] args)
+    {
+        BackupOptions backups = Run(args).Options.Backups;
+        Assert.Equal((TimeSpan.FromHours(hours), count), (backups.Interval, backups.Retention.Count));
+    }
+
+    [Theory]
+    [InlineData("", 6)]
+    [InlineData("0", 0)]
+    public void Only_an_explicit_zero_in_a_file_disables_backups(string interval, int hours) => Assert.Equal(
+        TimeSpan.FromHours(hours),
+        Starter.RunFile($"backup-dir: b\nbackup-interval: {interval}").Options.Backups.Interval);
 
     private static Starter Run(params string[] args) => Starter.Run(args);
 }

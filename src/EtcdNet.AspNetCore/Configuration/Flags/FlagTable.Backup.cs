@@ -5,10 +5,12 @@ public static partial class FlagTable
     /// <summary>The flags of automatic backups, which etcd does not have.</summary>
     private static Flag[] BackupFlags =>
     [
-        new("backup-interval", FlagKind.Duration, "0s", FlagGroup.Backup, FlagStatus.Built,
-            "Interval between automatic backups, for example 1h (0: disabled). Each backup is a file as 'etcdctl snapshot save' writes it, and is verified.") { Versions = "EtcdNet" },
+        new("backup-interval", FlagKind.Duration, "6h", FlagGroup.Backup, FlagStatus.Built,
+            "Interval between automatic backups, if a directory or bucket is set (0: disabled). Each backup is a file "
+            + "as 'etcdctl snapshot save' writes it, and is verified.") { Versions = "EtcdNet" },
         new("backup-retention", FlagKind.Text, "24", FlagGroup.Backup, FlagStatus.Built,
-            "How many backups of this member to keep, or for how long, for example 168h (0: all). The latest one is never removed.") { Versions = "EtcdNet" },
+            "How many backups of this member to keep, or for how long, for example 168h (0: all). The latest one is "
+            + "never removed. Without --backup-interval, the default is 4.") { Versions = "EtcdNet" },
         new("backup-log", FlagKind.Bool, "false", FlagGroup.Backup, FlagStatus.Built,
             "Also back up the log, every 10s, so that any revision between two backups can be restored.") { Versions = "EtcdNet" },
         new("backup-compression", FlagKind.Choice, "none", FlagGroup.Backup, FlagStatus.Built,

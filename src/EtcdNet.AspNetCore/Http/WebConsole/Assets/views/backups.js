@@ -13,10 +13,10 @@ function notConfigured() {
   const flag = name => h('code', null, name);
   return h('div.card', null, empty('backups', 'This member has no scheduled backups',
     [
-      'Restart it with ', flag('--backup-interval'), ' and a destination: ', flag('--backup-dir'), ', ',
-      flag('--backup-s3-bucket'), ' or both. ', flag('--backup-retention'), ' sets how many backups are kept.',
+      'Restart it with a destination: ', flag('--backup-dir'), ', ', flag('--backup-s3-bucket'), ' or both. ',
+      flag('--backup-interval'), ' must not be 0, and ', flag('--backup-retention'), ' sets how many backups are kept.',
     ],
-    command('--backup-interval 1h --backup-dir /var/backups/etcdnet')));
+    command('--backup-dir /var/backups/etcdnet')));
 }
 
 /** Describes a period that the archived log can restore, and the gap after it. */
