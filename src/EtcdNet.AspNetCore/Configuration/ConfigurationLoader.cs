@@ -52,6 +52,7 @@ internal sealed class ConfigurationLoader(
                 "--advertise-client-urls is required when --listen-client-urls is set explicitly");
         }
         RenamedFlags.Resolve(Values, log);
+        StrayValidator.CheckFlags(Values, OptionsReader.DataDirectory(Values), log);
         new FlagAdjuster(Values, log).Run(OperatingSystem.IsLinux());
         foreach (var flag in Values.WithoutEffect())
             log.With(("flag-name", flag.Name), ("reason", flag.Help)).Warning("flag is no longer supported - ignoring");
@@ -74,6 +75,8 @@ internal sealed class ConfigurationLoader(
         OptionsValidator.Validate(options, log);
         RestrictionValidator.CheckPorts(options, Values);
         DataDirectoryProbe.ThrowIfDataMoved(Values, options);
+        StrayValidator.ThrowIfDataHasStrayName(Values, options.DataDir);
+        StrayValidator.CheckRoot(options, log);
         WarnAboutValues(options);
         return options;
     }

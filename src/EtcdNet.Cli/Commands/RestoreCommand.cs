@@ -144,6 +144,7 @@ internal static class RestoreCommand
 
     private static async Task<RestorePlan> ReadAsync(string file, FlagValues flags, ILogger log)
     {
+        StrayValidator.CheckFlags(flags, OptionsReader.DataDirectory(flags), log);
         InitialCluster cluster = InitialCluster.Parse(flags.Text("initial-cluster"));
         await cluster.VerifyBootstrapAsync(flags.Text("name"), flags.Urls("initial-advertise-peer-urls"), new PeerUrlComparison(log), CancellationToken.None).ConfigureAwait(false);
         return new RestorePlan

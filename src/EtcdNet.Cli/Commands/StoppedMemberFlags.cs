@@ -1,4 +1,7 @@
+using EtcdNet.AspNetCore.Configuration;
 using EtcdNet.AspNetCore.Configuration.Flags;
+using EtcdNet.AspNetCore.Observability;
+using Serilog.Events;
 
 namespace EtcdNet.Cli.Commands;
 
@@ -16,9 +19,11 @@ internal static class StoppedMemberFlags
     public static (string Data, string? Log) Read(CommandCall call)
     {
         MemberSettings.Read(call)?.CompleteDirectories(call.Flags);
-        return call.Flags.Text("data-dir") is { Length: > 0 } data
-            ? (data, call.Flags.Text("wal-dir") is { Length: > 0 } log ? log : null)
-            : throw CommandArguments.Wrong("--data-dir is required without --config-file");
+        if (call.Flags.Text("data-dir") is not { Length: > 0 } data)
+            throw CommandArguments.Wrong("--data-dir is required without --config-file");
+        using var warnings = ServerLog.ToWriter(call.Terminal.Error, LogEventLevel.Warning);
+        StrayValidator.CheckFlags(call.Flags, data, warnings.Logger);
+        return (data, call.Flags.Text("wal-dir") is { Length: > 0 } log ? log : null);
     }
 
     /// <summary>Runs a command on those directories, and keeps the owner of their files.</summary>

@@ -140,15 +140,6 @@ public sealed class FileReadingTests
     public void An_unknown_key_is_warned_of_with_the_nearest_one(string key, string nearest) =>
         Assert.Contains($"\"key\":\"{key}\",\"line\":1,\"did-you-mean\":\"{nearest}\"", ReadFile.Of($"{key}: x").Log, StringComparison.Ordinal);
 
-    [Theory]
-    [InlineData("data-dir: “/srv/etcd”")]
-    [InlineData("data-dir: /srv/etcd\u00A0")]
-    public void Quotes_that_are_none_for_YAML_are_warned_of(string text)
-    {
-        Assert.Contains("\"msg\":\"value in the configuration file begins or ends with a typographic quote or space, which YAML treats as part of the value\",\"key\":\"data-dir\",\"line\":1", ReadFile.Of(text).Log, StringComparison.Ordinal);
-        Assert.Empty(ReadFile.Of("data-dir: /srv/größe\n").Log);
-    }
-
     [Fact]
     public void Nothing_is_made_up_for_a_key_like_no_other() =>
         Assert.DoesNotContain("did-you-mean", ReadFile.Of("templates: [a]").Log, StringComparison.Ordinal);

@@ -6,7 +6,7 @@ namespace EtcdNet.Host.Tests.Configuration;
 /// <summary>The variables that set the first user's password.</summary>
 public sealed class RootReaderTests : IDisposable
 {
-    private const string Password = " sécret ";
+    private const string Password = "my 'sécret'#1";
 
     private readonly TempDirectory _directory = new();
 

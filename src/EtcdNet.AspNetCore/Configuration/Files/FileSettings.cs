@@ -1,4 +1,3 @@
-using System.Buffers;
 using EtcdNet.AspNetCore.Common;
 using EtcdNet.AspNetCore.Configuration.Flags;
 using EtcdNet.AspNetCore.Logging;
@@ -14,8 +13,6 @@ internal sealed class FileSettings(string path, FlagValues values, ILogger log)
 {
     // A duration without a unit means nanoseconds. Below this value the unit was almost certainly forgotten.
     private const int PlausibleNanosecondsMin = 1_000_000;
-
-    private static readonly SearchValues<char> Typography = SearchValues.Create("“”„‟‘’‚«»\u00A0\u2007\u200B\u202F");
 
     /// <summary>Receives warnings about likely mistakes.</summary>
     public ILogger Log { get; } = log;
@@ -48,16 +45,7 @@ internal sealed class FileSettings(string path, FlagValues values, ILogger log)
             throw Error(node, $"{key}: invalid value \"{Redactor.Of(flag, (node as FileScalar)?.Text ?? text)}\": "
                 + $"{error}{(flag.Kind == FlagKind.Choice ? "" : $"; {FileValue.Instead(flag)}")}");
         }
-        WarnAboutTypography(key, text, node);
         values.Set(flag, text, new ValueOrigin(ValueSource.File, path, node.Line) { HasUnusualCase = key != flag.YamlPath });
-    }
-
-    private void WarnAboutTypography(string key, string text, FileNode node)
-    {
-        if (text.Length > 0 && (Typography.Contains(text[0]) || Typography.Contains(text[^1])))
-            Log.With(("key", key), ("line", node.Line)).Warning(
-                "value in the configuration file begins or ends with a typographic quote or space, which YAML "
-                + "treats as part of the value");
     }
 
     private void WarnAboutUnit(Flag flag, string key, FileNode node)

@@ -23,7 +23,7 @@ internal static class FileText
         }
         catch (Exception error) when (error is FileNotFoundException or DirectoryNotFoundException)
         {
-            throw new ConfigurationException($"open {path}: no such file or directory");
+            throw new ConfigurationException($"open {path}: no such file or directory{StrayCharacters.Hint(path)}");
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {

@@ -6,7 +6,12 @@ namespace EtcdNet.AspNetCore.Configuration.Flags;
 public static class FlagCheck
 {
     /// <summary>Returns the error if <paramref name="text"/> is invalid for <paramref name="flag"/>, or null.</summary>
-    public static string? Error(Flag flag, string text) => text.Length == 0 && flag.EmptyIsDefault ? null : flag.Kind switch
+    public static string? Error(Flag flag, string text) =>
+        (text.Length > 0 || !flag.EmptyIsDefault) && TypeError(flag, text) is { } error
+            ? error + StrayCharacters.Hint(text)
+            : null;
+
+    private static string? TypeError(Flag flag, string text) => flag.Kind switch
     {
         FlagKind.Bool => GoValue.TryParseBool(text, out _) ? null : "parse error",
         FlagKind.Int => Integer(text, long.MinValue, long.MaxValue),
