@@ -66,11 +66,9 @@ internal sealed class NextStart(EtcdOptions running, ConfigurationSource? source
     {
         try
         {
-            var file = new FileInfo(path);
-            return !file.Exists ? null
-                : (file.ResolveLinkTarget(returnFinalTarget: true) ?? file) is FileInfo { Exists: true } target
-                    ? target.Length
-                    : 0;
+            return !File.Exists(path) ? null
+                : new FileInfo(Paths.Resolve(Path.GetFullPath(path))) is { Exists: true } target ? target.Length
+                : 0;
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException or ArgumentException)
         {

@@ -44,7 +44,7 @@ internal sealed class SettingsReporter : IDisposable
     {
         (_source, _tls, _time, _log) = (source, tls, TimeProvider.System, log.ForContext<SettingsReporter>());
         _nextStart = new NextStart(options, source, member);
-        _shared = new SharedSettings(options, tls, new TrustRecord(options.DataDir, _log));
+        _shared = new SharedSettings(options, tls, new TrustRecord(options.DataDir, _log), member);
         _restartable = registry.Factory().CreateGauge(
             "etcdnet_server_restartable", "1 if the member would start again from the files that are on its disk.");
         // The member has just started from these files.

@@ -4,6 +4,7 @@ using EtcdNet.AspNetCore.Common;
 using EtcdNet.AspNetCore.Configuration.Options;
 using EtcdNet.AspNetCore.Policies;
 using EtcdNet.AspNetCore.Tls;
+using EtcdNet.Core;
 using EtcdNet.Core.Policies;
 using EtcdNet.Operations.Diagnostics;
 using EtcdNet.Protocol.Etcdnetpb;
@@ -14,7 +15,7 @@ namespace EtcdNet.AspNetCore.Inspection;
 /// Describes the settings and files in use that must be equal on all members. A digest covers what a file means, so its
 /// order, comments and line endings do not count.
 /// </summary>
-internal sealed class SharedSettings(EtcdOptions options, MemberTls tls, TrustRecord record)
+internal sealed class SharedSettings(EtcdOptions options, MemberTls tls, TrustRecord record, RunningMember member)
 {
     /// <summary>The file in which the member remembers what it has stopped trusting.</summary>
     public string RecordPath => record.Path;
@@ -46,6 +47,7 @@ internal sealed class SharedSettings(EtcdOptions options, MemberTls tls, TrustRe
                 Of(prefix + "trusted-ca-file", Wording.Count(authorities.Length, "CA"), authorities);
             trusted.Undone = port.Trusted is { } cas ? record.Note(trusted.Flag, () => cas.Current) : "";
             trusted.RejectsOwn = (isPeerPort ? port.JudgeOwnCertificate()?.Reason : null) ?? "";
+            trusted.WrongHost = tls.FindWrongHost(port, isPeerPort ? PeerUrls() : options.AdvertiseClientUrls) ?? "";
             IReadOnlySet<string> serials = port.Revoked?.Current.Serials ?? new HashSet<string>();
             string summary = port.Revoked is null ? "not set" : Wording.Count(serials.Count, "revoked certificate");
             SharedSetting revoked = Of(TransportSecurity.CrlFlag(prefix), summary, serials);
@@ -68,6 +70,13 @@ internal sealed class SharedSettings(EtcdOptions options, MemberTls tls, TrustRe
             Digest = Convert.ToHexStringLower(hash.GetHashAndReset().AsSpan(0, 6)),
         };
     }
+
+    // Peers dial the URLs in the member list, whatever the flags say.
+    private EtcdUrl[] PeerUrls() =>
+    [
+        .. (member.Machine.Members.Find(member.Status.Current.MemberId)?.PeerUrls ?? [])
+            .SelectMany(static text => EtcdUrl.TryParseList(text, out var urls) is null ? urls : []),
+    ];
 
     private SharedSetting[] DescribePolicy()
     {

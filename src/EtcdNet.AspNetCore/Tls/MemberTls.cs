@@ -65,6 +65,21 @@ internal sealed class MemberTls
         }
     }
 
+    /// <summary>
+    /// Returns why callers that verify host names can use none of a port's URLs, or null if they can use one.
+    /// </summary>
+    public string? FindWrongHost(TransportSecurity port, IReadOnlyList<EtcdUrl> urls)
+    {
+        if (port is not { Options.Auto: false, Certificate: { } own } || urls.Count == 0
+            || (port == _peers && _domain.Length > 0 && CertificateNames.Covers(own, _domain)))
+            return null;
+        // Callers replace an unspecified address with one that the member does not know.
+        return urls.Any(url => !url.IsTls || url.IsUnix || url.Host is "" or "0.0.0.0" or "::"
+            || CertificateNames.Covers(own, url.Host))
+            ? null
+            : CertificateNames.DescribeMismatch(own, urls[0].Host);
+    }
+
     /// <summary>Creates the TLS settings for one connection to a peer.</summary>
     public SslClientAuthenticationOptions ForPeer()
     {

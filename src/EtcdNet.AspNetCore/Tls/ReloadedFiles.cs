@@ -1,4 +1,5 @@
 using EtcdNet.AspNetCore.Logging;
+using EtcdNet.Storage.Disk;
 using Microsoft.Win32.SafeHandles;
 using Serilog;
 
@@ -112,7 +113,8 @@ internal sealed class ReloadedFiles<T>
                 if (plain.Exists && !plain.Attributes.HasFlag(FileAttributes.ReparsePoint))
                     return new FileMark(plain.Length, plain.LastWriteTimeUtc, null);
                 using SafeFileHandle file = File.OpenHandle(path, share: FileShare.ReadWrite | FileShare.Delete);
-                return new FileMark(RandomAccess.GetLength(file), File.GetLastWriteTimeUtc(file), File.ResolveLinkTarget(path, returnFinalTarget: true)?.FullName);
+                return new FileMark(
+                    RandomAccess.GetLength(file), File.GetLastWriteTimeUtc(file), Paths.Resolve(plain.FullName));
             }
             catch (Exception error) when (error is IOException or UnauthorizedAccessException)
             {

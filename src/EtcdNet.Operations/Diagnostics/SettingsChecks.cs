@@ -69,6 +69,10 @@ internal static class SettingsChecks
                 "The existing connections hide this. The member cannot rejoin after a restart.",
                 $"Install its current certificate and key on the host of {each.Member.Name()}. Then check again.",
                 CheckAgain(report))));
+        // Nobody dials the peer port of a sole member.
+        findings.AddRange(all.Where(each => each.Setting.WrongHost.Length > 0
+                && (report.Members.Count > 1 || !IsOfPeers(each.Setting)))
+            .Select(each => WrongHost(each.Member, each.Setting, report)));
         foreach (var flag in all.GroupBy(static each => each.Setting.Flag))
         {
             string[] variants =
@@ -83,6 +87,22 @@ internal static class SettingsChecks
         return findings.Count > 0
             ? findings
             : [Pass("The members agree on revocations, CAs, token keys and policy.", report, s => s.Shared.Count > 0)];
+    }
+
+    private static bool IsOfPeers(SharedSetting setting) => setting.Flag.StartsWith("peer-", StringComparison.Ordinal);
+
+    private static DoctorFinding WrongHost(MemberReport member, SharedSetting setting, ClusterReport report)
+    {
+        string measured = Wording.Sentence($"The certificate in --{(IsOfPeers(setting) ? "peer-" : "")}cert-file of "
+            + $"{member.Name()} is for another host: {setting.WrongHost}");
+        string fix = $"Install a certificate for the advertised host of {member.Name()}. Then check again.";
+        return IsOfPeers(setting)
+            ? Finding.Problem("peer-certificate-host", Finding.Error, measured,
+                "The existing connections hide this. The other members cannot connect to it after a restart.",
+                fix, CheckAgain(report))
+            : Finding.Problem("server-certificate-host", Finding.Warning, measured,
+                "Clients that use its advertised URLs, as after syncing their endpoints, cannot connect to it.",
+                fix, CheckAgain(report));
     }
 
     private static DoctorFinding Differs(string flag, string variants, ClusterReport report) =>

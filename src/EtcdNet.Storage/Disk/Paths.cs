@@ -33,10 +33,9 @@ public static class Paths
             if (Path.GetDirectoryName(current) is not { } parent)
                 return current;
             parent = Follow(parent);
-            current = Path.Combine(parent, Path.GetFileName(current));
-            return TargetOf(current) is { } target && linksLeft-- > 0
-                ? Follow(Path.TrimEndingDirectorySeparator(Path.GetFullPath(target, parent)))
-                : current;
+            // ".." may be applied only here, where the parent has no links left.
+            current = Path.GetFullPath(Path.Combine(parent, Path.GetFileName(current)));
+            return TargetOf(current) is { } target && linksLeft-- > 0 ? Follow(Path.Combine(parent, target)) : current;
         }
     }
 

@@ -24,7 +24,7 @@ public sealed class DoctorSettingsTests : IAsyncLifetime, IDisposable
     private static readonly TimeSpan s_limit = TimeSpan.FromMinutes(2);
 
     private readonly TempDirectory _directory = new();
-    private readonly int[] _ports = FreePorts.Take(2);
+    private readonly int[] _ports = FreePorts.Take(3);
     private readonly Dictionary<int, Command> _members = [];
 
     private DoctorClient Doctor => DoctorOf("root");
@@ -178,10 +178,51 @@ public sealed class DoctorSettingsTests : IAsyncLifetime, IDisposable
         await Doctor.UntilAsync("shared-files", "error", "trusts the dropped CA");
     }
 
-    private DoctorClient DoctorOf(string user)
+    [Fact]
+    public async Task A_certificate_of_another_host_is_reported_before_a_restart()
+    {
+        await RunAsync("cp cluster/m1/peer.* hosts/m2");
+        await Doctor.CureAsync("peer-certificate-host", fix => RestoreAsync("peer", fix));
+
+        // All certificates from init are valid for 127.0.0.1.
+        string local = $"https://127.0.0.1:{_ports[2]}";
+        await _members[2].DisposeAsync();
+        await RunAsync($"sed -i '/^listen-client-urls/s#$#,{local}#' hosts/m2/etcdnet.yml");
+        await RunAsync("cp cluster/m1/server.* hosts/m2");
+        Start(2);
+        DoctorClient doctor = DoctorOf("root", local);
+        await doctor.CureAsync("server-certificate-host", fix => RestoreAsync("server", fix));
+
+        async Task RestoreAsync(string file, Fix fix)
+        {
+            Assert.Matches("of m2 is for another host.*not 127.0.0.2", fix.Finding.Measured);
+            await RunAsync($"cp cluster/m2/{file}.* hosts/m2");
+            await Doctor.UntilHealthyAsync();
+            await fix.RunAsync();
+        }
+    }
+
+    [Fact]
+    public async Task A_damaged_key_is_reported_behind_a_linked_folder()
+    {
+        await _members[2].DisposeAsync();
+        await RunAsync("""
+            mkdir -p store/live store/archive
+            mv hosts/m2/server.key store/archive
+            ln -s ../archive/server.key store/live
+            ln -s ../../store/live hosts/m2/tls
+            sed -i 's#m2/server.key#m2/tls/server.key#' hosts/m2/etcdnet.yml
+            """);
+        Start(2);
+        await Doctor.UntilHealthyAsync();
+        await RunAsync("echo damaged > store/archive/server.key");
+        await Doctor.UntilAsync("restart", "error", "tls/server.key");
+    }
+
+    private DoctorClient DoctorOf(string user, string? second = null)
     {
         string folder = _directory.At($"cluster/clients/{user}");
-        return new("--endpoints", string.Join(',', UrlOf(1), UrlOf(2), UrlOf(3)), "--cacert", $"{folder}/ca.crt",
+        return new("--endpoints", $"{UrlOf(1)},{second ?? UrlOf(2)},{UrlOf(3)}", "--cacert", $"{folder}/ca.crt",
             "--cert", $"{folder}/client.crt", "--key", $"{folder}/client.key");
     }
 
