@@ -10,11 +10,11 @@ internal static class DelCommand
 {
     public static Command Definition { get; } = new("del", KeyArguments.Words, """
         Deletes a key or a range of keys.
-        RANGE_END is exclusive. Prints the number of deleted keys.
+        RANGE_END is exclusive and needs --range. Prints the number of deleted keys.
         """,
     [
-        KeyArguments.Prefix, KeyArguments.FromKey, KeyArguments.PreviousValue,
-        Command.Switch("range", "Accepted for etcdctl's scripts; RANGE_END selects a range without it."),
+        KeyArguments.Prefix, KeyArguments.FromKey, KeyArguments.AllKeys, KeyArguments.PreviousValue,
+        Command.Switch("range", "Allow RANGE_END, which selects all keys from KEY up to it."),
         .. ClientCommand.EtcdctlFlags(),
     ], RunAsync);
 
@@ -22,6 +22,13 @@ internal static class DelCommand
     public static DeleteRangeRequest RequestOf(CommandCall call)
     {
         (ByteString key, ByteString end) = KeyArguments.Range(call);
+        if (call.Flags.Bool(KeyArguments.Prefix.Name))
+            KeyArguments.RejectEmptyPrefix(call);
+        if (call.Words is [_, not ""] && !call.Flags.Bool("range") && !call.IsLink)
+        {
+            throw CommandArguments.Wrong("two arguments select all keys between them, which needs --range. "
+                + "Otherwise, delete one key at a time, and quote a key that has spaces or wildcards");
+        }
         return new DeleteRangeRequest { Key = key, RangeEnd = end, PrevKv = call.Flags.Bool("prev-kv") };
     }
 

@@ -21,6 +21,9 @@ internal static class KeyArguments
     /// <summary>The <c>--from-key</c> flag.</summary>
     public static Flag FromKey { get; } = Command.Switch("from-key", "Select KEY and all keys that sort after it.");
 
+    /// <summary>The <c>--all-keys</c> flag.</summary>
+    public static Flag AllKeys { get; } = Command.Switch("all-keys", "Allow the empty prefix, which selects all keys.");
+
     /// <summary>The <c>--prev-kv</c> flag.</summary>
     public static Flag PreviousValue { get; } = Command.Switch("prev-kv", "Also print the previous keys and values.");
 
@@ -51,6 +54,13 @@ internal static class KeyArguments
                 : "too many arguments, only accept one argument when `--prefix` or `--from-key` is set");
         }
         return key.IsEmpty ? (zero, zero) : (key, isPrefix ? EndOfPrefix(key) : zero);
+    }
+
+    /// <summary>Rejects an empty prefix without <c>--all-keys</c>, because it may be an empty shell variable.</summary>
+    public static void RejectEmptyPrefix(CommandCall call, int index = 0)
+    {
+        if (call.Words[index].Length == 0 && !call.Flags.Bool(AllKeys.Name) && !call.IsLink)
+            throw CommandArguments.Wrong("the empty prefix selects all keys, which needs --all-keys");
     }
 
     /// <summary>Returns the end of the range of all keys with a prefix.</summary>

@@ -90,6 +90,7 @@ public sealed class OwnCommandTests
     {
         var words when words.Contains("--count-only") => words.Contains("fields"),
         ["user", "list", .., "fields"] => false,
+        ["del", [not '-', ..], [not '-', ..]] or ["role", "grant-permission", _, _, "", "--prefix"] => false,
         ["get" or "put", .., "table"] or ["get", .., "--rev", "-1"] => false,
         ["get" or "put" or "del" or "compaction" or "defrag", ..] or ["endpoint", not "metrics", ..] => true,
         ["member" or "user" or "role" or "auth" or "alarm" or "lease" or "move-leader" or "txn", ..] => true,

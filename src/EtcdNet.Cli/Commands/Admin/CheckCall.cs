@@ -25,6 +25,8 @@ internal sealed class CheckCall : IDisposable
     {
         _call = call;
         _prefix = ByteString.CopyFromUtf8(call.Flags.Text("prefix"));
+        if (_prefix.IsEmpty && !call.Call.IsLink)
+            throw CommandArguments.Wrong("--prefix is empty, so the check would delete the keys of other clients");
         _client = call.Client.Fork(
             requestTimeout: call.Options.RequestTimeout > s_requestTimeoutMin ? null : s_requestTimeoutMin);
         _client.WaitForMembers = call.Call.IsLink ? Patience : TimeSpan.Zero;

@@ -22,7 +22,7 @@ internal static class RoleCommands
         AdminCall.Define("role grant-permission", $"ROLE TYPE {KeyArguments.Words}", """
             Allows a role to access a key or a range.
             TYPE is read, write or readwrite. RANGE_END is exclusive.
-            """, GrantAsync, KeyArguments.Prefix, KeyArguments.FromKey),
+            """, GrantAsync, KeyArguments.Prefix, KeyArguments.FromKey, KeyArguments.AllKeys),
         AdminCall.Define("role revoke-permission", $"ROLE {KeyArguments.Words}", """
             Revokes a permission from a role.
             The key or range must be exactly the one that was granted.
@@ -54,7 +54,9 @@ internal static class RoleCommands
                 $"TYPE must be read, write or readwrite, not \"{call[1]}\"", $"invalid permission type: {call[1]}"),
         };
         if (key.IsEmpty)
-            throw CommandArguments.Wrong("KEY is empty; add --prefix if you mean all keys");
+            throw CommandArguments.Wrong("KEY is empty; add --prefix --all-keys if you mean all keys");
+        if (call.Flags.Bool(KeyArguments.Prefix.Name))
+            KeyArguments.RejectEmptyPrefix(call.Call, index: 2);
         var permission = new Permission { PermType = type, Key = key, RangeEnd = end };
         var before = await call.Client.ReadAsync(
             EtcdMethods.RoleGet, new AuthRoleGetRequest { Role = call.Name(0) }).ConfigureAwait(false);
