@@ -16,14 +16,14 @@ internal sealed record BulkCall(
 {
     private const int ShownKeysMax = 20;
 
-    private const string LeasesHelp = "keep: give a key its former lease, or omit it and fail if that has ended; "
-        + "skip: leave out all keys with leases; detach: write them without a lease.";
+    private const string LeasesHelp = "skip: leave out all keys with leases; keep: give a key its former lease, or "
+        + "omit it and fail if that has ended; detach: write them without a lease.";
 
     /// <summary>The flags of the commands that write.</summary>
     public static Flag[] WriteFlags =>
     [
         Command.Switch("dry-run", "List all planned writes and change nothing."),
-        Command.Flag("leases", FlagKind.Choice, "keep", LeasesHelp) with { Choices = ["keep", "skip", "detach"] },
+        Command.Flag("leases", FlagKind.Choice, "skip", LeasesHelp) with { Choices = ["skip", "keep", "detach"] },
     ];
 
     public FlagValues Flags => Call.Flags;
@@ -87,10 +87,12 @@ internal sealed record BulkCall(
     public void Note(string line) => Log.Write(TerminalText.Escape(line) + "\n");
 
     /// <summary>Creates an empty plan.</summary>
-    public WritePlan CreatePlan() => new(Cluster, Leases, change =>
+    public WritePlan CreatePlan() => new(Cluster, Leases, (change, count) =>
     {
-        if (Flags.Bool("dry-run") || Leases == LeaseRule.Keep)
+        if (Flags.Bool("dry-run") || Leases == LeaseRule.Keep || count <= ShownKeysMax)
             Note($"Left out because of its lease: {TerminalText.Escape(change.Key.Span)}");
+        else if (count == ShownKeysMax + 1)
+            Note("Further keys with leases are only counted; --dry-run lists all.");
     });
 
     /// <summary>Prints a plan, and returns whether there is anything to apply. If not, omitted keys fail it.</summary>
@@ -108,7 +110,8 @@ internal sealed record BulkCall(
         if (plan.LeftOut > 0)
         {
             Print(Leases == LeaseRule.Skip
-                ? $"Keys left out because of their leases: {plan.LeftOut}."
+                ? $"Keys left out because of their leases: {plan.LeftOut}. Unless they are locks or elections, "
+                    + "include them with --leases keep, or with --leases detach if their leases have ended."
                 : $"Keys left out because their leases do not exist: {plan.LeftOut}. With "
                     + "--leases detach, all keys are written without leases and never expire.");
         }

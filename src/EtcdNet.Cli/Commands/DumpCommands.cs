@@ -17,7 +17,7 @@ internal static class DumpCommands
     public static Command Load { get; } = BulkCall.Define("load", "[FILE]", """
         Writes the keys from the output of dump or of etcdctl get -w json.
         Without FILE, it reads standard input. It checks the whole input before the first write, deletes nothing and
-        can be repeated. A large load is not atomic.
+        can be repeated. A large load is not atomic. Without --leases, it leaves out keys with leases and then fails.
         """, LoadAsync,
     [
         Command.Switch("overwrite", "Allow changes to existing keys."),
@@ -90,11 +90,18 @@ internal static class DumpCommands
             throw new IOException("the input has no values, as with --keys-only. If that is right, add --empty-values");
         if (reader.IsPartial)
             call.Note("Warning: the input was read with a limit, and does not have all keys of its range.");
-        if (!call.Show(plan))
-            return;
-        if (plan.Counts.Changed > 0 && !call.Flags.Bool("overwrite"))
-            throw new IOException("the plan changes existing keys, which needs --overwrite. Nothing was changed");
-        await call.ApplyAsync(plan).ConfigureAwait(false);
+        if (call.Show(plan))
+        {
+            if (plan.Counts.Changed > 0 && !call.Flags.Bool("overwrite"))
+                throw new IOException("the plan changes existing keys, which needs --overwrite. Nothing was changed");
+            await call.ApplyAsync(plan).ConfigureAwait(false);
+        }
+        // A script must learn that keys of its input are missing, unless it has chosen that.
+        if (plan.LeftOut > 0 && !call.Flags.IsGiven("leases"))
+        {
+            throw new IOException($"keys left out because of their leases: {plan.LeftOut}. Use --leases skip to accept "
+                + "that, or --leases keep or detach to write them");
+        }
     }
 
     /// <summary>Returns the file in an optional argument; null for a standard stream.</summary>

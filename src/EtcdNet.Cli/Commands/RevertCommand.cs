@@ -24,7 +24,8 @@ internal static class RevertCommand
     public static Command Definition { get; } = BulkCall.Define("revert", "PREFIX", """
         Returns the keys with a prefix to an earlier state, with ordinary writes.
         It also deletes the keys that did not exist then. It shows its plan and asks first, and skips keys that change
-        after the plan. A large revert is not atomic; repeat it after an interruption.
+        after the plan. Keys with leases, such as locks, are listed and left alone unless --leases says otherwise.
+        A large revert is not atomic; repeat it after an interruption.
         """, RunAsync,
     [
         Command.Flag("to-revision", FlagKind.UInt, "0", "The revision to return to; optional with --source."),
@@ -32,7 +33,7 @@ internal static class RevertCommand
             "A snapshot file, a backup directory or s3://BUCKET/PREFIX to read instead of the cluster's history."),
         Command.Switch("yes", "Do not ask for confirmation."),
         Command.Switch("allow-foreign", "Accept a source that may belong to another cluster or history."),
-        Command.Switch("all-keys", "Allow the empty prefix, which selects all keys."),
+        KeyArguments.AllKeys,
         MemberSettings.Flag with { Help = "A member's configuration file, for the S3 settings of --source." },
         .. BulkCall.WriteFlags,
         .. LocationRestore.Flags.Where(static flag => flag.Name != "to-index"),
@@ -55,7 +56,7 @@ internal static class RevertCommand
             throw new IOException("the plan was not confirmed; answer y or use --yes. Nothing was changed");
         // This is printed first so that it is also available after an interruption.
         call.Print($"To undo this revert, run the following before revision {revision} is compacted:");
-        call.Print($"    {UndoCommand(call, revision)}");
+        call.Print($"    {UndoCommand(call, plan, revision)}");
         await call.ApplyAsync(plan).ConfigureAwait(false);
     }
 
@@ -68,8 +69,7 @@ internal static class RevertCommand
         string source = call.Flags.Text("source");
         long? revision = call.Revision("to-revision");
         // An empty shell variable must not select other keys or another source.
-        if (call.Prefix.IsEmpty && !call.Flags.Bool("all-keys"))
-            throw CommandArguments.Wrong("the empty prefix selects all keys, which needs --all-keys");
+        KeyArguments.RejectEmptyPrefix(call.Call);
         if (source.Length == 0 && (call.Flags.IsGiven("source") || call.Flags.IsGiven("to-time")))
             throw CommandArguments.Wrong("set --source to the backups, or use only --to-revision for the live history");
         RestoreTarget? target = LocationRestore.ReadTarget(call.Flags, source);
@@ -177,11 +177,11 @@ internal static class RevertCommand
     }
 
     /// <summary>Returns the opposite command.</summary>
-    private static string UndoCommand(BulkCall call, long revision)
+    private static string UndoCommand(BulkCall call, WritePlan plan, long revision)
     {
         List<string> words = ClientCommand.Suggest(call.Call, "revert", $"--to-revision={revision}");
-        if (call.Flags.Text("leases") == "skip")
-            words.Add("--leases=skip");
+        if (plan.Leased > 0)
+            words.Add("--leases=keep");
         if (call.Call.Words[0] is [] or ['-', ..])
             words.Add(call.Prefix.IsEmpty ? "--all-keys" : "--");
         return string.Join(' ', words.Append(NextStep.Quote(call.Call.Words[0])));

@@ -21,7 +21,7 @@ internal enum LeaseRule
 /// The writes of a revert or load. They are kept in a temporary file, so that exactly what was shown is applied, even
 /// after a compaction, and memory does not grow with their number.
 /// </summary>
-internal sealed class WritePlan(LiveKeys cluster, LeaseRule rule, Action<KeyChange> onLeftOut) : IDisposable
+internal sealed class WritePlan(LiveKeys cluster, LeaseRule rule, Action<KeyChange, long> onLeftOut) : IDisposable
 {
     private readonly BufferedStream _file = new(ScratchFile.Create(Path.GetTempPath(), "the keys"), 1 << 16);
 
@@ -47,8 +47,7 @@ internal sealed class WritePlan(LiveKeys cluster, LeaseRule rule, Action<KeyChan
         bool isLeased = lease != 0 || change.Before is { Lease: not 0 };
         if (rule == LeaseRule.Skip ? isLeased : lease != 0 && !await cluster.HasLeaseAsync(lease).ConfigureAwait(false))
         {
-            LeftOut++;
-            onLeftOut(change);
+            onLeftOut(change, ++LeftOut);
             return;
         }
         Counts.Add(change);

@@ -58,7 +58,7 @@ public sealed class UndoTests : IAsyncLifetime, IDisposable
             for k in 1 2 3 4; do etcdctl put k$k old; done; etcdctl put k5 old --lease $(cat lease)
             etcdctl del --prefix k; for k in 2 3 6; do etcdctl put k$k wrong; done
             """);
-        await using Command revert = Start("etcdnet revert k --to-revision 6");
+        await using Command revert = Start("etcdnet revert k --to-revision 6 --leases keep");
         await Deadline.UntilAsync(async () => (await revert.ReadLineAsync(s_limit))[0] == 'P', s_limit);
         await RunAsync("""
             for k in 1 2 6; do etcdctl put k$k late; done; etcdctl del k3; etcdctl lease revoke $(cat lease)
@@ -91,6 +91,33 @@ public sealed class UndoTests : IAsyncLifetime, IDisposable
             etcdctl lease revoke $live
             etcdctl get --prefix k --keys-only | xargs >&3
             """));
+    }
+
+    [Theory]
+    [MemberData(nameof(Servers))]
+    public async Task Keys_with_leases_change_only_on_request(bool isEtcd)
+    {
+        await StartAsync(isEtcd);
+        await RunAsync("""
+            old=$(etcdctl lease grant 600 | cut -d' ' -f2); new=$(etcdctl lease grant 600 | cut -d' ' -f2)
+            etcdctl put k-released 1 --lease $old; etcdctl put k-leader 1 --lease $old
+            etcdctl put k-taken 1; etcdctl put k-plain 1; etcdnet dump k dump.json
+            etcdctl del --prefix k; for k in held leader taken; do etcdctl put k-$k 2 --lease $new; done
+            """);
+        const string Keys = "etcdctl get --prefix k | xargs", Kept = "k-held 2 k-leader 2 k-plain 1 k-taken 2\n";
+        Assert.Equal("k-held k-leader k-released k-taken\n", await RunAsync(
+            "etcdnet revert k --to-revision 5 --yes 2>&1 | sed -n 's/^Left out because of its lease: //p' | xargs"));
+        Assert.Equal(Kept, await RunAsync(Keys));
+
+        await RunAsync("etcdctl del k-plain");
+        await FailAsync("etcdnet load dump.json --overwrite", "keys left out because of their leases: 3");
+        await RunAsync("etcdnet load dump.json --overwrite --leases skip");
+        Assert.Equal(Kept, await RunAsync(Keys));
+
+        await RunAsync("etcdnet revert k --to-revision 5 --yes --leases detach > printed");
+        Assert.Equal("k-leader 1 k-plain 1 k-released 1 k-taken 1\n", await RunAsync(Keys));
+        await RunAsync("echo y | bash -c \"$(grep ' etcdnet revert' printed)\"");
+        Assert.Equal(Kept, await RunAsync(Keys));
     }
 
     [Theory]
