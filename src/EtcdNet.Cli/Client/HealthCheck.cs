@@ -56,7 +56,7 @@ internal sealed class HealthCheck(ClientOptions options, SslClientAuthentication
     }
 
     /// <summary>Makes a linearizable read. Like etcd's client, it retries if a leader change fails the read.</summary>
-    private static async Task<RangeResponse> ReadAsync(ClientConnection connection, CancellationToken cancellation)
+    public static async Task<RangeResponse> ReadAsync(ClientConnection connection, CancellationToken cancellation)
     {
         while (true)
         {

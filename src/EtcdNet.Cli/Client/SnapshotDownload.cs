@@ -5,6 +5,7 @@ using EtcdNet.AspNetCore.Configuration.Options;
 using EtcdNet.AspNetCore.Logging;
 using EtcdNet.Core.Calls;
 using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.StateMachine.Errors;
 using EtcdNet.Storage.Bolt;
 using EtcdNet.Storage.Disk;
 using EtcdNet.Storage.Progress;
@@ -28,6 +29,11 @@ internal sealed class SnapshotDownload(EtcdUrl endpoint, ClientOptions options, 
     // One large sync at the end would stall the WAL of a member on the same disk.
     private const long BytesPerSync = 8 << 20;
 
+    private static readonly TimeSpan s_checkTimeout = TimeSpan.FromSeconds(10);
+
+    // The member's revision just before the transfer. It is read only for KeepsNewerFile.
+    private long _revision;
+
     /// <summary>Receives the progress; may be null.</summary>
     public ProgressMeter? Progress { get; init; }
 
@@ -36,6 +42,12 @@ internal sealed class SnapshotDownload(EtcdUrl endpoint, ClientOptions options, 
 
     /// <summary>Whether to compress the snapshot with gzip.</summary>
     public bool Compress { get; init; }
+
+    /// <summary>Whether a quorum must confirm that the member has all acknowledged writes.</summary>
+    public bool NeedsQuorum { get; init; }
+
+    /// <summary>Whether an existing file with a higher revision is renamed instead of overwritten.</summary>
+    public bool KeepsNewerFile { get; init; }
 
     /// <summary>Streams the snapshot. If this fails, the output is incomplete and cannot be restored.</summary>
     /// <param name="write">Writes to the output.</param>
@@ -59,6 +71,8 @@ internal sealed class SnapshotDownload(EtcdUrl endpoint, ClientOptions options, 
         string part = Path.GetFullPath(path) + UnfinishedSuffix;
         if (Directory.Exists(path))
             throw new IOException($"{path} is a directory; name a file in it");
+        // This comes first, so that its temporary file and the download do not need space at the same time.
+        long earlier = KeepsNewerFile ? EarlierSnapshot.RevisionOf(path, Progress) : 0;
         var disk = FileDisk.Create();
         IDiskFile file = disk.Open(part, DiskOpenMode.Create);
         try
@@ -78,6 +92,11 @@ internal sealed class SnapshotDownload(EtcdUrl endpoint, ClientOptions options, 
                 saved.VerifyChecksum();
             }
             Progress?.End();
+            if (earlier > _revision)
+            {
+                log.With(("path", EarlierSnapshot.Keep(path, earlier)), ("revision", earlier), ("saved", _revision))
+                    .Warning("kept the earlier file under another name, because it has a higher revision");
+            }
             disk.Rename(part, Path.GetFullPath(path));
             disk.SyncDirectory(Path.GetDirectoryName(part)!);
             log.With(("path", path)).Information("saved");
@@ -107,14 +126,61 @@ internal sealed class SnapshotDownload(EtcdUrl endpoint, ClientOptions options, 
         }
     }
 
+    // These calls use the connection of the transfer, so that a load balancer cannot send them to another member.
+    private async Task PrepareAsync(ClientConnection connection, SslClientAuthenticationOptions tls)
+    {
+        await connection.AuthenticateAsync(CancellationToken.None).ConfigureAwait(false);
+        if (NeedsQuorum && await FindDoubtAsync(connection, tls).ConfigureAwait(false) is { } doubt)
+        {
+            throw new IOException($"{endpoint}: no quorum confirmed that this member has all acknowledged writes: "
+                + $"{doubt}\nUse another member, or add --consistency=s to save data that may be outdated");
+        }
+        if (KeepsNewerFile)
+        {
+            StatusResponse status =
+                await connection.CallAsync(EtcdMethods.Status, new(), default).ConfigureAwait(false);
+            _revision = status.Header.Revision;
+        }
+    }
+
+    /// <summary>Makes the member catch up with a linearizable read. Returns why that failed, or null.</summary>
+    private async Task<string?> FindDoubtAsync(ClientConnection connection, SslClientAuthenticationOptions tls)
+    {
+        try
+        {
+            await HealthCheck.ReadAsync(connection, CancellationToken.None).ConfigureAwait(false);
+            return null;
+        }
+        catch (RpcException error) when (error.Status.Detail == EtcdError.NotSupportedForLearner.Message)
+        {
+            // A learner makes such a read only for its health check.
+            const string Check = "/readyz/linearizable_read";
+            using var limit = new CancellationTokenSource(s_checkTimeout);
+            return await HttpProbe.AskAsync(endpoint, tls, Check, static (_, body) => body == "ok\n", limit.Token)
+                .ConfigureAwait(false) ? null : $"it is a learner, and {Check} failed";
+        }
+        catch (RpcException error) when (error.StatusCode == StatusCode.DeadlineExceeded)
+        {
+            return "no response in time";
+        }
+        catch (RpcException error) when (error.Status.DebugException is null && !NeedsCredentials(error))
+        {
+            return ClientFailure.Explain(error, endpoint, options);
+        }
+
+        static bool NeedsCredentials(RpcException error) =>
+            error.StatusCode is StatusCode.PermissionDenied or StatusCode.Unauthenticated or StatusCode.InvalidArgument;
+    }
+
     private async Task FetchAsync(Action<ByteString> write, DateTime? deadline)
     {
         long started = Stopwatch.GetTimestamp();
         (long bytes, string version) = (0, "");
         try
         {
-            using var connection = new ClientConnection(endpoint, options, Tls ?? ClientTls.Load(options));
-            await connection.AuthenticateAsync(CancellationToken.None).ConfigureAwait(false);
+            SslClientAuthenticationOptions tls = Tls ?? ClientTls.Load(options);
+            using var connection = new ClientConnection(endpoint, options, tls);
+            await PrepareAsync(connection, tls).ConfigureAwait(false);
             log.With(("endpoint", endpoint.Text)).Information("fetching snapshot");
             using AsyncServerStreamingCall<SnapshotResponse> call = connection.Calls.AsyncServerStreamingCall(
                 EtcdMethods.Snapshot, null, new CallOptions(connection.Headers, deadline), new SnapshotRequest());

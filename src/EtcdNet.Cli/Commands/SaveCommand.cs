@@ -15,8 +15,10 @@ internal static class SaveCommand
 {
     public static Command Definition { get; } = new("snapshot save", "FILE", """
         Saves a snapshot of a running member to a file.
+        It first confirms with a quorum that the member has all acknowledged writes. An existing FILE is replaced, but
+        one with a higher revision is kept as FILE.revision-N.
         With - as FILE, it writes only the snapshot to standard output, for example for age or gpg.
-        Flags except --compress can also be set as environment variables: ETCDCTL_ENDPOINTS and so on.
+        Flags except --compress and --consistency can also be set as variables: ETCDCTL_ENDPOINTS and so on.
         With authentication enabled, the user needs the root role.
         """,
     [
@@ -25,6 +27,7 @@ internal static class SaveCommand
             user: "NAME or NAME:PASSWORD; prompts for a missing password.",
             commandTimeout: "Timeout of the command; applies to the transfer itself only if given."),
         Command.Flag("compress", FlagKind.Bool, "false", "Compress the snapshot with gzip; a .gz name does not."),
+        KeyArguments.Consistency with { Help = "l needs a quorum; s saves what the member has, which may be stale." },
         Command.Flag("write-out", FlagKind.Choice, "simple", "Output format: simple or json; table is like simple.")
             with { Choices = ["simple", "table", "json"] },
     ], RunAsync);
@@ -56,6 +59,8 @@ internal static class SaveCommand
             Tls = client.LoadTls(),
             Progress = progress,
             Compress = call.Flags.Bool("compress"),
+            NeedsQuorum = !call.IsLink && call.Flags.Text("consistency") == "l",
+            KeepsNewerFile = !call.IsLink,
         };
         if (!download.Compress && call.Words[0].EndsWith(".gz", StringComparison.OrdinalIgnoreCase))
             log.Warning("the file name ends in .gz, but the snapshot is not compressed without --compress");

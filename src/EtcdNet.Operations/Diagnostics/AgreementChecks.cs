@@ -86,15 +86,14 @@ internal static class AgreementChecks
             return Finding.Problem("hash-without-majority", Finding.Error, measured, Why,
                 "No majority agrees. Save a snapshot of every member, decide which is correct, and restore the cluster "
                 + "from it. Data that only the other members have is lost.",
-                string.Join(" && ", members.Select(
-                    member => ShellCommand.Etcdnet(report, $"snapshot save {member.HexId()}.db", member))));
+                string.Join(" && ", members.Select(member => ShellCommand.SaveAsItIs(report, member.HexId(), member))));
         }
         MemberReport odd = members.First(member => HashOf(member) != HashOf(trusted));
         return Finding.Problem("hash-of-one-member", Finding.Error, measured, Why,
             $"{odd.Name()} differs from the majority. Save its data, remove it, then add it again with an empty data "
             + $"directory{(odd.Member.IsLearner ? ", as a learner" : "")}. Data that only this member has is lost "
             + "from the cluster.",
-            ShellCommand.Etcdnet(report, $"snapshot save {odd.HexId()}.db", odd) + " && "
+            ShellCommand.SaveAsItIs(report, odd.HexId(), odd) + " && "
             + ShellCommand.Etcdnet(report, $"member remove {odd.HexId()}", trusted));
     }
 

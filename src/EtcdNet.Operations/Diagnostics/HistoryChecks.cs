@@ -192,6 +192,6 @@ internal static class HistoryChecks
             .Where(static member => HistoryIdOf(member) is not null || member.Status?.RaftTerm > 1
                 || member.Metrics?.Value(MetricNames.HistoryConflicts) is not > 0).DefaultIfEmpty(all[0])
             .OrderBy(static member => member.Member.IsLearner)
-            .Select((member, index) => ShellCommand.Etcdnet(report, $"snapshot save copy-{index + 1}.db", member))));
+            .Select((member, index) => ShellCommand.SaveAsItIs(report, $"copy-{index + 1}", member))));
     }
 }

@@ -72,6 +72,10 @@ internal static class ShellCommand
             || !report.Members.Any(static other => HasScheme(other, "https:"));
     }
 
+    /// <summary>Saves the data of a member that may have diverged or have no quorum.</summary>
+    public static string SaveAsItIs(ClusterReport report, string name, MemberReport member) =>
+        Etcdnet(report, $"snapshot save {name}.db --consistency=s", member);
+
     private static bool HasScheme(MemberReport member, string scheme) =>
         member.Url()?.StartsWith(scheme, StringComparison.Ordinal) == true;
 

@@ -1,9 +1,11 @@
 using System.Text.Json;
+using EtcdNet.Conformance.EtcdCtl;
 using EtcdNet.Conformance.Maintenance;
 using EtcdNet.Conformance.Tls;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Testing.Certificates;
 using EtcdNet.Testing.Clients;
+using EtcdNet.Testing.Clusters;
 using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Conformance.Commands;
@@ -42,6 +44,61 @@ public sealed class SaveTests : IDisposable
         using JsonDocument json = JsonDocument.Parse(saved.Output);
         Assert.Equal(file, json.RootElement.GetProperty("path").GetString());
         Assert.Equal(new FileInfo(file).Length, json.RootElement.GetProperty("size").GetInt64());
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task A_voter_and_a_learner_need_a_quorum_or_the_flag(bool ofEtcd)
+    {
+        ServerTarget.RequireEtcdNet();
+        await using ProcessCluster cluster = await ProcessCluster.StartAsync(
+            new() { Size = 2, Target = ofEtcd ? ServerTarget.Oracle : ServerTarget.EtcdNet });
+        ClusterMember learner = cluster.Join(ServerPlace.OnLoopback("learner"), "", cluster[0].Target);
+        await cluster.AddLearnerAsync(learner);
+        await learner.StartAsync();
+        using var shell = new ToolShell(usesEtcdNet: true, cluster[0].Endpoint);
+        string[] endpoints = [cluster[0].Endpoint, learner.Place.Endpoint];
+        foreach (string endpoint in endpoints)
+        {
+            CommandResult saved = await shell.RunAsync($"""
+                etcdctl put k "for {endpoint}" > log
+                ETCDCTL_ENDPOINTS={endpoint} etcdnet snapshot save s.db > log && grep -aq "for {endpoint}" s.db
+                """);
+            Assert.True(saved.ExitCode == 0, saved.Error);
+        }
+
+        await cluster[1].KillAsync();
+        foreach (string endpoint in endpoints)
+        {
+            CommandResult result = await shell.RunAsync($"""
+                export ETCDCTL_ENDPOINTS={endpoint}; cp s.db copy
+                etcdnet snapshot save s.db 2> file & etcdnet snapshot save - 2> pipe; echo $?; wait $!; echo $?
+                cmp s.db copy; grep -c -e --consistency=s file pipe
+                etcdnet snapshot save s.db --consistency=s; etcdctl snapshot save s.db
+                """);
+            Assert.Equal("1\n1\nfile:1\npipe:1\nSnapshot saved at s.db\nSnapshot saved at s.db\n", result.Output);
+        }
+    }
+
+    [Theory]
+    [InlineData("")]
+    [InlineData("--compress")]
+    public async Task A_file_with_a_higher_revision_is_kept(string flag)
+    {
+        ServerTarget.RequireEtcdNet();
+        await using ServerProcess lost = await ServerProcess.StartAsync(), fresh = await ServerProcess.StartAsync();
+        using var shell = new ToolShell(usesEtcdNet: true, lost.Endpoint);
+        CommandResult result = await shell.RunAsync($$"""
+            save() { ETCDCTL_ENDPOINTS=$1 etcdnet snapshot save s.db {{flag}} > log || echo failed; echo s.db*; }
+            etcdctl put k 1 > log; save {{lost.Endpoint}}; etcdctl put k 2 > log; save {{lost.Endpoint}}; cp s.db copy
+            save {{fresh.Endpoint}}; save {{fresh.Endpoint}}; cmp copy s.db.revision-3
+            cp copy s.db; save {{fresh.Endpoint}}
+            """);
+        Assert.Equal(
+            "s.db\ns.db\ns.db s.db.revision-3\ns.db s.db.revision-3\ns.db s.db.revision-3 s.db.revision-3.2\n",
+            result.Output);
+        Assert.Contains("kept the earlier file", result.Error, StringComparison.Ordinal);
     }
 
     [Theory]

@@ -30,6 +30,10 @@ public sealed class FullDiskTests
         // Use up the reserve too. The member must still serve reads, and shuts down without a checkpoint.
         disk.FillWithBytes();
         await AssertServesAsync(client, acknowledged);
+        CommandResult saved = await Command.RunAsync(
+            "sh", ["-c", "\"$0\" snapshot save - --endpoints $1 > /dev/null", server.Target.Binary, server.Endpoint],
+            limit: _limit);
+        Assert.True(saved.ExitCode == 0, saved.Error);
         Assert.Equal(0, await server.TerminateAsync());
         Assert.Contains("skipped the final checkpoint", server.Log, StringComparison.Ordinal);
 

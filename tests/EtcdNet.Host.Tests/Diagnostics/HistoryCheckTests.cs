@@ -16,8 +16,8 @@ public sealed class HistoryCheckTests(ITestOutputHelper output)
         MemberReport own = Up(1, "", static status => status.Header.ClusterId = 7);
         DoctorFinding finding = AssertError(Of(own) with { OtherResponders = [foreign] }, "7 on m1; 8 on m2");
         Assert.Equal(
-            "etcdnet snapshot save copy-1.db --endpoints https://m1:2379 && "
-            + "etcdnet snapshot save copy-2.db --endpoints https://m2:2379", finding.Command);
+            "etcdnet snapshot save copy-1.db --consistency=s --endpoints https://m1:2379 && "
+            + "etcdnet snapshot save copy-2.db --consistency=s --endpoints https://m2:2379", finding.Command);
     }
 
     [Fact]
