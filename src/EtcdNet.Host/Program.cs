@@ -7,6 +7,7 @@ using EtcdNet.AspNetCore.Configuration.Options;
 using EtcdNet.AspNetCore.Observability;
 using EtcdNet.AspNetCore.Platform;
 using EtcdNet.Cli.Commands;
+using EtcdNet.Cli.Commands.Admin;
 using EtcdNet.Cli.Commands.Etcdctl;
 using EtcdNet.Cli.Migration;
 using EtcdNet.Cli.Terminal;
@@ -14,6 +15,8 @@ using Serilog.Events;
 
 IReadOnlyDictionary<string, string> environment = EnvironmentReader.OfProcess();
 HomeDirectory.EnsureKnown();
+if (args is [LockWatchdog.Name, var mark, var grace])
+    return await LockWatchdog.RunAsync(mark, grace);
 if (ToolLink.NameOfProcess() is { } tool)
     return await ToolLink.RunAsync(tool, args, environment);
 args = CommandRunner.WithCommandFirst(args);

@@ -67,6 +67,10 @@ internal sealed class ClusterClient(ClientOptions options) : IDisposable
         RequestTimeout = requestTimeout ?? options.RequestTimeout,
     });
 
+    /// <summary>Creates a client that waits for another time before it tries the next endpoint.</summary>
+    public ClusterClient ForkWithDialTimeout(TimeSpan timeout) =>
+        ForkWith(options with { Endpoints = [.. _endpoints], DialTimeout = timeout });
+
     /// <summary>Creates one of many clients. Consecutive numbers prefer consecutive endpoints.</summary>
     public ClusterClient ForkFrom(int number)
     {

@@ -4,7 +4,7 @@ using EtcdNet.Protocol.Etcdserverpb;
 
 namespace EtcdNet.Cli.Client;
 
-/// <summary>Renews a lease three times per TTL.</summary>
+/// <summary>Renews a lease three times per TTL, or five times if its holder needs notice of the end.</summary>
 /// <param name="client">The client, which must send nothing else meanwhile.</param>
 /// <param name="id">The ID of the lease.</param>
 internal sealed class LeaseKeeper(ClusterClient client, long id)
@@ -16,11 +16,25 @@ internal sealed class LeaseKeeper(ClusterClient client, long id)
 
     private volatile Confirmation _last = new(0, Stopwatch.GetTimestamp());
 
+    /// <summary>Whether the holder needs time to stop its work before the lease can expire.</summary>
+    public bool NeedsNotice { get; init; }
+
+    /// <summary>The last part of the TTL, in which the holder stops its work.</summary>
+    public TimeSpan Notice => NeedsNotice ? Interval : TimeSpan.Zero;
+
     /// <summary>How long the lease lasts at least, unless it is revoked. Any thread can read this.</summary>
     public TimeSpan Remaining => _last.Remaining;
 
     /// <summary>The time between renewals.</summary>
-    public TimeSpan Interval => TimeSpan.FromSeconds(Math.Min(_last.Ttl / 3.0, IntervalSecondsMax));
+    public TimeSpan Interval =>
+        TimeSpan.FromSeconds(Math.Min(_last.Ttl / (NeedsNotice ? 5.0 : 3.0), IntervalSecondsMax));
+
+    /// <summary>Limits a dial timeout, so that an endpoint that does not respond leaves time for another.</summary>
+    public static TimeSpan LimitDial(TimeSpan timeout, long ttl)
+    {
+        double limit = Math.Clamp(ttl / 5.0, s_reconnectTime.TotalSeconds, IntervalSecondsMax);
+        return timeout > TimeSpan.Zero && timeout.TotalSeconds < limit ? timeout : TimeSpan.FromSeconds(limit);
+    }
 
     /// <summary>Records the TTL in the response to a request that was sent at the timestamp.</summary>
     public void Confirm(long ttl, long sentAt) => _last = new(ttl, sentAt);
@@ -58,7 +72,7 @@ internal sealed class LeaseKeeper(ClusterClient client, long id)
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
         // A member that stops responding must leave time to try another one. A single endpoint may be a load
         // balancer, so it gets one new connection if the lease leaves enough time for that.
-        if (client.Options.Endpoints.Count > 1 ? _last.Ttl > 0 : Remaining > Interval + s_reconnectTime)
+        if (client.Options.Endpoints.Count > 1 ? _last.Ttl > 0 : Remaining - Notice > Interval + s_reconnectTime)
             limit.CancelAfter(Interval);
         long sentAt = Stopwatch.GetTimestamp();
         LeaseKeepAliveResponse lease = await member

@@ -17,43 +17,53 @@ internal sealed class LeaseSession : IAsyncDisposable
     private readonly Action<string> _warn;
     private readonly Task _renewing;
 
-    private LeaseSession(ClusterClient client, LeaseGrantResponse lease, long sentAt, Action<string> warn)
+    private LeaseSession(
+        ClusterClient client, LeaseGrantResponse lease, long sentAt, bool needsNotice, Action<string> warn)
     {
         (_client, Id, _warn) = (client, lease.ID, warn);
-        ClusterClient renewals = client.Fork();
-        _keeper = new LeaseKeeper(renewals, Id);
+        ClusterClient renewals = needsNotice && client.Options.Endpoints.Count > 1
+            ? client.ForkWithDialTimeout(LeaseKeeper.LimitDial(client.Options.DialTimeout, lease.TTL))
+            : client.Fork();
+        _keeper = new LeaseKeeper(renewals, Id) { NeedsNotice = needsNotice };
         _keeper.Confirm(lease.TTL, sentAt);
+        Notice = _keeper.Notice;
         _renewing = RenewAsync(renewals);
     }
 
     public long Id { get; }
+
+    /// <inheritdoc cref="LeaseKeeper.Notice"/>
+    public TimeSpan Notice { get; }
+
+    /// <inheritdoc cref="LeaseKeeper.Remaining"/>
+    public TimeSpan Remaining => _keeper.Remaining;
 
     /// <summary>Is canceled when the cluster reports that the lease no longer exists.</summary>
     public CancellationToken Ended => _ended.Token;
 
     /// <summary>Grants a lease. The grant is safe to repeat, because an unused lease just expires.</summary>
     public static Task<LeaseSession> StartAsync(
-        ClusterClient client, long ttl, Action<string> warn, CancellationToken cancellation) =>
+        ClusterClient client, long ttl, bool needsNotice, Action<string> warn, CancellationToken cancellation) =>
         client.RunAsync(async member =>
         {
             long sentAt = Stopwatch.GetTimestamp();
             LeaseGrantResponse lease =
                 await member.CallAsync(EtcdMethods.LeaseGrant, new() { TTL = ttl }, cancellation).ConfigureAwait(false);
-            return new LeaseSession(client, lease, sentAt, warn);
+            return new LeaseSession(client, lease, sentAt, needsNotice, warn);
         }, cancellation);
 
     /// <summary>Waits until the lease is known to last for a while, which after an outage takes a renewal.</summary>
     public async Task ConfirmAsync(CancellationToken cancellation)
     {
-        while (_keeper.Remaining <= _keeper.Interval)
+        while (Remaining - Notice <= _keeper.Interval)
             await Task.Delay(s_pollInterval, cancellation).ConfigureAwait(false);
         cancellation.ThrowIfCancellationRequested();
     }
 
-    /// <summary>Waits for a task. Returns false earlier if the lease has ended or may have expired.</summary>
+    /// <summary>Waits for a task. Returns false earlier if the lease has ended or only the notice remains.</summary>
     public async Task<bool> OutlastsAsync(Task task)
     {
-        while (!task.IsCompleted && !Ended.IsCancellationRequested && _keeper.Remaining is { Ticks: > 0 } remaining)
+        while (!task.IsCompleted && !Ended.IsCancellationRequested && Remaining - Notice is { Ticks: > 0 } remaining)
         {
             await task.WaitAsync(remaining < s_delayMax ? remaining : s_delayMax, Ended)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
@@ -67,7 +77,7 @@ internal sealed class LeaseSession : IAsyncDisposable
         await _ended.CancelAsync().ConfigureAwait(false);
         await _renewing.ConfigureAwait(false);
         _ended.Dispose();
-        if (_keeper.Remaining <= TimeSpan.Zero)
+        if (Remaining <= Notice)
             return;
         _client.WaitForLimits = _client.WaitForMembers = _client.Options.RequestTimeout;
         try

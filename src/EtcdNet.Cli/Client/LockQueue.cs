@@ -12,6 +12,8 @@ namespace EtcdNet.Cli.Client;
 /// </summary>
 internal sealed class LockQueue(ClusterClient client, ByteString name, Action<string> interrupted)
 {
+    private static readonly TimeSpan s_retryDelay = TimeSpan.FromSeconds(1);
+
     private ByteString Start => Append("/");
 
     private ByteString End => Append("0");
@@ -51,6 +53,34 @@ internal sealed class LockQueue(ClusterClient client, ByteString name, Action<st
                 return new RangeResponse { Header = found.Header, Kvs = { found.Kvs }, Count = 1 };
             var range = new WatchCreateRequest { Key = previous.Key, StartRevision = found.Header.Revision + 1 };
             await WatchAsync(range, static _ => false, cancellation).ConfigureAwait(false);
+        }
+    }
+
+    /// <summary>Reads a candidate's key. Returns the current revision, or null if the key has been deleted.</summary>
+    public async Task<long?> ConfirmAsync(KeyValue own, CancellationToken cancellation)
+    {
+        RangeResponse now =
+            await client.ReadAsync(EtcdMethods.Range, new() { Key = own.Key }, cancellation).ConfigureAwait(false);
+        return now.Kvs.FirstOrDefault()?.CreateRevision == own.CreateRevision ? now.Header.Revision : null;
+    }
+
+    /// <summary>Waits until a candidate's key has been deleted.</summary>
+    public async Task WaitForLossAsync(KeyValue own, CancellationToken cancellation)
+    {
+        while (true)
+        {
+            try
+            {
+                if (await ConfirmAsync(own, cancellation).ConfigureAwait(false) is not { } revision)
+                    return;
+                var range = new WatchCreateRequest { Key = own.Key, StartRevision = revision + 1 };
+                await WatchAsync(range, static _ => false, cancellation).ConfigureAwait(false);
+            }
+            catch (ClientCallException)
+            {
+                // A rejected request, such as a watch beyond a limit, does not show that the lock is lost.
+                await Task.Delay(s_retryDelay, cancellation).ConfigureAwait(false);
+            }
         }
     }
 

@@ -35,15 +35,23 @@ internal static class ChildProcess
     /// <exception cref="IOException">The program cannot start.</exception>
     public static async Task<int> RunAsync(string[] words, params (string Name, string Value)[] variables)
     {
+        using Process child = Start(words, variables);
+        await child.WaitForExitAsync().ConfigureAwait(false);
+        return child.ExitCode;
+    }
+
+    /// <summary>Starts a program with additional variables.</summary>
+    /// <exception cref="IOException">The program cannot start.</exception>
+    public static Process Start(string[] words, params (string Name, string Value)[] variables)
+    {
         var start = new ProcessStartInfo(Find(words[0]), words[1..]) { RedirectStandardInput = true };
         foreach ((string name, string value) in variables)
             start.Environment[name] = value;
         try
         {
-            using Process child = Process.Start(start)!;
+            Process child = Process.Start(start)!;
             child.StandardInput.Close();
-            await child.WaitForExitAsync().ConfigureAwait(false);
-            return child.ExitCode;
+            return child;
         }
         catch (Win32Exception error)
         {

@@ -53,10 +53,10 @@ internal sealed class LocalMemberProcess : IDisposable
     /// <summary>
     /// Returns the command that starts this program. A build without an app host runs as <c>dotnet etcdnet.dll</c>.
     /// </summary>
-    private static (string Program, string[] Before) ThisProgram()
+    public static (string Program, string[] Before) ThisProgram()
     {
         string program = Environment.ProcessPath ?? throw new IOException(
-            "cannot start members: the path of this executable is unknown");
+            "cannot start a process: the path of this executable is unknown");
         return Path.GetFileNameWithoutExtension(program) == "dotnet" ? (program, [Path.GetFullPath(Environment.GetCommandLineArgs()[0])]) : (program, []);
     }
 }

@@ -77,7 +77,8 @@ public sealed class OwnLockTests
             """);
         Assert.Equal("n\n8\n", counted.Output);
 
-        CommandResult lost = await shell.RunAsync("etcdnet lock l -- sh -c 'etcdctl del $ETCD_LOCK_KEY'");
+        CommandResult lost = await shell.RunAsync(
+            "etcdnet lock l --keep-running -- sh -c 'etcdctl del $ETCD_LOCK_KEY'");
         Assert.Equal(new(1, "1\n", "Error: the command succeeded, but the lock was lost while it ran\n"), lost);
 
         CommandResult evicted = await shell.RunAsync("""

@@ -1,8 +1,10 @@
+using System.Diagnostics;
 using EtcdNet.AspNetCore.Client;
 using EtcdNet.AspNetCore.Configuration.Flags;
 using EtcdNet.AspNetCore.Platform;
 using EtcdNet.Cli.Client;
 using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Protocol.Mvccpb;
 using Google.Protobuf;
 
 namespace EtcdNet.Cli.Commands.Admin;
@@ -12,14 +14,18 @@ internal static class LockCommands
 {
     private const long DefaultTtl = 60;
 
+    private static readonly TimeSpan s_graceAfterLoss = TimeSpan.FromSeconds(1);
+
     public static IReadOnlyList<Command> All { get; } =
     [
         AdminCall.Define("lock", "NAME [COMMAND...]", """
             Acquires a lock, and holds it while a command runs or until Ctrl+C.
             Put -- before a COMMAND that has flags. It receives ETCD_LOCK_KEY and ETCD_LOCK_REV, and its exit code is
-            passed on. If the lock is lost meanwhile, that is reported, but the command is not stopped.
+            passed on. If the lock is lost or its lease is about to expire, the command and its child processes get
+            SIGTERM and then SIGKILL, and the exit code is 1.
             """, static call => WithSignalsAsync(call, LockAsync),
-            Command.Flag("ttl", FlagKind.Int, "10", "Seconds after which the lock of a failed client is released.")),
+            Command.Flag("ttl", FlagKind.Int, "10", "Seconds after which the lock of a failed client is released."),
+            Command.Switch("keep-running", "Let COMMAND finish without the lock, even beside the next holder's.")),
         AdminCall.Define("elect", "NAME [PROPOSAL]", """
             Campaigns in an election, or prints its leaders.
             With PROPOSAL, it waits until it is elected, prints its key and proposal, and resigns on Ctrl+C.
@@ -73,8 +79,8 @@ internal static class LockCommands
         AdminCall call, long ttl, ByteString value, string[] program, CancellationToken stop)
     {
         LockQueue queue = QueueOf(call);
-        LeaseSession session =
-            await LeaseSession.StartAsync(call.Client, ttl, call.Call.Warn, stop).ConfigureAwait(false);
+        LeaseSession session = await LeaseSession
+            .StartAsync(call.Client, ttl, StopsCommand(call), call.Call.Warn, stop).ConfigureAwait(false);
         await using (session.ConfigureAwait(false))
         {
             using var waiting = CancellationTokenSource.CreateLinkedTokenSource(stop, session.Ended);
@@ -97,9 +103,13 @@ internal static class LockCommands
     /// <summary>Runs a program under the lock. A signal does not release the lock while the program runs.</summary>
     private static async Task RunAsync(AdminCall call, LeaseSession session, RangeResponse own, string[] program)
     {
-        Task<int> running = ChildProcess.RunAsync(
-            program, ("ETCD_LOCK_KEY", own.Kvs[0].Key.ToStringUtf8()), ("ETCD_LOCK_REV", $"{own.Header.Revision}"));
-        if (!await session.OutlastsAsync(running).ConfigureAwait(false))
+        KeyValue key = own.Kvs[0];
+        (string, string)[] variables =
+            [("ETCD_LOCK_KEY", key.Key.ToStringUtf8()), ("ETCD_LOCK_REV", $"{own.Header.Revision}")];
+        Task<int> running = StopsCommand(call)
+            ? GuardAsync(call, session, key, () => ChildProcess.Start(program, variables))
+            : ChildProcess.RunAsync(program, variables);
+        if (!StopsCommand(call) && !await session.OutlastsAsync(running).ConfigureAwait(false))
             call.Call.Warn("the lease was not renewed, so another client may get the lock while the command runs");
         if (await running.ConfigureAwait(false) is not 0 and var code)
             throw new ExitException(code, $"exit status {code}");
@@ -108,9 +118,7 @@ internal static class LockCommands
         call.Client.WaitForMembers = call.Options.RequestTimeout;
         try
         {
-            RangeResponse now = await call.Client.ReadAsync(EtcdMethods.Range, new() { Key = own.Kvs[0].Key })
-                .ConfigureAwait(false);
-            if (now.Kvs.FirstOrDefault()?.CreateRevision != own.Kvs[0].CreateRevision)
+            if (await QueueOf(call).ConfirmAsync(key, CancellationToken.None).ConfigureAwait(false) is null)
                 throw new IOException("the command succeeded, but the lock was lost while it ran");
         }
         catch (ClientCallException error)
@@ -118,6 +126,37 @@ internal static class LockCommands
             throw new IOException($"the command succeeded, but the lock may have been lost: {error.Message}");
         }
     }
+
+    /// <summary>Runs a program and returns its exit code, or stops it when the lock is at risk.</summary>
+    private static async Task<int> GuardAsync(AdminCall call, LeaseSession session, KeyValue key, Func<Process> start)
+    {
+        // The processes get SIGTERM when the notice begins, and SIGKILL when this much of it is left.
+        TimeSpan reserve = session.Notice / 4;
+        string mark = $"ETCD_LOCK_KEY={key.Key.ToStringUtf8()}";
+        using var watchdog = new LockWatchdog(mark, reserve);
+        using Process child = start();
+        watchdog.Watch(child.Id);
+        using var watching = new CancellationTokenSource();
+        Task exit = child.WaitForExitAsync(CancellationToken.None);
+        Task loss = QueueOf(call).WaitForLossAsync(key, watching.Token);
+        bool isLost = await session.OutlastsAsync(Task.WhenAny(exit, loss)).ConfigureAwait(false)
+            || session.Ended.IsCancellationRequested;
+        bool hasExited = exit.IsCompleted;
+        bool isStopped = hasExited || await new LockedProcesses(child.Id, mark)
+            .StopAsync(isLost ? s_graceAfterLoss : session.Remaining - reserve).ConfigureAwait(false);
+        await watching.CancelAsync().ConfigureAwait(false);
+        await loss.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        if (hasExited)
+            return child.ExitCode;
+        string cause = isLost ? "the lock was lost" : "the lease was not renewed in time (see --ttl)";
+        if (!isStopped)
+            call.Call.Warn("this user cannot stop all processes of the command, so they continue without the lock");
+        await exit.ConfigureAwait(false);
+        throw new IOException(isStopped ? $"the command was stopped, because {cause}" : cause);
+    }
+
+    private static bool StopsCommand(AdminCall call) =>
+        call.Call is { Name: "lock", IsLink: false, Words.Count: > 1 } && !call.Flags.Bool("keep-running");
 
     private static LockQueue QueueOf(AdminCall call) => call[0].Length > 0 || call.Call.IsLink
         ? new(call.Client, ArgumentEncoding.BytesOf(call.Call, 0), call.Call.Warn)
