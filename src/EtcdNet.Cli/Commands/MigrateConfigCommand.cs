@@ -36,8 +36,8 @@ internal static class MigrateConfigCommand
             if (!Paths.Contains(settings.Text("data-dir"), location.Member))
                 throw new MigrationException("the member's configuration has changed since it started");
             var writer = new SettingsWriter(settings, goal.EtcdRelease);
-            foreach (string name in writer.Omitted)
-                call.Terminal.ErrorStream.WriteLine($"Warning: etcd {goal.EtcdRelease} has no --{name}; skipped");
+            foreach (string warning in writer.Warnings)
+                call.Terminal.ErrorStream.WriteLine(warning);
             if (call.Flags.Text("unit") is [_, ..] unit)
                 call.Terminal.OutputStream.WriteLine(await InstallAsync(unit, running, writer).ConfigureAwait(false));
             else

@@ -186,6 +186,11 @@ internal sealed class MigrationPlan
 
     private void CheckReturnToEtcd(bool hasV2Data)
     {
+        foreach (MemberReport arbiter in Order.Where(MemberFacts.IsArbiter))
+        {
+            Warnings.Add(new PlanFinding("arbiters", $"{arbiter.Name()} is an arbiter and loses that role, because "
+                + "etcd has none; it can then become the leader and stay so"));
+        }
         if (ClusterVersion is not { } cluster)
             return;
         Version release = EtcdRelease ?? cluster;

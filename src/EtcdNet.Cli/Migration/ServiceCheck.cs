@@ -22,6 +22,9 @@ internal sealed class ServiceCheck(
     private readonly MemberLocation _location = new(options.DataDirectory, options.LogDirectory);
     private readonly HostFindings _found = new();
 
+    private Version? TargetRelease =>
+        goal.Target == MigrationGoal.Etcd ? goal.EtcdRelease ?? _found.EtcdRelease ?? cluster : null;
+
     /// <summary>Returns the program and the etcd release of an executable; null if it does not tell them.</summary>
     public static async Task<(string Program, Version Release)?> IdentifyAsync(string executable, ServerLaunch? launch)
     {
@@ -55,6 +58,9 @@ internal sealed class ServiceCheck(
             _found.Blockers.Add($"{unit.Name} is already running; stop it with: systemctl disable --now {unit.Name}");
         if (goal.Target == MigrationGoal.Etcd && _found.EtcdRelease is null && goal.EtcdRelease is null)
             await CheckInstalledEtcdAsync().ConfigureAwait(false);
+        if (current?.Integer("max-learners") is { } learners && learners > options.MaxLearners
+            && SettingsRules.HasLearnerLimit(TargetRelease))
+            _found.Blockers.Add($"the member has --max-learners {learners}; pass it to this command");
         if (next is null && newConfiguration.Length > 0)
             next = ServerLaunch.OfFile(newConfiguration, running);
         if (next is not null)
@@ -90,8 +96,6 @@ internal sealed class ServiceCheck(
             _found.Blockers.Add(Summarize($"a rollback could not restart {(launch ?? running).Origin}", problems));
         if (current is null)
             return null;
-        if (current.Integer("max-learners") is var learners && learners > options.MaxLearners)
-            _found.Blockers.Add($"the member has --max-learners {learners}; pass it to this command");
         _found.ClientListeners.AddRange(current.Urls("listen-client-urls"));
         _found.PeerListeners.AddRange(current.Urls("listen-peer-urls"));
         return current;
@@ -153,7 +157,7 @@ internal sealed class ServiceCheck(
             problems.Add($"it runs as {next.User}, but the member runs as {running.User}");
         FlagValues? settings = await ReadAsync(next, goal.Target, problems).ConfigureAwait(false);
         if (settings is not null && current is not null)
-            problems.AddRange(SettingsRules.Compare(settings, current));
+            problems.AddRange(SettingsRules.Compare(settings, current, TargetRelease));
         if (goal is { EnableV2: true, Target: MigrationGoal.EtcdNet } && settings?.Bool("enable-v2") == false)
             problems.Add("it lacks --enable-v2");
         if (settings is not null && (goal.EtcdRelease ?? _found.EtcdRelease) is { } release)
@@ -217,9 +221,7 @@ internal sealed class ServiceCheck(
         $"{heading}:{string.Concat(problems.Select(static problem => $"\n  - {problem}"))}";
 
     private string ConfigCommand(string? unit) => $"etcdnet migrate config --to {goal.Target}"
-        + (goal.Target == MigrationGoal.Etcd && (goal.EtcdRelease ?? _found.EtcdRelease ?? cluster) is { } release
-            ? $" --etcd-version {release}"
-            : "")
+        + (TargetRelease is { } release ? $" --etcd-version {release}" : "")
         + $" --data-dir {ShellCommand.Quote(_location.Root)}"
         + (unit is null ? "" : $" --unit {ShellCommand.Quote(unit)}");
 }

@@ -24,7 +24,10 @@ internal static class SettingsRules
     }
 
     /// <summary>Returns the differences from the running member that would harm clients or the cluster.</summary>
-    public static IEnumerable<string> Compare(FlagValues next, FlagValues running)
+    /// <param name="next">The settings of the next server.</param>
+    /// <param name="running">The settings of the running member.</param>
+    /// <param name="release">The release of the next server if it is etcd; otherwise null.</param>
+    public static IEnumerable<string> Compare(FlagValues next, FlagValues running, Version? release = null)
     {
         foreach (string flag in (string[])["listen-client-urls", "listen-peer-urls"])
         {
@@ -39,9 +42,16 @@ internal static class SettingsRules
         // A store above the quota raises an alarm that stops writes in the whole cluster.
         if (Quota(next) < Quota(running))
             yield return "its --quota-backend-bytes is lower";
-        if (next.Integer("max-learners") < running.Integer("max-learners"))
+        if (HasLearnerLimit(release) && next.Integer("max-learners") < running.Integer("max-learners"))
             yield return "its --max-learners is lower";
     }
+
+    /// <summary>
+    /// Returns whether <c>--max-learners</c> matters with a release of etcd, or with EtcdNet for null. While etcd 3.5
+    /// is in a cluster, all members allow one learner, whatever their flag.
+    /// </summary>
+    public static bool HasLearnerLimit(Version? release) =>
+        release is null || IsKnownTo(FlagTable.ByName["max-learners"], release);
 
     /// <summary>Returns the names of the settings that differ and that matter to a member with data.</summary>
     public static IEnumerable<string> Differences(FlagValues next, FlagValues running) =>

@@ -12,12 +12,14 @@ internal sealed class SettingsWriter
     private const string Heading = "# Written by etcdnet migrate config from the settings of the running member.\n";
 
     private readonly SortedDictionary<string, string> _variables = new(StringComparer.Ordinal);
+    private readonly Version? _release;
 
     /// <param name="running">The settings of the running member.</param>
     /// <param name="etcdRelease">The release of etcd that will run; null for EtcdNet.</param>
     /// <exception cref="MigrationException">An access restriction would be lost.</exception>
     public SettingsWriter(FlagValues running, Version? etcdRelease)
     {
+        _release = etcdRelease;
         // With "existing", a member that has lost its data does not bootstrap a new cluster.
         _variables["ETCD_INITIAL_CLUSTER_STATE"] = "existing";
         _variables["ETCD_CONFIG_FILE"] = "";
@@ -43,9 +45,12 @@ internal sealed class SettingsWriter
     /// <summary>The flags that the target does not have.</summary>
     public List<string> Omitted { get; } = [];
 
+    /// <summary>A warning for each of <see cref="Omitted"/>.</summary>
+    public IEnumerable<string> Warnings => Omitted.Select(name => $"Warning: etcd {_release} has no --{name}; skipped");
+
     /// <summary>Returns a file for <c>EnvironmentFile=</c>, which a shell can also read.</summary>
-    public string EnvironmentFile() =>
-        Heading + string.Concat(_variables.Select(static pair => $"{pair.Key}={ShellCommand.Quote(pair.Value)}\n"));
+    public string EnvironmentFile() => "# Written by etcdnet from the settings of the member.\n"
+        + string.Concat(_variables.Select(static pair => $"{pair.Key}={ShellCommand.Quote(pair.Value)}\n"));
 
     /// <summary>Returns a drop-in that replaces the user, arguments and environment of a unit.</summary>
     public string DropIn(ServerLaunch running, string executable) =>

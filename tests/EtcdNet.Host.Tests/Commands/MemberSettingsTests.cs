@@ -55,6 +55,26 @@ public sealed class MemberSettingsTests : IDisposable
     }
 
     [Fact]
+    public async Task An_export_writes_the_settings_that_etcd_would_ignore_in_the_file()
+    {
+        const string Tls = Member + "\nmax-learners: 4\nclient-transport-security:\n  trusted-ca-file: ~/ca.crt\n  ";
+        await RunAsync(0, Member, Restore);
+        string output = await RunAsync(0, Tls + "etcdnet-crl-file: ~/ca.crl", "export ~/out");
+        Assert.Contains(Expand("Start etcd 3.5 with the variables in ~/out/fixtures/etcd.env"), output);
+        Assert.Contains("etcd 3.5 has no --max-learners", output);
+        string[] lines = await File.ReadAllLinesAsync(_directory.At("out/fixtures/etcd.env"));
+        Assert.Contains(Expand("ETCD_CLIENT_CRL_FILE=~/ca.crl"), lines);
+        Assert.Contains(Expand("ETCD_DATA_DIR=~/out"), lines);
+        Assert.DoesNotContain(lines, static line => line.StartsWith("ETCD_WAL_DIR", StringComparison.Ordinal));
+
+        await RunAsync(0, Member + "\nmax-learners: 4", "export ~/later --etcd-version=3.6");
+        Assert.Contains("ETCD_MAX_LEARNERS=4", await File.ReadAllLinesAsync(_directory.At("later/fixtures/etcd.env")));
+
+        Assert.Contains("no settings were written", await RunAsync(0, Tls + "allowed-cn: [a]", "export ~/open"));
+        Assert.False(File.Exists(_directory.At("open/fixtures/etcd.env")));
+    }
+
+    [Fact]
     public async Task A_restore_accepts_the_output_format_like_etcdutl() =>
         await RunAsync(0, Member, $"{Restore} -w json");
 

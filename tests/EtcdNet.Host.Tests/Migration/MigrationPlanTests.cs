@@ -104,6 +104,16 @@ public sealed class MigrationPlanTests
         Assert.Empty(new MigrationPlan(report, new MigrationGoal("etcdnet"), hasV2Data: false).Blockers);
     }
 
+    [Fact]
+    public void An_arbiter_is_said_to_lose_its_role()
+    {
+        MetricSet role = MetricSet.Parse($"{MetricNames.Role}{{role=\"arbiter\"}} 1\n");
+        ClusterReport report = Report("net3.5.0 net3.5.0");
+        report = report with { Members = [.. report.Members, Describe(3, "net3.5.0") with { Metrics = role }] };
+        var plan = new MigrationPlan(report, new MigrationGoal("etcd") { EtcdRelease = new Version(3, 5) }, false);
+        Assert.StartsWith("m3 is an arbiter and loses", Assert.Single(plan.Warnings).Message, StringComparison.Ordinal);
+    }
+
     private static ClusterReport Report(string members) => new(
         default, 7, [.. members.Split(' ').Select(static (text, i) => Describe((ulong)i + 1, text))],
         new FlagMentions());

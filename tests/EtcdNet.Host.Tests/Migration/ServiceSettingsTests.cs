@@ -36,6 +36,13 @@ public sealed class ServiceSettingsTests : IDisposable
         Assert.Contains(expected, string.Concat(problems), StringComparison.Ordinal);
     }
 
+    [Theory]
+    [InlineData(5, 0)]
+    [InlineData(6, 1)]
+    public void A_lower_learner_limit_matters_only_if_etcd_has_the_flag(int minor, int problems) => Assert.Equal(
+        problems,
+        SettingsRules.Compare(Settings(Running), Settings($"{Running} --max-learners 4"), new(3, minor)).Count());
+
     [Fact]
     public void Written_settings_are_read_back_unchanged()
     {
