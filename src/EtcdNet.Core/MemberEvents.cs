@@ -42,7 +42,8 @@ internal sealed class MemberEvents(Func<MemberComponents> parts, ILogger log) : 
     /// <inheritdoc/>
     public void OnNewTermApplied(ulong term)
     {
-        if (!parts().Leases.Expirer.Promote(term, Context.Options.ElectionTimeout))
+        MemberLeases leases = parts().Leases;
+        if (!leases.Expirer.Promote(term, Context.Options.ElectionTimeout, leases.Checkpoints.MayBeStale))
             return;
         _leaderKnown.TrySetResult();
         parts().Cluster.Versions.Wake();
@@ -53,7 +54,11 @@ internal sealed class MemberEvents(Func<MemberComponents> parts, ILogger log) : 
         parts().Capacity.CheckGrowth(Context.Storage.Entries.BytesAfter(Context.Core.State.AppliedIndex));
 
     /// <inheritdoc/>
-    public void OnStateReplaced() => parts().WatchHub.OnRestored();
+    public void OnStateReplaced()
+    {
+        parts().WatchHub.OnRestored();
+        parts().Integrity.Disputes.OnStateReplaced();
+    }
 
     /// <inheritdoc/>
     public void OnRemoved()

@@ -67,6 +67,7 @@ internal sealed class MemberStartup(
             parts.Capacity.Housekeeping.DefragmentAsync, log);
         StartJob(versions.RunAsync);
         StartJob(parts.Integrity.RunAsync);
+        StartJob(parts.Leases.Checkpoints.RunAsync);
         StartJob(defragmentation.RunAsync);
         foreach (IMemberFeature feature in features)
             StartJob(feature.RunAsync);

@@ -16,7 +16,8 @@ public sealed partial class StateMachine
         {
             AppliedIndex = _index,
             AppliedTerm = _term,
-            Leases = Array.ConvertAll(Leases.Snapshot(), static lease => new Lease { ID = lease.Id, TTL = lease.Ttl, RemainingTTL = lease.RemainingTtl }),
+            // Lease checkpoints are left out: a copy misses later renewals, and by default etcd never clears them.
+            Leases = Array.ConvertAll(Leases.Snapshot(), static lease => new Lease { ID = lease.Id, TTL = lease.Ttl }),
             Alarms = Alarms.Get(AlarmType.None),
             Auth = Auth.View,
             Members = Members.Members,

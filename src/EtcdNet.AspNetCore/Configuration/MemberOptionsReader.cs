@@ -69,7 +69,7 @@ internal static class MemberOptionsReader
                 gates.Enabled["CompactHashCheck"] ? values.Duration("compact-hash-check-time") : TimeSpan.Zero,
             StateCheckInterval = values.Duration("etcdnet-state-check-interval"),
             DowngradeCheckInterval = values.Duration("downgrade-check-time"),
-            LeaseCheckpoints = gates.Enabled["LeaseCheckpoint"],
+            LeaseCheckpoints = gates.LeaseCheckpoints,
             WatchProgressInterval = values.Duration("watch-progress-notify-interval"),
             SlowApply = values.Duration("warning-apply-duration"),
             AuthToken = token,

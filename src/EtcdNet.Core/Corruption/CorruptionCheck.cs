@@ -93,7 +93,7 @@ internal sealed class CorruptionCheck(
     /// Waits until everything that was committed when the peers responded is applied locally. A linearizable read is
     /// not enough: a sole voter skips ReadIndex, and a learner may have applied further than the leader.
     /// </summary>
-    private async Task CatchUpAsync(CancellationToken cancellation)
+    public async Task CatchUpAsync(CancellationToken cancellation)
     {
         await reads.WaitAsync(cancellation).ConfigureAwait(false);
         ulong committed = status.Current.CommitIndex;
@@ -164,7 +164,8 @@ internal sealed class CorruptionCheck(
         return true;
     }
 
-    private async Task RaiseAsync(ulong member, CancellationToken cancellation)
+    /// <summary>Raises the CORRUPT alarm for a member, unless it is active or the member is a replica.</summary>
+    public async Task RaiseAsync(ulong member, CancellationToken cancellation)
     {
         if (machine.Alarms.Get(AlarmType.Corrupt).Any(alarm => alarm.MemberID == member))
             return;

@@ -5,7 +5,7 @@ using Serilog;
 namespace EtcdNet.Core.Corruption;
 
 /// <summary>
-/// Runs the periodic checks: etcd's corruption checks while this member is the leader, and the state check always.
+/// Runs the periodic checks: etcd's corruption checks while this member is the leader, and the others always.
 /// </summary>
 /// <param name="check">Performs the checks.</param>
 /// <param name="interval">The interval of the full check; zero disables it (<c>--corrupt-check-time</c>).</param>
@@ -26,10 +26,14 @@ internal sealed class CorruptionMonitor(
     /// <summary>The state check and its interval; zero disables it (<c>--etcdnet-state-check-interval</c>).</summary>
     public (StateCheck Check, TimeSpan Interval)? State { get; init; }
 
+    /// <summary>The comparison with etcd members; null if it is disabled.</summary>
+    public EtcdCheck? Etcd { get; init; }
+
     /// <summary>Runs the checks until cancelled.</summary>
     public Task RunAsync(CancellationToken cancellation) => Task.WhenAll(
         EveryAsync(interval, AsLeader(check.CompareAsync), cancellation),
         EveryAsync(compactionInterval, AsLeader(check.CompareCompactionsAsync), cancellation),
+        Etcd is { } etcd ? EveryAsync(EtcdCheck.Interval, etcd.CompareAsync, cancellation) : Task.CompletedTask,
         State is { } state ? EveryAsync(state.Interval, state.Check.CompareAsync, cancellation) : Task.CompletedTask);
 
     private Func<CancellationToken, Task> AsLeader(Func<CancellationToken, Task> compare) =>

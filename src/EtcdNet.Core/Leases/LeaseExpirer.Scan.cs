@@ -121,7 +121,7 @@ public sealed partial class LeaseExpirer
             if (lease.NextCheckpoint <= now)
             {
                 lease.NextCheckpoint = _clock.After(now, _options.CheckpointInterval);
-                if (lease.Expiry > now && !lease.Revoking && lease.Checkpointing is null)
+                if (!PausesCheckpoints && lease.Expiry > now && !lease.Revoking && lease.Checkpointing is null)
                     due.Add(lease);
             }
             _checkpoints.Enqueue(lease, lease.NextCheckpoint);
@@ -131,12 +131,17 @@ public sealed partial class LeaseExpirer
 
     private async Task CheckpointAllAsync(List<TimedLease> due, TaskCompletionSource done, CancellationToken leading)
     {
+        TimedLease[] unconfirmed = [];
         try
         {
             if (await ConfirmedTermAsync(leading) is { } term)
             {
                 foreach (TimedLease[] batch in due.Chunk(_options.CheckpointBatchMax))
+                {
+                    unconfirmed = batch;
                     await ProposeCheckpointsAsync(Remainders(batch), term, leading);
+                }
+                unconfirmed = [];
             }
         }
         catch (Exception failed) when (failed is EtcdException or OperationCanceledException)
@@ -151,6 +156,8 @@ public sealed partial class LeaseExpirer
         {
             lock (_gate)
             {
+                foreach (TimedLease lease in unconfirmed)
+                    lease.LostCheckpoints++;
                 foreach (TimedLease lease in due)
                     lease.Checkpointing = null;
             }
@@ -176,10 +183,7 @@ public sealed partial class LeaseExpirer
 
     private async Task ProposeCheckpointsAsync(List<LeaseCheckpoint> batch, ulong term, CancellationToken cancellation)
     {
-        if (batch.Count == 0)
-            return;
-        var request = new LeaseCheckpointRequest();
-        request.Checkpoints.AddRange(batch);
-        await _proposer.ProposeAsLeaderAsync(new InternalRaftRequest { LeaseCheckpoint = request }, term, cancellation);
+        if (batch.Count > 0)
+            await _proposer.ProposeAsLeaderAsync(RequestOf(batch), term, cancellation);
     }
 }

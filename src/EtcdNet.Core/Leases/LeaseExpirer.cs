@@ -62,6 +62,9 @@ public sealed partial class LeaseExpirer : ILeaseObserver, IDisposable
         }
     }
 
+    /// <summary>Whether the leader skips the checkpoints that are due.</summary>
+    internal bool PausesCheckpoints { get; set; }
+
     /// <summary>The number of leases granted (etcd_debugging_lease_granted_total).</summary>
     public long GrantedTotal { get; private set; }
 
@@ -91,13 +94,13 @@ public sealed partial class LeaseExpirer : ILeaseObserver, IDisposable
     /// <summary>
     /// Starts tracking expiry. Call it when this member is the leader and has applied all entries of earlier terms.
     /// Every lease is extended by <paramref name="extend"/> (the election timeout), because clients could not renew
-    /// during the election.
+    /// during the election. With <paramref name="ignoresCheckpoints"/>, every lease gets its full TTL.
     /// </summary>
     /// <returns>
     /// False if this member no longer leads in that term. <see cref="Demote"/> may already have run on another thread
     /// in that case.
     /// </returns>
-    public bool Promote(ulong term, TimeSpan extend)
+    public bool Promote(ulong term, TimeSpan extend, bool ignoresCheckpoints = false)
     {
         lock (_gate)
         {
@@ -110,7 +113,8 @@ public sealed partial class LeaseExpirer : ILeaseObserver, IDisposable
             long from = _clock.After(now, extend);
             var leases = new TimedLease[_leases.Count];
             _leases.Values.CopyTo(leases, 0);
-            var expiries = Array.ConvertAll(leases, lease => _clock.After(from, SecondsOf(lease.Lease)));
+            var expiries = Array.ConvertAll(
+                leases, lease => _clock.After(from, ignoresCheckpoints ? lease.Lease.Ttl : SecondsOf(lease.Lease)));
             Array.Sort(expiries, leases);
             Spread(expiries, now);
             for (int i = 0; i < leases.Length; i++)
@@ -130,7 +134,7 @@ public sealed partial class LeaseExpirer : ILeaseObserver, IDisposable
 
     /// <summary>
     /// Stops revoking expired leases, permanently. Clients cannot renew leases at a member that is shutting down, and
-    /// the next leader restarts every TTL anyway.
+    /// the next leader extends every lease anyway.
     /// </summary>
     public void StopExpiring()
     {
@@ -140,11 +144,12 @@ public sealed partial class LeaseExpirer : ILeaseObserver, IDisposable
 
     /// <summary>
     /// Resets a lease to its full TTL. If the lease has expired but is not revoked yet, waits for the revocation
-    /// instead.
+    /// instead. The entry that clears its checkpoint also clears those of the <paramref name="following"/> renewals.
     /// </summary>
     /// <returns>The TTL in seconds, or null if the lease does not exist.</returns>
     /// <exception cref="EtcdException">NotLeader, or the renewal's checkpoint could not be replicated.</exception>
-    public async ValueTask<long?> RenewAsync(long id, CancellationToken cancellation)
+    public async ValueTask<long?> RenewAsync(
+        long id, IEnumerable<LeaseKeepAliveRequest> following, CancellationToken cancellation)
     {
         while (true)
         {
@@ -154,13 +159,15 @@ public sealed partial class LeaseExpirer : ILeaseObserver, IDisposable
             await wait.WaitAsync(cancellation);
             if (ttl is null)
                 continue;
-            // Clear the checkpointed remaining TTL, so that a later leader does not shorten the renewed lease to it.
-            await ProposeCheckpointsAsync([new LeaseCheckpoint { ID = id, RemainingTTL = 0 }], _status.Current.Term, cancellation);
+            await ClearAsync(WithCheckpoints(following.Select(static next => next.ID).Prepend(id)), cancellation);
             return Store.TryGet(id, out Lease? lived) ? lived.Ttl : null;
         }
     }
 
-    /// <summary>Like <see cref="RenewAsync"/>, but returns what the renewal would wait for, if anything.</summary>
+    /// <summary>Renews a single lease.</summary>
+    public ValueTask<long?> RenewAsync(long id, CancellationToken cancellation) => RenewAsync(id, [], cancellation);
+
+    /// <summary>Renews a lease, and returns what the renewal must wait for, if anything.</summary>
     internal (long? Ttl, Task? Wait) BeginRenewal(long id)
     {
         lock (_gate)
@@ -178,7 +185,7 @@ public sealed partial class LeaseExpirer : ILeaseObserver, IDisposable
             _timers.Set(lease, _clock.After(now, lease.Lease.Ttl));
             lease.NextCheckpoint = _clock.After(now, _options.CheckpointInterval);
             RenewedTotal++;
-            Task? checkpoint = lease.Checkpointing ?? (lease.Lease.RemainingTtl == 0 ? null : Task.CompletedTask);
+            Task? checkpoint = lease.Checkpointing ?? (lease.MayHaveCheckpoint ? Task.CompletedTask : null);
             return (lease.Lease.Ttl, checkpoint);
         }
     }
@@ -224,6 +231,7 @@ public sealed partial class LeaseExpirer : ILeaseObserver, IDisposable
             var timed = new TimedLease(lease);
             _leases.Add(lease.Id, timed);
             GrantedTotal++;
+            _mayHaveCheckpoints |= lease.RemainingTtl != 0;
             if (_leading is null)
                 return;
             long now = _clock.Now;
@@ -247,8 +255,9 @@ public sealed partial class LeaseExpirer : ILeaseObserver, IDisposable
     /// <inheritdoc/>
     public void OnCheckpointed(Lease lease)
     {
-        // Nothing to do. The next leader reads the checkpointed TTL from the lease in Promote, and the current leader
-        // already has a more accurate expiry time.
+        // The next leader reads the checkpointed TTL in Promote, and the current one has a more accurate expiry time.
+        lock (_gate)
+            _mayHaveCheckpoints |= lease.RemainingTtl != 0;
     }
 
     /// <inheritdoc/>

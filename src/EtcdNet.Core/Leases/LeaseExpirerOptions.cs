@@ -20,7 +20,6 @@ public sealed class LeaseExpirerOptions
 
     /// <summary>
     /// Whether to replicate remaining TTLs, so that a new leader does not reset them (feature gate LeaseCheckpoint).
-    /// Default off.
     /// </summary>
     public bool Checkpoints { get; init; }
 

@@ -49,7 +49,7 @@ public sealed class LeaseRouter(
     /// </summary>
     /// <exception cref="EtcdException">NotLeader, or a linearizable read error.</exception>
     public async ValueTask<long> RenewHereAsync(long id, CancellationToken cancellation) =>
-        await RenewConfirmedAsync(id, await ConfirmAsync(cancellation), cancellation);
+        await RenewConfirmedAsync(id, [], await ConfirmAsync(cancellation), cancellation);
 
     /// <summary>Renews a forwarded batch. A lease that must wait is <see cref="RenewalBatch.Deferred"/>.</summary>
     /// <exception cref="EtcdException">NotLeader, or a linearizable read error.</exception>
@@ -58,6 +58,8 @@ public sealed class LeaseRouter(
         Confirmation confirmed = await ConfirmAsync(cancellation);
         long[] ttls = Array.ConvertAll(
             ids, id => expirer.BeginRenewal(id) is (var ttl, null) ? ttl ?? 0 : RenewalBatch.Deferred);
+        if (ttls.Contains(RenewalBatch.Deferred))
+            _ = expirer.PrepareRenewalsAsync(ids);
         await ReconfirmAsync(confirmed, cancellation);
         return ttls;
     }
@@ -93,9 +95,10 @@ public sealed class LeaseRouter(
     /// leader, which has not seen the renewal. A renewal that ends an election timeout or more after the last
     /// leadership confirmation therefore succeeds only if leadership in the same term is confirmed again.
     /// </summary>
-    private async ValueTask<long> RenewConfirmedAsync(long id, Confirmation confirmed, CancellationToken cancellation)
+    private async ValueTask<long> RenewConfirmedAsync(
+        long id, IEnumerable<LeaseKeepAliveRequest> following, Confirmation confirmed, CancellationToken cancellation)
     {
-        long ttl = await expirer.RenewAsync(id, cancellation) ?? 0;
+        long ttl = await expirer.RenewAsync(id, following, cancellation) ?? 0;
         await ReconfirmAsync(confirmed, cancellation);
         return ttl;
     }
@@ -205,7 +208,7 @@ public sealed class LeaseRouter(
             if (Batch.Confirmed is not { } confirmed || confirmed.Term != term || !Router.IsRecent(confirmed))
                 Batch.Confirmed = confirmed = await Router.ConfirmAsync(cancellation);
             await CheckAsync(Id);
-            return await Router.RenewConfirmedAsync(Id, confirmed, cancellation);
+            return await Router.RenewConfirmedAsync(Id, Batch.Following, confirmed, cancellation);
         }
 
         public async ValueTask<long> AskLeaderAsync(IPeerClient link, ulong leader, CancellationToken cancellation)

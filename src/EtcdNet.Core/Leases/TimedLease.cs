@@ -27,6 +27,15 @@ internal sealed class TimedLease(Lease lease)
     /// <summary>Completes when the checkpoint in flight is applied or abandoned. Null if there is none.</summary>
     public Task? Checkpointing { get; set; }
 
+    /// <summary>The number of checkpoints whose proposal has failed, and which may still be applied.</summary>
+    public int LostCheckpoints { get; set; }
+
+    /// <summary>How many of <see cref="LostCheckpoints"/> a later entry has cleared.</summary>
+    public int ClearedCheckpoints { get; set; }
+
+    /// <summary>Whether a renewal must clear a checkpoint, apart from one in flight.</summary>
+    public bool MayHaveCheckpoint => Lease.RemainingTtl != 0 || LostCheckpoints != ClearedCheckpoints;
+
     /// <summary>Whether a revocation was proposed and its outcome is still unknown.</summary>
     public bool Revoking { get; set; }
 

@@ -161,9 +161,9 @@ public sealed record MemberOptions
     /// <summary>
     /// Whether the leader periodically replicates remaining lease TTLs, so that a new leader does not reset them
     /// (feature gate LeaseCheckpoint). They are part of the state and survive restarts, regardless of
-    /// LeaseCheckpointPersist.
+    /// LeaseCheckpointPersist. Null enables them only while no member runs etcd, where they are off by default.
     /// </summary>
-    public bool LeaseCheckpoints { get; init; }
+    public bool? LeaseCheckpoints { get; init; }
 
     /// <summary>
     /// Fetches the state from a peer if the local store is corrupted. If null, startup fails in that case.

@@ -1,6 +1,7 @@
 using EtcdNet.Core.Consensus;
 using EtcdNet.Core.Consensus.Peers;
 using EtcdNet.Core.Inspection;
+using EtcdNet.Core.Membership;
 using EtcdNet.Core.Options;
 using EtcdNet.Core.Persistence;
 using EtcdNet.Core.Policies;
@@ -36,9 +37,10 @@ internal sealed class MemberComponents : IDisposable
             core, storage.History, machine, options.Proposals.RequestTimeout, options.ElectionTimeout, time);
         Auth = new MemberAuth(context, Serving);
         Keys = new KeyInspector(machine, core, Auth.Guard);
-        Leases = new MemberLeases(context);
+        var etcdPeers = new EtcdPeers(() => core.Client);
+        Leases = new MemberLeases(context, etcdPeers);
         Cluster = new MemberCluster(context, Serving);
-        Integrity = new MemberIntegrity(context);
+        Integrity = new MemberIntegrity(context, etcdPeers);
         Snapshots = new DatabaseSnapshots(machine, core.Applier.Run, time, log, core.Stopped);
 
         _serving = CancellationTokenSource.CreateLinkedTokenSource(context.Stopping, core.State.Divergence.Found);

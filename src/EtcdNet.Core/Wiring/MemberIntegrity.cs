@@ -1,5 +1,6 @@
 using EtcdNet.Core.Consensus;
 using EtcdNet.Core.Corruption;
+using EtcdNet.Core.Membership;
 using EtcdNet.Core.Options;
 using Serilog;
 
@@ -12,7 +13,7 @@ internal sealed class MemberIntegrity : IDisposable
     private readonly CorruptionMonitor _monitor;
     private readonly CancellationToken _diverged;
 
-    public MemberIntegrity(MemberContext context)
+    public MemberIntegrity(MemberContext context, EtcdPeers peers)
     {
         (MemberOptions options, _, MemberCore core, TimeProvider time, ILogger log, _) = context;
         StateMachine.StateMachine machine = context.Machine;
@@ -22,10 +23,16 @@ internal sealed class MemberIntegrity : IDisposable
         Corruption = new CorruptionCheck(
             machine, Hasher, core.State.MemberId, core.Reads, core.State, core.Proposer, () => core.Client, time, log);
         State = new StateCheck(core, machine, time, log);
+        var comparison = new EtcdComparison(machine.Store, Hasher, Corruption.CatchUpAsync, time);
+        var etcd = new EtcdCheck(core, machine, peers, comparison, Corruption, time, log);
+        Disputes = new EtcdDisputes(machine, etcd.Report);
+        core.Applier.Inspector = Disputes.OnApplied;
+        machine.Leases.RemovedWithOlderKeys = Disputes.OnRemovedWithOlderKeys;
         _monitor = new CorruptionMonitor(
             Corruption, options.CorruptCheckInterval, options.CompactHashCheckInterval, core.State, time, log)
         {
             State = (State, options.StateCheckInterval),
+            Etcd = options.StateCheckInterval > TimeSpan.Zero ? etcd : null,
         };
     }
 
@@ -34,6 +41,8 @@ internal sealed class MemberIntegrity : IDisposable
     public CorruptionCheck Corruption { get; }
 
     public StateCheck State { get; }
+
+    public EtcdDisputes Disputes { get; }
 
     /// <summary>Runs the enabled checks once. Call it when the log is applied, before clients are served.</summary>
     /// <exception cref="Storage.DataDirectoryException">The initial corruption check failed.</exception>

@@ -71,6 +71,8 @@ internal static class AgreementChecks
     {
         string measured = "The members' hashes of the same revision differ: " + string.Join("; ", members
             .GroupBy(HashOf).Select(static group => $"{group.Key} on {Wording.Names(group)}")) + ".";
+        if (StoreChecks.DivergedEtcd(report) is not null)
+            return Finding.Skip($"{measured} Follow the advice for the CORRUPT alarm.");
         if (!members.Any(one => members.Any(other => RunSameVersion(one, other) && HashOf(one) != HashOf(other))))
         {
             return Finding.Problem("hash-across-versions", Finding.Warning, measured,

@@ -66,7 +66,10 @@ internal static class HistoryChecks
                     $"Read the log on the host of {member.Name()}, and keep a copy of its data directory. If the "
                     + $"majority's data is right, replace the member: 'etcdnet member remove {member.HexId()}', an "
                     + $"empty data directory, 'etcdnet member add{(member.Member.IsLearner ? " --learner" : "")}'. "
-                    + $"Otherwise restore all members from its snapshot. {RecoveryHints.WithJoin}.",
+                    + $"Otherwise restore all members from its snapshot. {RecoveryHints.WithJoin}."
+                    + (report.Members.Any(static other => other.Status is not null && !other.IsEtcdNet())
+                        ? " If the log names etcd members, add it again as etcd, or it may diverge again."
+                        : ""),
                     ShellCommand.Log(member))),
         ];
         if (findings.Count > 0)

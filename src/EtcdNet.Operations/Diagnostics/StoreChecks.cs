@@ -16,7 +16,11 @@ internal static class StoreChecks
     public static List<DoctorFinding> Alarms(ClusterReport report)
     {
         List<DoctorFinding> findings = [];
-        if (Raisers(report, AlarmType.Corrupt) is { Length: > 0 } corrupt)
+        if (DivergedEtcd(report) is { } diverged)
+        {
+            findings.Add(diverged);
+        }
+        else if (Raisers(report, AlarmType.Corrupt) is { Length: > 0 } corrupt)
         {
             findings.Add(Finding.Problem("corrupt-alarm", Finding.Error, $"The CORRUPT alarm is active for {corrupt}.",
                 "A member's data differs from that of the others, so the cluster rejects writes.",
@@ -28,6 +32,29 @@ internal static class StoreChecks
         if (findings.Count > 0)
             return findings;
         return [Revision(report) is null ? Finding.MissingStatus(report) : Finding.Pass("No alarm is active.")];
+    }
+
+    /// <summary>Returns the finding for a CORRUPT alarm of an etcd member beside EtcdNet voters, or null.</summary>
+    public static DoctorFinding? DivergedEtcd(ClusterReport report)
+    {
+        MemberReport? etcd = report.Members.FirstOrDefault(member => member.Status is not null && !member.IsEtcdNet()
+            && report.Alarms.Any(alarm => alarm.Alarm == AlarmType.Corrupt && alarm.MemberID == member.Member.ID));
+        MemberReport? leader = RecoveryChecks.Leader(report);
+        MemberReport? ours = report.Members.Where(static m => m.Responds() && m.IsEtcdNet() && !m.Member.IsLearner)
+            .OrderBy(member => member != leader).FirstOrDefault();
+        if (etcd is null || ours is null || leader is null)
+            return null;
+        // A new member gets its data from the leader, and an empty etcd member would apply the same entry again.
+        return Finding.Problem("etcd-diverged", Finding.Error,
+            $"The CORRUPT alarm is active for {Raisers(report, AlarmType.Corrupt)}, and {etcd.Name()} runs etcd.",
+            "etcd applies some requests that EtcdNet rejects, so the cluster has stopped writes. The log of an EtcdNet "
+            + "member names the request.",
+            $"Save the data of {etcd.Name()}, which may have acknowledged writes that the others lack. Remove it while "
+            + "an EtcdNet member leads, and add it again as an EtcdNet member with an empty data directory. Repeat "
+            + "that for each member with the alarm. Only then run 'etcdnet alarm disarm'.",
+            ShellCommand.Etcdnet(report, $"snapshot save {etcd.HexId()}.db", etcd) + " && "
+            + (ours == leader ? "" : ShellCommand.Etcdnet(report, $"move-leader {ours.HexId()}", leader) + " && ")
+            + ShellCommand.Etcdnet(report, $"member remove {etcd.HexId()}", ours));
     }
 
     public static List<DoctorFinding> Compaction(ClusterReport report)

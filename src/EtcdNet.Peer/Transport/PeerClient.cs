@@ -54,6 +54,18 @@ public sealed class PeerClient(PeerTransport transport, long? heapLimit = null) 
             cancellation);
 
     /// <inheritdoc/>
+    public ValueTask<bool?> AskIsEtcdAsync(ulong member, CancellationToken cancellation) =>
+        PeerJsonRequest.AskAsync<bool?>(
+            LinkTo(member), "/version",
+            static json => json.TryGetProperty("etcdserver", out _) ? !json.TryGetProperty("etcdnet", out _) : null,
+            cancellation);
+
+    /// <inheritdoc/>
+    /// <remarks>This is the only route of etcd's peer port that responds after a linearizable read.</remarks>
+    public ValueTask<bool> WaitForEtcdAsync(ulong member, CancellationToken cancellation) =>
+        PeerJsonRequest.AskAsync(LinkTo(member), "/downgrade/enabled", static _ => true, cancellation);
+
+    /// <inheritdoc/>
     public ValueTask<V2Support> AskV2SupportAsync(ulong member, CancellationToken cancellation) =>
         PeerJsonRequest.AskAsync(LinkTo(member), "/version", V2SupportJson.Read, cancellation);
 

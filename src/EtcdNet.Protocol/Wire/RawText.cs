@@ -72,6 +72,21 @@ public static class RawText
         return bytes.ToArray();
     }
 
+    /// <summary>Sets the string fields of a message's direct children to the exact bytes of its encoding.</summary>
+    public static void RestoreChildren(IMessage message, ReadOnlySpan<byte> encoded)
+    {
+        var reader = new FieldReader(encoded);
+        while (!reader.AtEnd && reader.TryReadTag(out uint tag))
+        {
+            if (WireFormat.GetTagWireType(tag) != WireFormat.WireType.LengthDelimited)
+                reader.TrySkip(tag);
+            else if (reader.TryReadBytes(out ReadOnlySpan<byte> value)
+                && message.Descriptor.FindFieldByNumber(WireFormat.GetTagFieldNumber(tag))?.Accessor.GetValue(message)
+                    is IMessage child)
+                Restore(child, value);
+        }
+    }
+
     /// <summary>Sets the top-level string fields of a message to the exact bytes of its well-formed encoding.</summary>
     internal static void Restore(IMessage message, ReadOnlySpan<byte> encoded)
     {

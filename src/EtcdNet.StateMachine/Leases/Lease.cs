@@ -21,6 +21,9 @@ public sealed class Lease
     /// </summary>
     public long RemainingTtl { get; internal set; }
 
+    /// <summary>Whether keys had this ID before the grant; null if this process has not applied the grant.</summary>
+    internal bool? HasOlderKeys { get; set; }
+
     /// <summary>The number of attached keys.</summary>
     internal int KeyCount { get; set; }
 

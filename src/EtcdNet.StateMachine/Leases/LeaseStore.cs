@@ -34,6 +34,11 @@ public sealed class LeaseStore(long minTtl)
     /// <summary>Called with the ID of each lease that has ended, but not of one that a snapshot retains.</summary>
     public Action<long>? Removed { get; set; }
 
+    /// <summary>
+    /// Called when a lease has ended that had keys from before its grant (true), or may have had some (false).
+    /// </summary>
+    public Action<bool>? RemovedWithOlderKeys { get; set; }
+
     /// <summary>Number of leases.</summary>
     public int Count
     {
@@ -78,7 +83,8 @@ public sealed class LeaseStore(long minTtl)
         {
             if (!_leases.TryAdd(id, lease))
                 throw EtcdError.LeaseExist.ToException();
-            if (_missing.Remove(id, out Lease? held))
+            lease.HasOlderKeys = _missing.Remove(id, out Lease? held);
+            if (held is not null)
                 (lease.KeyCount, lease.ListBytes, lease.LongKeys) = (held.KeyCount, held.ListBytes, held.LongKeys);
         }
         Observer?.OnGranted(lease);
@@ -175,15 +181,18 @@ public sealed class LeaseStore(long minTtl)
     /// <exception cref="EtcdException">LeaseNotFound.</exception>
     public void Remove(long id)
     {
+        Lease? lease;
         lock (_gate)
         {
-            if (!_leases.Remove(id, out Lease? lease))
+            if (!_leases.Remove(id, out lease))
                 throw EtcdError.LeaseNotFound.ToException();
             foreach (ReadOnlyMemory<byte> key in _keys.Of(lease))
                 _keys.Remove(lease, key);
         }
         Observer?.OnRevoked(id);
         Removed?.Invoke(id);
+        if (lease.HasOlderKeys != false)
+            RemovedWithOlderKeys?.Invoke(lease.HasOlderKeys == true);
     }
 
     /// <summary>

@@ -25,6 +25,9 @@ public sealed partial class MvccStore
             ? kept with { CurrentRevision = CurrentRevision }
             : new KvHash(this).Hash(revision, cancellation);
 
+    /// <summary>Returns whether any key exists at a revision that is not compacted. Thread-safe.</summary>
+    public bool HasKeysAt(long revision) => View.Index.Count(KeyRange.All, revision) > 0;
+
     /// <summary>
     /// The HashKV values at recent compact revisions. They are stored because compaction removes the records that they
     /// were computed from.

@@ -1,7 +1,10 @@
 using EtcdNet.Conformance.Commands;
 using EtcdNet.Protocol.Etcdnetpb;
+using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Testing;
 using EtcdNet.Testing.Clusters;
 using EtcdNet.Testing.Processes;
+using Google.Protobuf;
 
 namespace EtcdNet.Conformance.Diagnostics;
 
@@ -71,6 +74,49 @@ public sealed class DoctorAgreementTests
             await cluster.EtcdctlAsync("alarm disarm");
         });
         await doctor.UntilAsync("hash", "ok", "2 members agree");
+    }
+
+    [Theory]
+    [InlineData(1)]
+    [InlineData(2)]
+    public async Task Etcd_members_that_have_applied_a_rejected_entry_are_replaced(int count)
+    {
+        await using var cluster = await ProcessCluster.CreateAsync(new() { Target = ServerTarget.EtcdNet });
+        ClusterMember[] etcds = [.. cluster.Members.TakeLast(count)];
+        foreach (ClusterMember member in etcds)
+            member.Target = DoctorClient.Target("etcd");
+        await cluster.StartAllAsync();
+        await cluster.LeadAsync(etcds[0]);
+        await Deadline.UntilAsync(
+            () => Task.FromResult(cluster.Members[0].Log.Contains("has the same keys", StringComparison.Ordinal)),
+            ProcessCluster.Limit);
+        var alarm = new AlarmRequest
+        {
+            Action = AlarmRequest.Types.AlarmAction.Activate, MemberID = 1, Alarm = AlarmType.Nospace,
+        };
+        await etcds[0].CallAsync<AlarmResponse>("Maintenance/Alarm", alarm);
+        var put = new RequestOp { RequestPut = new PutRequest { Key = ByteString.CopyFromUtf8("key") } };
+        await etcds[0].CallAsync<TxnResponse>(
+            "KV/Txn", new TxnRequest { Success = { new RequestOp { RequestTxn = new() { Success = { put } } } } });
+
+        await cluster.Doctor.CureAsync("etcd-diverged", ReplaceAsync);
+        await cluster.EtcdctlAsync("alarm disarm");
+        await cluster.EtcdctlAsync("put key value");
+        await cluster.Doctor.UntilAsync("hash", "ok", "3 members agree");
+
+        async Task ReplaceAsync(Fix fix)
+        {
+            ClusterMember member = etcds.Single(
+                one => fix.Finding.Measured.Contains($"{one} runs etcd", StringComparison.Ordinal));
+            await fix.RunAsync();
+            await member.WipeAsync();
+            member.Target = ServerTarget.EtcdNet;
+            await cluster.EtcdctlAsync(
+                $"member add {member} --peer-urls {member.Place.PeerUrl}", done: "already exist");
+            await member.StartAsync("--initial-cluster-state=existing");
+            if (etcds.Any(static one => !one.Target.IsEtcdNet))
+                await cluster.Doctor.CureAsync("etcd-diverged", ReplaceAsync);
+        }
     }
 
     [Fact]

@@ -78,7 +78,7 @@ public sealed class MetricsTests
         FeatureGates.Parse("").PublishTo(new ServerMetrics(registry.Factory()).Consensus.FeatureEnabled);
         var samples = Exposition.Of(registry).Samples;
         Assert.Equal(1, samples["etcd_server_feature_enabled{name=\"TxnModeWriteWithSharedBuffer\",stage=\"BETA\"}"]);
-        Assert.Equal(0, samples["etcd_server_feature_enabled{name=\"LeaseCheckpoint\",stage=\"ALPHA\"}"]);
+        Assert.Equal(0, samples["etcd_server_feature_enabled{name=\"CompactHashCheck\",stage=\"ALPHA\"}"]);
     }
 
     [Fact]

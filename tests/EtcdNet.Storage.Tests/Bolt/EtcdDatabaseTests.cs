@@ -83,7 +83,7 @@ public sealed class EtcdDatabaseTests
     }
 
     [Fact]
-    public void Leases_and_alarms_are_there()
+    public void Leases_and_alarms_are_there_without_lease_checkpoints()
     {
         long[] ids = [7, 1, long.MaxValue, 300];
         foreach (long id in ids)
@@ -95,7 +95,7 @@ public sealed class EtcdDatabaseTests
         Assert.Equal(ids.Order(), buckets["lease"].Select(static row => (long)Number(row.Key)));
         Lease[] leases = [.. buckets["lease"].Select(static row => Lease.Parser.ParseFrom(row.Value))];
         Assert.Equal(ids.Order(), leases.Select(static lease => lease.ID));
-        Assert.Equal([(60, 0), (60, 0), (60, 44), (60, 0)], leases.Select(static lease => (lease.TTL, lease.RemainingTTL)));
+        Assert.All(leases, static lease => Assert.Equal((60, 0), (lease.TTL, lease.RemainingTTL)));
         Assert.Equal([AlarmType.Nospace, AlarmType.Corrupt], buckets["alarm"].Select(static row => AlarmMember.Parser.ParseFrom(row.Key).Alarm));
         Assert.All(buckets["alarm"], static row => Assert.Empty(row.Value));
     }

@@ -30,7 +30,7 @@ public static partial class FlagTable
             "Deprecated name of --downgrade-check-time.") { Versions = "3.5–3.6", ReplacedBy = "downgrade-check-time" },
         new("experimental-enable-distributed-tracing", FlagKind.Bool, "false", FlagGroup.Deprecated, FlagStatus.Built,
             "Deprecated name of --enable-distributed-tracing.") { Versions = "3.5–3.6", ReplacedBy = "enable-distributed-tracing" },
-        new("experimental-enable-lease-checkpoint", FlagKind.Bool, "false", FlagGroup.Deprecated, FlagStatus.Built,
+        new("experimental-enable-lease-checkpoint", FlagKind.Bool, "true", FlagGroup.Deprecated, FlagStatus.Built,
             "Deprecated; use --feature-gates with LeaseCheckpoint.") { Versions = "3.4–3.6" },
         new("experimental-enable-lease-checkpoint-persist", FlagKind.Bool, "false", FlagGroup.Deprecated, FlagStatus.Built,
             "Deprecated; use --feature-gates with LeaseCheckpointPersist.") { Versions = "3.4–3.6" },

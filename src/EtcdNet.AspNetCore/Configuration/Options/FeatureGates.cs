@@ -23,7 +23,7 @@ public sealed class FeatureGates
         ("CompactHashCheck", "ALPHA", false),
         ("FastLeaseKeepAlive", "BETA", true),
         ("InitialCorruptCheck", "ALPHA", false),
-        ("LeaseCheckpoint", "ALPHA", false),
+        ("LeaseCheckpoint", "ALPHA", true),
         ("LeaseCheckpointPersist", "ALPHA", false),
         ("PriorityRequest", "ALPHA", false),
         ("SetMemberLocalAddr", "ALPHA", false),
@@ -33,6 +33,9 @@ public sealed class FeatureGates
 
     /// <summary>Whether each feature gate is enabled, by name.</summary>
     public FrozenDictionary<string, bool> Enabled { get; }
+
+    /// <summary>The gate LeaseCheckpoint; null if no setting has chosen a value.</summary>
+    public bool? LeaseCheckpoints { get; private init; }
 
     /// <summary>Flags of etcd 3.4 and 3.5 that became gates, with their gate.</summary>
     public static IReadOnlyList<(string Flag, string Gate)> OldFlags { get; } =
@@ -69,7 +72,8 @@ public sealed class FeatureGates
         var enabled = Known.ToFrozenDictionary(gate => gate.Name, gate => Effective(gate, given));
         if (enabled["LeaseCheckpointPersist"] && !enabled["LeaseCheckpoint"])
             throw new ConfigurationException("enabling feature gate LeaseCheckpointPersist requires enabling feature gate LeaseCheckpoint");
-        return new FeatureGates(enabled);
+        bool isChosen = given.ContainsKey("LeaseCheckpoint") || given.ContainsKey(AllAlpha);
+        return new FeatureGates(enabled) { LeaseCheckpoints = isChosen ? enabled["LeaseCheckpoint"] : null };
     }
 
     /// <summary>Publishes the state of every gate in the metric etcd_server_feature_enabled.</summary>

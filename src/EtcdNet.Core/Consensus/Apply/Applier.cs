@@ -74,6 +74,9 @@ internal sealed class Applier
     /// <summary>Notified of every applied request; may be null.</summary>
     public IApplyObserver? Observer { get; set; }
 
+    /// <summary>Gets every applied request with its error and its entry; may be null. It must be fast.</summary>
+    public Action<InternalRaftRequest, EtcdException?, ReadOnlySpan<byte>>? Inspector { get; set; }
+
     /// <summary>The last applied configuration. Read only on the applier's thread.</summary>
     public ConfState Configuration => _configuration;
 
@@ -253,6 +256,7 @@ internal sealed class Applier
         TimeSpan took = _time.GetElapsedTime(started);
         _requestTime += took;
         Observer?.Applied(request, result, took);
+        Inspector?.Invoke(request, result.Error, entry.Data.Span);
         if (pending is null)
             return;
         pending.Client?.Applied(started, took);

@@ -23,6 +23,15 @@ public interface IPeerClient
     /// </summary>
     ValueTask<string?> AskServerVersionAsync(ulong member, CancellationToken cancellation);
 
+    /// <summary>Returns whether a member runs etcd instead of EtcdNet, or null if it does not respond.</summary>
+    ValueTask<bool?> AskIsEtcdAsync(ulong member, CancellationToken cancellation) => new(false);
+
+    /// <summary>
+    /// Waits until an etcd member has applied all entries that were committed before the call. Returns false if it does
+    /// not confirm that in time.
+    /// </summary>
+    ValueTask<bool> WaitForEtcdAsync(ulong member, CancellationToken cancellation) => new(false);
+
     /// <summary>Returns whether a member can apply v2 requests.</summary>
     ValueTask<V2Support> AskV2SupportAsync(ulong member, CancellationToken cancellation);
 
