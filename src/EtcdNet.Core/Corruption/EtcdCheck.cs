@@ -132,6 +132,7 @@ internal sealed class EtcdCheck(
             _log.Information("etcd member {RemotePeerId:x} has the same keys as this member", peer.Id);
             peer.Close();
         }
+        peer.Entry = verdict.Cause ?? peer.Entry;
         return verdict.Difference;
     }
 

@@ -16,6 +16,9 @@ internal sealed class EtcdComparison(
 {
     private const uint HashOfNothing = 1084519789;
 
+    // Half of a restore's default bump. Entries that members apply differently cannot add up to this.
+    private const long BumpMin = 500_000_000;
+
     /// <summary>Compares, and repeats that after a difference, because etcd may have restarted in between.</summary>
     /// <exception cref="StateMachine.Errors.EtcdException">There is no quorum, or a compaction interfered.</exception>
     public async Task<Verdict> RunAsync(IPeerClient link, ulong member, Cost cost, CancellationToken cancellation) =>
@@ -34,7 +37,7 @@ internal sealed class EtcdComparison(
         await catchUp(cancellation).ConfigureAwait(false);
         (long revision, long after) = (there.CurrentRevision, store.CurrentRevision);
         if (revision < before || revision > after)
-            return new Verdict(false, $"its revision is {revision} instead of {(revision < before ? before : after)}");
+            return OtherRevision(revision, revision < before ? before : after);
         // A request for a compact revision by its number would return the hash from before that compaction.
         KvHashResult? hashed = await MeasureAsync(
             () => own.AtAsync(revision == after ? 0 : revision, cancellation), cost).ConfigureAwait(false);
@@ -49,6 +52,14 @@ internal sealed class EtcdComparison(
             ? default
             : new Verdict(false, $"its hash of revision {revision} is {there.Hash} instead of {here.Hash}");
     }
+
+    private static Verdict OtherRevision(long theirs, long ours) => Math.Abs(theirs - ours) < BumpMin
+        ? new Verdict(false, $"its revision is {theirs} instead of {ours}")
+        : new Verdict(false, $"its revision is {theirs} instead of {ours}, because etcdnet increases the revision "
+            + "of a restore and etcdutl does not. Restore all members again with the same --bump-revision")
+        {
+            Cause = "a restore",
+        };
 
     private static async Task<MemberHash?> AskAsync(IPeerClient link, ulong member, CancellationToken cancellation)
     {
@@ -75,7 +86,11 @@ internal sealed class EtcdComparison(
     }
 
     /// <summary>The result of a comparison. The default value means that it must be repeated.</summary>
-    internal readonly record struct Verdict(bool Agrees, string? Difference);
+    internal readonly record struct Verdict(bool Agrees, string? Difference)
+    {
+        /// <summary>What the difference shows to be its cause, or null.</summary>
+        public string? Cause { get; init; }
+    }
 
     /// <summary>Adds up the time that both members have spent hashing.</summary>
     internal sealed class Cost

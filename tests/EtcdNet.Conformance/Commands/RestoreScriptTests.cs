@@ -50,6 +50,42 @@ public sealed class RestoreScriptTests : IDisposable
         await AssertServedAsync(places, withEtcd, expected, last);
     }
 
+    [Theory]
+    [InlineData(1, "this member has diverged and stops serving clients")]
+    [InlineData(2, "alarm CORRUPT raised")]
+    public async Task Members_that_etcdutl_restored_without_the_bump_are_detected(int ours, string result)
+    {
+        ServerTarget.RequireEtcdNet();
+        string file = _directory.At("backup.db");
+        await using (ServerProcess server = await ServerProcess.StartAsync())
+            await EtcdNetCommand.SucceedAsync("snapshot", "save", file, "--endpoints", server.Endpoint);
+        List<ServerProcess> members = [];
+        try
+        {
+            foreach (ServerPlace place in EtcdDirectory.ThreePlaces())
+            {
+                bool isOurs = members.Count < ours;
+                string data = _directory.At(place.Name);
+                CommandResult restored = await Command.RunAsync(
+                    isOurs ? ServerTarget.EtcdNet.Binary : EtcdNetCommand.EtcdUtl,
+                    ["snapshot", "restore", file, "--data-dir", data, .. EtcdNetCommand.FlagsOf(place)]);
+                Assert.True(restored.ExitCode == 0, restored.Error);
+                members.Add(ServerProcess.Create(isOurs ? ServerTarget.EtcdNet : ServerTarget.Oracle, place, data));
+                members[^1].Launch();
+            }
+            await Deadline.UntilAsync(
+                () => Task.FromResult(members.Take(ours).Any(member =>
+                    member.Log.Contains("with the same --bump-revision", StringComparison.Ordinal)
+                    && member.Log.Contains(result, StringComparison.Ordinal))),
+                TimeSpan.FromMinutes(2));
+        }
+        finally
+        {
+            foreach (ServerProcess member in members)
+                await member.DisposeAsync();
+        }
+    }
+
     private static string RestoreOf(ServerPlace place, bool isEtcd) =>
         (isEtcd ? $"{EtcdNetCommand.EtcdUtl} snapshot restore {Bump}" : "etcdnet snapshot restore")
         + $" backup.db --data-dir {place.Name} {string.Join(' ', EtcdNetCommand.FlagsOf(place))}";
