@@ -42,7 +42,8 @@ internal sealed class SingleMemberReset
     /// This member was removed, or a multi-member change is in progress.
     /// </exception>
     public static SingleMemberReset Plan(
-        MemberFiles store, StateMachine.StateMachine machine, ConfState configuration, MemberOptions options)
+        MemberFiles store, StateMachine.StateMachine machine, ConfState configuration, MemberOptions options,
+        bool needsEntry = false)
     {
         ulong self = store.Wal.Metadata.MemberId;
         (SortedSet<ulong> voters, SortedSet<ulong> learners) = After(configuration, store, machine);
@@ -58,6 +59,9 @@ internal sealed class SingleMemberReset
             Add(new ConfChange { Type = ConfChangeType.AddNode, NodeId = self, Context = MemberJson.WriteContext(new Member { Id = self, PeerUrls = options.PeerUrls }, isPromote: true) });
         foreach (ulong other in voters.Concat(learners).Where(id => id != self))
             Add(new ConfChange { Type = ConfChangeType.RemoveNode, NodeId = other });
+        // An installed state must be ahead of the WAL, also on a member that is already alone.
+        if (needsEntry && entries.Count == 0)
+            entries.Add(new Entry(EntryType.Normal, term, ++index, default));
         return new(store, before with { Term = term, Commit = index }, entries, voters.Count + learners.Count - 1);
 
         void Add(ConfChange change) =>

@@ -93,7 +93,7 @@ public sealed class QuorumLossRecovery : IDisposable
         MemberOptions options = StoppedMember.OptionsOf(_member.Files.Directory.Root, null) with { PeerUrls = _member.Machine.Members.Find(MemberId)?.PeerUrls ?? [] };
         var history = new HistoryFile(options.DataDirectory, log);
         StateMachine.StateMachine machine = _member.Machine;
-        var reset = SingleMemberReset.Plan(_member.Files, machine, _member.Configuration, options);
+        var reset = SingleMemberReset.Plan(_member.Files, machine, _member.Configuration, options, bump > 0);
         if (bump == 0)
         {
             reset.Append(history, log);

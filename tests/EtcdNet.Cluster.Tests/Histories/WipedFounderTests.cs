@@ -79,7 +79,11 @@ public sealed class WipedFounderTests
 
         await first.Server.TerminateAsync();
         if (!usesFlag)
-            await Command.RunAsync(first.Target.Binary, ["recover", "--data-dir", first.DataDirectory, "--yes"]);
+        {
+            CommandResult recovery =
+                await Command.RunAsync(first.Target.Binary, ["recover", "--data-dir", first.DataDirectory, "--yes"]);
+            Assert.True(recovery.ExitCode == 0, $"{recovery}");
+        }
         await second.LaunchAsync();
         await first.StartAsync(usesFlag ? ["--force-new-cluster"] : []);
         await first.Server.LogsAsync("from a peer");
