@@ -59,10 +59,13 @@ public sealed class RecoverTests : IDisposable
             {
                 Assert.Equal(expected, await ServerContents.ReportAsync(other, compacted + 1, last));
                 Assert.Equal(last + 1, (await client.PutAsync("on", "and on")).Answer.Header.Revision);
-                return;
             }
-            Assert.Contains($"The revision was increased to {last + Bump}.\n", done.Output, StringComparison.Ordinal);
-            await BumpedCluster.AssertContinuesAsync([members[0], joined], keys, last, last + Bump);
+            else
+            {
+                Assert.Contains(
+                    $"The revision was increased to {last + Bump}.\n", done.Output, StringComparison.Ordinal);
+                await BumpedCluster.AssertContinuesAsync([members[0], joined], keys, last, last + Bump);
+            }
         }
         finally
         {
