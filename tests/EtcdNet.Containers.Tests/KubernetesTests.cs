@@ -14,8 +14,10 @@ public sealed class KubernetesTests(DockerEngine engine, ITestOutputHelper outpu
     {
         ["short"] =
         [
-            "validate_options", "upgrade_without_a_policy", "install_with_a_replica", "lose_volume_beside_a_replica",
-            "remove_the_last_replica", "lose_quorum", "restart_all", "scale_up 4", "scale_down_to_three",
+            "validate_options", "upgrade_without_a_policy", "install_with_a_replica", "start_witness",
+            "lose_volume_beside_a_replica", "witness check kept", "remove_the_last_replica",
+            "lose_quorum leave_survivor_behind", "witness check kept lost", "restore_to_a_revision", "witness stop",
+            "restart_all", "scale_up 4", "scale_down_to_three",
         ],
         ["ipv6"] = ["install_with_defaults", "has_no_ipv4", "clone", "add_tls"],
         ["full"] =

@@ -1,3 +1,4 @@
+using EtcdNet.Testing.Processes;
 using Xunit.Abstractions;
 
 namespace EtcdNet.Containers.Tests;
@@ -39,14 +40,32 @@ public sealed class ReadmeTests(DockerEngine engine, ITestOutputHelper output)
     }
 
     [Fact]
-    public async Task A_cluster_without_automatic_joining_recovers_its_quorum()
+    public async Task A_cluster_without_automatic_joining_is_restored_and_recovered_while_Kubernetes_runs()
     {
+        string witness = $"'{Witness.Require()}' ../../witness";
         await using Shell shell = await Shell.OpenAsync(engine);
         await shell.RunAsync("cd docker");
         await shell.FollowAsync("Run three members");
-        await LoseQuorumAsync(shell);
-        await shell.RunAsync(Readme.ScriptsOf("Let members replace themselves")[0]);
-        await RecoverQuorumAsync(shell);
+        try
+        {
+            await shell.RunAsync($"ETCDCTL_ENDPOINTS=http://127.0.0.1:2379 {witness} start; {witness} write saved");
+            await shell.FollowAsync("Back up");
+            await shell.RunAsync($"{witness} write later");
+            await shell.FollowAsync("Restore");
+            await shell.RunAsync($"{witness} check saved later");
+
+            await ReplaceMemberAsync(shell, Readme.ScriptOf("Replace a member with Compose"));
+            await shell.RunAsync($"{witness} check saved");
+
+            await LoseQuorumAsync(shell, $"docker compose stop etcd1; {witness} write lost");
+            await shell.RunAsync(Readme.ScriptsOf("Let members replace themselves")[0]);
+            await RecoverQuorumAsync(shell);
+            await shell.RunAsync($"{witness} check saved lost");
+        }
+        finally
+        {
+            await shell.RunAsync($"{witness} stop");
+        }
     }
 
     [Fact]
@@ -172,8 +191,9 @@ public sealed class ReadmeTests(DockerEngine engine, ITestOutputHelper output)
         Assert.Matches(@"^\w+, started, etcd2,.*$", changed);
     }
 
-    private static async Task LoseQuorumAsync(Shell shell) => await shell.RunAsync("""
+    private static async Task LoseQuorumAsync(Shell shell, string beforeLoss = "") => await shell.RunAsync($"""
         sh etcdctl.sh etcd1 put greeting survived
+        {beforeLoss}
         docker compose rm --stop --force etcd2 etcd3
         docker volume rm etcdnet-cluster_etcd3-data
         """);

@@ -13,16 +13,26 @@ public sealed class RecoveryPageTests
         "operations/backup-restore", "operations/recovery", "operations/migration", "reference/backups",
         "operations/secure-maintenance");
 
-    [Fact]
-    public Task An_arbiter_and_a_replica_are_set_up_and_the_replica_becomes_the_cluster() =>
-        FollowAsync("topology-hosts", "operations/topologies", "operations/secure-maintenance");
+    [Theory]
+    [InlineData("snapshot")]
+    [InlineData("recover")]
+    public Task An_arbiter_and_a_replica_are_set_up_and_the_replica_becomes_the_cluster(string way) =>
+        FollowAsync($"topology-hosts {way}", "operations/topologies", "operations/secure-maintenance");
 
-    private static async Task FollowAsync(string script, params string[] pages)
+    [Fact]
+    public Task Kubernetes_lists_the_store_after_each_restore_with_automatic_joining() =>
+        FollowAsync("joining-hosts", "operations/recovery");
+
+    [Fact]
+    public Task Kubernetes_lists_lost_objects_after_a_restore_that_keeps_the_revisions() => FollowAsync("stale-hosts");
+
+    private static async Task FollowAsync(string command, params string[] pages)
     {
         Require.Root();
         Require.Mounts();
         Require.Probe("needs network and PID namespaces", "unshare --net --pid --fork --mount-proc ip link set lo up");
         Require.Program("curl");
+        Witness.Require();
         using var directory = new TempDirectory();
         foreach (string page in pages.Prepend("operations/secure-cluster"))
         {
@@ -34,14 +44,15 @@ public sealed class RecoveryPageTests
             }
         }
 
+        string[] words = command.Split(' ');
         CommandResult result = await Command.RunAsync(
             "unshare",
             [
                 "--net", "--pid", "--fork", "--kill-child", "--mount-proc",
-                $"{PackageScript.Repository}/tests/EtcdNet.Conformance/Documentation/{script}",
-                directory.Path, ServerTarget.EtcdNet.Binary, ServerTarget.Oracle.Binary,
+                $"{PackageScript.Repository}/tests/EtcdNet.Conformance/Documentation/{words[0]}",
+                directory.Path, ServerTarget.EtcdNet.Binary, ServerTarget.Oracle.Binary, .. words[1..],
             ],
-            limit: TimeSpan.FromMinutes(5));
+            limit: TimeSpan.FromMinutes(9));
 
         Assert.True(result.ExitCode == 0, result.Output + result.Error);
         Assert.Equal("All procedures work.", result.Lines[^1]);

@@ -64,6 +64,16 @@ start_members() {
   here 'Enable authentication 1' <<< $'secret\nsecret'
 }
 
+tests=$(realpath "$(dirname "$0")/../..")
+witness() { "$tests/witness" $top/witness "$@"; }
+# Usage: start_witness ENDPOINTS     gives kube-apiserver the user of the security page
+start_witness() {
+  etcdnet cert client kube-apiserver-etcd-client --output cluster
+  etcdnet user add kube-apiserver-etcd-client --no-password
+  etcdnet user grant-role kube-apiserver-etcd-client root
+  (. cluster/clients/kube-apiserver-etcd-client/client.env; ETCDCTL_ENDPOINTS=$1 witness start)
+}
+
 ip link set lo up
 chmod 755 "$blocks"
 mkdir $top

@@ -107,8 +107,12 @@ start_cluster() {
   eventually kubectl get serviceaccount/default node/node
 }
 
+# A second API server, whose store is the chart's cluster.
+witness() { "$repository/tests/witness" "$state/witness" "$@"; }
+
 stop_cluster() {
   local file
+  witness stop
   for file in "$state"/*.pid; do [ ! -e "$file" ] || stop "$(basename "$file" .pid)"; done
   ! mountpoint -q /etc/kubernetes || umount -l /etc/kubernetes
   # The tests of the Compose files must build this tag themselves.

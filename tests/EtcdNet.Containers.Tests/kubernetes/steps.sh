@@ -152,15 +152,19 @@ clone() {
   verify 3
 }
 
-install_one_secure_member() {
-  export PASSWORD=secret
-  create_secrets
+create_backup_claim() {
   kubectl apply -f - <<END
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata: {name: backups}
 spec: {accessModes: [ReadWriteMany], resources: {requests: {storage: 8Gi}}}
 END
+}
+
+install_one_secure_member() {
+  export PASSWORD=secret
+  create_secrets
+  create_backup_claim
   block 'TLS and authentication' 2 |
     helm install etcdnet docker/chart -f - --set replicas=1,backup.existingClaim=backups,policy.default.watches=1000
   start_writer
@@ -234,11 +238,27 @@ upgrade() {
   says '^(etcdnet:next ?){3}$' kubectl get pods -o 'jsonpath={.items[*].spec.containers[0].image}'
 }
 
+start_witness() {
+  ETCDCTL_ENDPOINTS=$(echo http://etcdnet-{0,1,2}.etcdnet-members.default.svc.cluster.local:2379 | tr ' ' ,) \
+    witness start
+  witness write kept
+}
+
+# The survivor of "lose_quorum" stays down while the others accept a batch.
+leave_survivor_behind() {
+  kubectl cordon node
+  kubectl delete pod etcdnet-2
+  witness write lost
+}
+
+# Usage: lose_quorum [STEP]     the step runs just before the loss
 lose_quorum() {
   # The survivor must have all writes, or the procedure may lose some.
   stop writer
   eventually kubectl exec etcdnet-2 -- etcdnet get key
+  "$@"
   kubectl delete pvc/data-etcdnet-{0,1} pod/etcdnet-{0,1}
+  kubectl uncordon node
   eventually says 'waiting to join a cluster' kubectl logs etcdnet-0
   follow 'Recover the quorum on Kubernetes' 1
   follow 'Recover the quorum on Kubernetes' 2
@@ -246,15 +266,29 @@ lose_quorum() {
   verify 3
 }
 
-lose_all_volumes_and_restore() {
-  # A member archives the rest of its log when it stops.
+restore_to_a_revision() {
+  local revision
   stop writer
+  revision=$(witness write restored)
+  witness write mistake
+  restore_all_volumes "@$revision"
+  witness check restored mistake
+}
+
+lose_all_volumes_and_restore() {
+  stop writer
+  restore_all_volumes
+}
+
+# Usage: restore_all_volumes [@REVISION]
+restore_all_volumes() {
+  # A member archives the rest of its log when it stops.
   kubectl delete pvc,pod -l $release
   eventually says 'restore:' kubectl exec etcdnet-0 -- etcdnet doctor
   local choice
   choice=$(eventually follow 'Restore on Kubernetes' | tail -n 1)
   start_writer
-  ID=${choice#restore:} follow 'Restore on Kubernetes' 2
+  ID=${choice#restore:}${1:-} follow 'Restore on Kubernetes' 2
   verify 3
 }
 
@@ -342,7 +376,8 @@ verify_replicas() {
 }
 
 install_with_a_replica() {
-  helm install etcdnet docker/chart --set readReplicas.enabled=true
+  create_backup_claim
+  helm install etcdnet docker/chart --set readReplicas.enabled=true,backup.existingClaim=backups
   start_writer
   verify 3
   verify_replicas 1
