@@ -35,10 +35,13 @@ internal static class RecoverCommand
         // The user may leave the prompt with Ctrl+C.
         FileOwnership.Keep(data, log, terminal.Error);
         Describe(member, terminal.OutputStream);
-        if (member is { IsAlone: true, History: not { IsWiped: true } })
+        bool asksForBump = call.Flags.IsGiven(RestoreBump.Flag.Name) && !bump.IsOff;
+        if (member is { IsAlone: true, History: not { IsWiped: true } } && !asksForBump)
         {
             terminal.Output.WriteLine(
                 "It is the only member of its cluster, so there is nothing to recover. Start it.");
+            terminal.Output.WriteLine("If this is an older copy of its data, such as a volume snapshot, first repeat "
+                + "this command with --bump-revision auto, so that clients notice the lost writes.");
             return 0;
         }
         using var serverLog = ServerLog.ToWriter(terminal.Error, LogEventLevel.Information);

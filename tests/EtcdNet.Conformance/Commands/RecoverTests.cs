@@ -113,6 +113,24 @@ public sealed class RecoverTests : IDisposable
             environment: new Dictionary<string, string> { ["ETCD_BACKUP_DIR"] = backups })).Output;
     }
 
+    [Fact]
+    public async Task A_sole_member_increases_its_revision_on_request()
+    {
+        ServerTarget.RequireEtcdNet();
+        await using ServerProcess member = await ServerProcess.StartAsync();
+        using var client = new EtcdClient(member.ClientUrl);
+        _ = (await client.PutAsync("key", "value")).Answer;
+        string keys = await BumpedCluster.KeysAsync(client);
+        await member.KillAsync();
+
+        string[] recover = ["recover", "--yes", "--data-dir", member.DataDirectory];
+        Assert.Contains("--bump-revision auto", await EtcdNetCommand.SucceedAsync(recover), StringComparison.Ordinal);
+        await EtcdNetCommand.SucceedAsync([.. recover, "--bump-revision", "auto"]);
+        await EtcdNetCommand.SucceedAsync([.. recover, "--bump-revision", "5"]);
+        await member.StartAsync();
+        await BumpedCluster.AssertContinuesAsync([member], keys, old: 2, revision: 2 + Bump + 5);
+    }
+
     private static async Task<ServerProcess> GrowAsync(ServerProcess alone, EtcdClient client)
     {
         ServerPlace place = ServerPlace.OnLoopback("new");
