@@ -27,11 +27,6 @@ internal static class EarlierSnapshot
         {
             return 0;
         }
-        catch (Exception error) when (error is IOException or UnauthorizedAccessException)
-        {
-            throw new IOException(
-                $"cannot check whether {path} is newer: {error.Message}\nMove or delete it, or name another file");
-        }
     }
 
     /// <summary>Gives a file an unused name that shows its revision, and returns that name.</summary>

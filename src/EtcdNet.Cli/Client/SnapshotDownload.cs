@@ -72,7 +72,7 @@ internal sealed class SnapshotDownload(EtcdUrl endpoint, ClientOptions options, 
         if (Directory.Exists(path))
             throw new IOException($"{path} is a directory; name a file in it");
         // This comes first, so that its temporary file and the download do not need space at the same time.
-        long earlier = KeepsNewerFile ? EarlierSnapshot.RevisionOf(path, Progress) : 0;
+        long earlier = KeepsNewerFile ? ReadEarlierRevision(path) : 0;
         var disk = FileDisk.Create();
         IDiskFile file = disk.Open(part, DiskOpenMode.Create);
         try
@@ -123,6 +123,26 @@ internal sealed class SnapshotDownload(EtcdUrl endpoint, ClientOptions options, 
                 return;
             file.Sync();
             synced = offset;
+        }
+    }
+
+    private long ReadEarlierRevision(string path)
+    {
+        try
+        {
+            return EarlierSnapshot.RevisionOf(path, Progress);
+        }
+        catch (Exception error) when (error is IOException or UnauthorizedAccessException)
+        {
+            if (!NeedsQuorum)
+            {
+                throw new IOException(
+                    $"cannot check whether {path} is newer: {error.Message}\nMove or delete it, or name another file");
+            }
+            // A lasting cause, such as too little space to decompress the file, must not stop all further backups.
+            log.With(("path", path), ("error", error.Message))
+                .Warning("cannot read the earlier file's revision; replacing it");
+            return 0;
         }
     }
 

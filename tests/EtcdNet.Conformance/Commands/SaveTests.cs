@@ -101,6 +101,22 @@ public sealed class SaveTests : IDisposable
         Assert.Contains("kept the earlier file", result.Error, StringComparison.Ordinal);
     }
 
+    [Fact]
+    public async Task A_file_that_cannot_be_checked_is_replaced_only_with_a_quorum()
+    {
+        ServerTarget.RequireEtcdNet();
+        await using ServerProcess server = await ServerProcess.StartAsync();
+        using var shell = new ToolShell(usesEtcdNet: true, server.Endpoint);
+        CommandResult result = await shell.RunAsync("""
+            echo earlier > s.db
+            flock s.db etcdnet snapshot save s.db --consistency=s; cat s.db
+            flock s.db etcdnet snapshot save s.db
+            """);
+        Assert.Equal((0, "earlier\nSnapshot saved at s.db\n"), (result.ExitCode, result.Output));
+        Assert.Contains("cannot check whether s.db is newer", result.Error, StringComparison.Ordinal);
+        Assert.Contains("cannot read the earlier file's revision", result.Error, StringComparison.Ordinal);
+    }
+
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
