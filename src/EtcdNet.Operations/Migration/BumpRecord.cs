@@ -27,6 +27,9 @@ internal static class BumpRecord
         RecordInfo record = backend.Put(new Revision(revision, 0), tombstone: false, []);
         SmallState small = SmallState.Parser.ParseFrom(state.SmallState.Span);
         small.CompactRevision = Math.Max(small.CompactRevision, revision);
+        // The lost entries may have cleared a lease checkpoint, which would then end a renewed lease early.
+        foreach (Protocol.Leasepb.Lease lease in small.Leases)
+            lease.RemainingTTL = 0;
         return state with
         {
             Revision = Math.Max(state.Revision, revision),
