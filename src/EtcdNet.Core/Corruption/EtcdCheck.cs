@@ -27,11 +27,14 @@ internal sealed class EtcdCheck(
 
     private static readonly TimeSpan s_possibleInterval = TimeSpan.FromMinutes(5);
 
+    // How long after its start a member waits for the voters that could still show that it is the one that differs.
+    private static readonly TimeSpan s_majorityWait = TimeSpan.FromMinutes(1);
+
     private readonly ILogger _log = log.ForContext<EtcdCheck>();
     private readonly string?[] _reported = new string?[Enum.GetValues<Doubt>().Length];
     private readonly Dictionary<ulong, Peer> _peers = [];
     private long? _possibleAt;
-    private bool _hasRun;
+    private long? _startedAt;
 
     /// <summary>Requests a comparison. Thread-safe.</summary>
     public void Report(Doubt doubt, string entry) => Volatile.Write(ref _reported[(int)doubt], entry);
@@ -40,9 +43,8 @@ internal sealed class EtcdCheck(
     /// <exception cref="EtcdException">Proposing the alarm failed.</exception>
     public async Task CompareAsync(CancellationToken cancellation)
     {
-        bool isFirst = !_hasRun;
-        _hasRun = true;
-        TakeReports(isFirst);
+        TakeReports(isFirst: _startedAt is null);
+        long startedAt = _startedAt ??= time.GetTimestamp();
         foreach (ulong removed in _peers.Keys.Where(id => machine.Members.Find(id) is null).ToArray())
             _peers.Remove(removed);
         Peer[] open = [.. _peers.Values.Where(static peer => peer.IsOpen)];
@@ -50,15 +52,23 @@ internal sealed class EtcdCheck(
             return;
         await Task.WhenAll(open.Select(peer => ExamineAsync(peer, cancellation))).ConfigureAwait(false);
         Peer[] different = Array.FindAll(open, static peer => peer.Difference is not null);
-        bool isOutvoted = different.Length * 2 > machine.Members.Members.Count(static member => !member.IsLearner);
-        if (isOutvoted && (core.State.IsLearner || Array.TrueForAll(different, static peer => !peer.IsRecent)))
+        if (core.State.IsLearner || Array.TrueForAll(different, static peer => !peer.IsRecent))
         {
-            Diverge(different);
-            return;
+            if (IsMajority(different))
+            {
+                Diverge(different);
+                return;
+            }
+            if (time.GetElapsedTime(startedAt) < s_majorityWait && IsMajority(open.Where(static peer => peer.IsOpen)))
+                return;
         }
         foreach (Peer peer in different)
             await ConcludeAsync(peer, cancellation).ConfigureAwait(false);
     }
+
+    private bool IsMajority(IEnumerable<Peer> some) =>
+        some.Count(peer => machine.Members.Find(peer.Id) is { IsLearner: false }) * 2
+        > machine.Members.Members.Count(static member => !member.IsLearner);
 
     private void TakeReports(bool isFirst)
     {
@@ -78,8 +88,9 @@ internal sealed class EtcdCheck(
                 continue;
             if (!_peers.TryGetValue(id, out Peer? peer))
                 _peers[id] = peer = new Peer(id);
+            // A routine entry does not explain a difference that the comparison after the start is about to find.
+            peer.IsRecent |= !isFirst && (!peer.IsOpen || (certain ?? likely) is not null);
             peer.IsOpen = true;
-            peer.IsRecent |= !isFirst;
             if (peer.IsProven)
                 continue;
             peer.IsProven = certain is not null && !isFirst;
@@ -91,7 +102,6 @@ internal sealed class EtcdCheck(
 
     private async Task ExamineAsync(Peer peer, CancellationToken cancellation)
     {
-        peer.Difference = null;
         bool? isEtcd = await peers.IsEtcdAsync(peer.Id, cancellation).ConfigureAwait(false);
         bool hasAlarm = machine.Alarms.Get(AlarmType.Corrupt).Any(alarm => alarm.MemberID == peer.Id);
         if (isEtcd == false)
@@ -103,10 +113,11 @@ internal sealed class EtcdCheck(
             // The member may have been awaiting a comparison before this one restarted.
             peer.Entry ??= WhileAway;
             peer.IsRecent |= hasAlarm;
+            peer.Difference = null;
         }
         else if (machine.Members.Find(peer.Id) is { IsLearner: false })
         {
-            peer.Difference = peer.IsProven
+            peer.Difference ??= peer.IsProven
                 ? "its users or roles differ"
                 : await FindDifferenceAsync(peer, cancellation).ConfigureAwait(false);
         }
@@ -131,6 +142,10 @@ internal sealed class EtcdCheck(
         {
             _log.Information("etcd member {RemotePeerId:x} has the same keys as this member", peer.Id);
             peer.Close();
+        }
+        else if (verdict.Difference is { } difference)
+        {
+            _log.Information("compared with etcd member {RemotePeerId:x}: {Difference:l}", peer.Id, difference);
         }
         peer.Entry = verdict.Cause ?? peer.Entry;
         return verdict.Difference;
@@ -183,13 +198,13 @@ internal sealed class EtcdCheck(
         /// <summary>Whether the member differs if it runs etcd, whatever its hash.</summary>
         public bool IsProven { get; set; }
 
-        /// <summary>What the current round has found.</summary>
+        /// <summary>The confirmed difference, until it has led to an alarm or a warning.</summary>
         public string? Difference { get; set; }
 
         public long ComparedAt { get; set; }
 
         public TimeSpan Pause { get; set; }
 
-        public void Close() => (IsOpen, Entry, IsRecent, IsProven) = (false, null, false, false);
+        public void Close() => (IsOpen, Entry, IsRecent, IsProven, Difference) = (false, null, false, false, null);
     }
 }

@@ -50,9 +50,16 @@ public sealed class EtcdDivergenceTests
         await etcd.CallAsync<TxnResponse>("KV/Txn", new TxnRequest { Success = { nested } });
         await NoSpaceAsync(etcd, AlarmRequest.Types.AlarmAction.Deactivate);
 
+        // At the first start, the second member of the majority responds only after the first has been compared.
+        await cluster.Members[1].Server.TerminateAsync();
         for (int start = 0; start < 2; start++)
         {
             await ours.LaunchAsync();
+            if (start == 0)
+            {
+                await UntilAsync(() => ours.Log.Contains("compared with etcd member", StringComparison.Ordinal));
+                await cluster.Members[1].LaunchAsync();
+            }
             await UntilAsync(() => ours.Server.LogSinceStart.Contains("member has diverged", StringComparison.Ordinal));
             Assert.False(await ours.ServesAsync());
             await ours.Server.TerminateAsync();
