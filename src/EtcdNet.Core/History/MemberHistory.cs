@@ -18,6 +18,7 @@ public sealed class MemberHistory
     // A peer sends its card whenever it starts or changes, so polling matters mainly for legacy peers.
     private static readonly TimeSpan s_pauseWhileWaiting = TimeSpan.FromMilliseconds(200);
     private static readonly TimeSpan s_pause = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan s_beginning = TimeSpan.FromMinutes(1);
 
     private readonly StateMachine.StateMachine _machine;
     private readonly ulong _committedAtStart;
@@ -34,6 +35,7 @@ public sealed class MemberHistory
     private Func<bool>? _isVoterWithLeader;
     private volatile bool _isRunning;
     private bool _hasStartingPeer;
+    private long? _createdAt;
     private volatile int _conflicts;
 
     private MemberHistory(
@@ -78,6 +80,9 @@ public sealed class MemberHistory
     public bool LacksKnownData =>
         _agreement.Record is { IsAdmitted: false } record && (_conflicts > 0 || record.PeersWithData.Count > 0);
 
+    /// <summary>Whether this process created the record within the last minute, by the monotonic clock.</summary>
+    public bool HasJustBegun => _createdAt is { } then && _time.GetElapsedTime(then) < s_beginning;
+
     /// <summary>Called when <see cref="HistoryRecord.IsWiped"/> is about to be set.</summary>
     internal Action? Wiped { get; set; }
 
@@ -110,7 +115,10 @@ public sealed class MemberHistory
         var agreement = new HistoryAgreement(
             record, ReferenceEquals(record, stored), next => file?.TryWrite(next) ?? true, HistoryRecords.NewId);
         agreement.Flush();
-        return new MemberHistory(agreement, machine, state.Commit, time, log);
+        return new MemberHistory(agreement, machine, state.Commit, time, log)
+        {
+            _createdAt = ReferenceEquals(record, stored) ? null : time.GetTimestamp(),
+        };
     }
 
     /// <summary>Describes this member. The member list is incomplete until the log is applied.</summary>

@@ -1,4 +1,5 @@
 using System.Net;
+using System.Text;
 using EtcdNet.Protocol;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.Health;
@@ -91,6 +92,34 @@ public sealed class WipedFounderTests
         Assert.DoesNotContain(Stopped, first.Server.Log);
     }
 
+    [Fact]
+    public async Task It_stops_although_its_clock_is_behind_the_beginning_of_the_old_cluster()
+    {
+        await using var cluster = await ProcessCluster.StartAsync(new() { Target = ServerTarget.EtcdNet, Size = 1 });
+        ClusterMember first = cluster.Members[0];
+        ResponseHeader ids = (await first.StatusAsync())!.Header;
+        string url = $"http://127.0.0.1:{FreePorts.Take(1)[0]}";
+        using var caller = new HttpListener { Prefixes = { url + "/" } };
+        caller.Start();
+        using var http = new HttpClient { BaseAddress = new Uri(first.Server.PeerUrl) };
+        http.DefaultRequestHeaders.Add("X-Etcd-Cluster-ID", $"{ids.ClusterId:x}");
+        http.DefaultRequestHeaders.Add("X-Raft-To", $"{ids.MemberId:x}");
+        http.DefaultRequestHeaders.Add("X-Server-From", "2");
+        http.DefaultRequestHeaders.Add("X-PeerURLs", url);
+
+        (await http.GetAsync(new Uri("/raft/stream/message/2", UriKind.Relative))).Dispose();
+        HttpListenerResponse response = (await caller.GetContextAsync().WaitAsync(ProcessCluster.Limit)).Response;
+        response.Headers["X-Etcd-Cluster-ID"] = $"{ids.ClusterId:x}";
+        response.Headers["X-Etcdnet-Began-Empty-At"] = $"{DateTimeOffset.UtcNow.AddYears(1).ToUnixTimeSeconds()}";
+        string members = $$"""
+            [{"id":{{ids.MemberId}},"peerURLs":["{{first.Server.PeerUrl}}"]},{"id":2,"peerURLs":["{{url}}"]}]
+            """;
+        response.Close(Encoding.UTF8.GetBytes(members), willBlock: true);
+
+        await first.Server.LogsAsync(Stopped);
+        Assert.False(await first.ServesAsync());
+    }
+
     private static async Task AssertOutOfServiceAsync(ClusterMember member)
     {
         using var client = new EtcdClient(member.Server.ClientUrl);
@@ -111,10 +140,6 @@ public sealed class WipedFounderTests
 
     private static async Task<ClusterMember> GrowAsync(ProcessCluster cluster)
     {
-        // A history that began in the same second would be taken for a copy.
-        long began = DateTimeOffset.UtcNow.ToUnixTimeSeconds();
-        await Deadline.UntilAsync(
-            () => Task.FromResult(DateTimeOffset.UtcNow.ToUnixTimeSeconds() > began), ProcessCluster.Limit);
         ClusterMember first = cluster.Members[0];
         ServerPlace place = ServerPlace.OnLoopback($"m{cluster.Count}");
         if (cluster.Options.HasTls)

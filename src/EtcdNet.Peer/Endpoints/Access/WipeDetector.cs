@@ -59,7 +59,9 @@ internal sealed class WipeDetector(PeerTransport transport, IPeerAccess access, 
     {
         try
         {
-            if (await _evidence.IsProvenAsync(caller, urls, history.Record.BeganEmptyAt).ConfigureAwait(false))
+            // A cluster that calls this early is the older one, whatever the hosts' clocks say.
+            long began = history.HasJustBegun ? long.MaxValue : history.Record.BeganEmptyAt;
+            if (await _evidence.IsProvenAsync(caller, urls, began).ConfigureAwait(false))
                 await history.MarkWipedAsync().ConfigureAwait(false);
         }
         catch (ObjectDisposedException)
