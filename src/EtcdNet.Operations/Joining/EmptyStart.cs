@@ -32,7 +32,8 @@ public static class EmptyStart
                 + $"{RestoreTarget.Format(newest.Time)}. Check its volume and --data-dir. If other members have the "
                 + "data, replace this member. Otherwise run 'etcdnet snapshot restore' for each member, which then "
                 + $"starts by itself, or restart the members with {BootstrapPlan.Flag}=discard:{id:x16} to start "
-                + "without that data" + (newest.Cluster == cluster.ClusterId ? "" : BootstrapPlan.OtherCluster));
+                + $"without that data (in a configuration file, '{BootstrapPlan.Flag[2..]}: discard:{id:x16}')"
+                + (newest.Cluster == cluster.ClusterId ? "" : BootstrapPlan.OtherCluster));
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
@@ -42,5 +43,5 @@ public static class EmptyStart
 
     private static JoinStep.Wait Unreadable(string error) => new("backups", $"{NoData}, and cannot tell whether its "
         + $"cluster has backups: {error}. Repair the destination or, if this is a new cluster, start once with "
-        + "--backup-interval=0");
+        + "--backup-interval=0 (in a configuration file, 'backup-interval: 0')");
 }

@@ -42,6 +42,24 @@ public sealed partial class LostVolumeTests
     }
 
     [Fact]
+    public async Task Members_from_init_start_over_with_the_logged_line_in_their_files()
+    {
+        await using var site = new Site();
+        await site.CreateAsync();
+        await site.SaveAsync();
+        await site.RunAsync("rm -r host?/lib/*");
+        await site.TakeAsync(new("start", Step.Start, 1));
+        await UntilAsync(site, () => site.HasLogged(1, Waits));
+        string line = DiscardInFile().Match((await site.TryAsync("etcdnet doctor -w json")).Output).Value;
+        Assert.NotEmpty(line);
+
+        await site.RunAsync($"for file in host[123]/etc/etcdnet.yml; do echo '{line}' >> $file; done");
+        await site.StartAsync([1, 2, 3]);
+
+        Assert.Equal("", await site.RunAsync("etcdnet get /late"));
+    }
+
+    [Fact]
     public async Task One_member_with_backups_holds_back_the_others_until_they_are_discarded()
     {
         await using var cluster = await ProcessCluster.CreateAsync(new() { Target = ServerTarget.EtcdNet });
@@ -116,6 +134,9 @@ public sealed partial class LostVolumeTests
 
     [GeneratedRegex("--etcdnet-join-recovery=discard:[0-9a-f]{16}")]
     private static partial Regex Discard();
+
+    [GeneratedRegex("etcdnet-join-recovery: discard:[0-9a-f]{16}")]
+    private static partial Regex DiscardInFile();
 
     [GeneratedRegex(@"^etcdnet_backup_unrestored\{.*\} 0$", RegexOptions.Multiline)]
     private static partial Regex Restored();
