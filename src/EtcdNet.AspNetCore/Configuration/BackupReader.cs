@@ -8,22 +8,16 @@ namespace EtcdNet.AspNetCore.Configuration;
 /// <summary>Reads and validates the backup flags.</summary>
 internal static class BackupReader
 {
-    // Whoever sets only a destination may not have planned space for many copies of the store.
-    private const string DefaultScheduleRetention = "4";
-
     private static readonly TimeSpan s_intervalMin = TimeSpan.FromSeconds(1);
 
     /// <exception cref="ConfigurationException">The retention or the endpoint is invalid.</exception>
     public static BackupOptions Read(FlagValues values)
     {
         S3Options? bucket = Bucket(values);
-        bool hasInterval = values.IsGiven("backup-interval");
-        bool hasDefaultSchedule = !hasInterval && (values.HasText("backup-dir") || bucket is not null);
-        if (hasDefaultSchedule && !values.IsGiven("backup-retention"))
-            values.Set(FlagTable.ByName["backup-retention"], DefaultScheduleRetention, ValueOrigin.Default);
+        bool hasSchedule = values.IsGiven("backup-interval") || values.HasText("backup-dir") || bucket is not null;
         return new BackupOptions
         {
-            Interval = hasInterval || hasDefaultSchedule ? values.Duration("backup-interval") : TimeSpan.Zero,
+            Interval = hasSchedule ? values.Duration("backup-interval") : TimeSpan.Zero,
             Retention = Retention(values.Text("backup-retention")),
             WithLog = values.Bool("backup-log"),
             Compress = values.Text("backup-compression") == "gzip",

@@ -35,12 +35,12 @@ public sealed class BackupOptionsTests
     [Theory]
     [InlineData(0, 24)]
     [InlineData(0, 24, "--backup-dir=", "--backup-s3-bucket=s3://")]
-    [InlineData(6, 4, "--backup-dir=b")]
-    [InlineData(6, 4, "--backup-s3-bucket=b")]
-    [InlineData(6, 24, "--backup-dir=b", "--backup-retention=24")]
+    [InlineData(6, 24, "--backup-dir=b")]
+    [InlineData(6, 24, "--backup-s3-bucket=b")]
+    [InlineData(6, 4, "--backup-dir=b", "--backup-retention=4")]
     [InlineData(1, 24, "--backup-dir=b", "--backup-interval=1h")]
     [InlineData(0, 24, "--backup-dir=b", "--backup-interval=0")]
-    public void A_destination_is_enough_for_a_few_backups(int hours, int count, params string[] args)
+    public void A_destination_is_enough_and_leaves_the_retention_alone(int hours, int count, params string[] args)
     {
         BackupOptions backups = Run(args).Options.Backups;
         Assert.Equal((TimeSpan.FromHours(hours), count), (backups.Interval, backups.Retention.Count));

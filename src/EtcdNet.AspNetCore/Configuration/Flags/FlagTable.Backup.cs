@@ -10,7 +10,7 @@ public static partial class FlagTable
             + "as 'etcdctl snapshot save' writes it, and is verified.") { Versions = "EtcdNet" },
         new("backup-retention", FlagKind.Text, "24", FlagGroup.Backup, FlagStatus.Built,
             "How many backups of this member to keep, or for how long, for example 168h (0: all). The latest one is "
-            + "never removed. Without --backup-interval, the default is 4.") { Versions = "EtcdNet" },
+            + "never removed.") { Versions = "EtcdNet" },
         new("backup-log", FlagKind.Bool, "false", FlagGroup.Backup, FlagStatus.Built,
             "Also back up the log, every 10s, so that any revision between two backups can be restored.") { Versions = "EtcdNet" },
         new("backup-compression", FlagKind.Choice, "none", FlagGroup.Backup, FlagStatus.Built,
