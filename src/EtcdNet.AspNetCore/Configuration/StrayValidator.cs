@@ -122,7 +122,7 @@ internal static class StrayValidator
         else
         {
             throw new ConfigurationException(
-                $"{problem}, and there is no member in {JsonText.Quote(dataDirectory)}; correct the setting"
+                $"{problem}, and {JsonText.Quote(dataDirectory)} has no member; correct the setting"
                 + (name == "name" ? "" : ", or end the path with / if that is its real name"));
         }
     }

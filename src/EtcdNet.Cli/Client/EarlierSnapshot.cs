@@ -6,7 +6,7 @@ namespace EtcdNet.Cli.Client;
 
 /// <summary>
 /// The file that a download replaces. If it has a higher revision, it may be the only copy of lost writes. The cluster
-/// may also have been started anew on purpose, and then its backups must continue, so both files are kept.
+/// may also have been started empty on purpose, and then its backups must continue, so both files are kept.
 /// </summary>
 internal static class EarlierSnapshot
 {

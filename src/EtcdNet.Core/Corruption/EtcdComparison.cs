@@ -5,7 +5,7 @@ namespace EtcdNet.Core.Corruption;
 
 /// <summary>
 /// Compares this member's keys with those of one etcd member. Each side catches up before the other's revision is
-/// judged, so lag never counts as a difference.
+/// checked, so lag never counts as a difference.
 /// </summary>
 /// <param name="store">The local keys.</param>
 /// <param name="own">Hashes them.</param>
@@ -20,7 +20,7 @@ internal sealed class EtcdComparison(
     private const long BumpMin = 500_000_000;
 
     /// <summary>Compares, and repeats that after a difference, because etcd may have restarted in between.</summary>
-    /// <exception cref="StateMachine.Errors.EtcdException">There is no quorum, or a compaction interfered.</exception>
+    /// <exception cref="StateMachine.Errors.EtcdException">The quorum is lost, or a compaction interfered.</exception>
     public async Task<Verdict> RunAsync(IPeerClient link, ulong member, Cost cost, CancellationToken cancellation) =>
         await OnceAsync(link, member, cost, cancellation).ConfigureAwait(false) is { Difference: null } first
             ? first

@@ -1,5 +1,7 @@
+using EtcdNet.Core.Versioning;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.Wire;
+using EtcdNet.StateMachine.Auth;
 using EtcdNet.StateMachine.Errors;
 
 namespace EtcdNet.Core.Corruption;
@@ -13,7 +15,7 @@ internal enum Doubt
     /// <summary>Some etcd releases apply it differently.</summary>
     Likely,
 
-    /// <summary>All etcd releases apply it differently, and hashes do not show that.</summary>
+    /// <summary>The cluster's etcd release applies it differently, and hashes do not show that.</summary>
     Certain,
 }
 
@@ -32,7 +34,9 @@ internal sealed class EtcdDisputes(StateMachine.StateMachine machine, Action<Dou
     /// <summary>Examines an applied request.</summary>
     public void OnApplied(InternalRaftRequest request, EtcdException? error, ReadOnlySpan<byte> entry)
     {
-        if (request is { Put: null, Txn: null, DeleteRange: null, LeaseRevoke: null })
+        if (error is not null && IsUncheckedByEtcd(request, error))
+            report(Doubt.Certain, "a change of access without permission during a NOSPACE alarm");
+        else if (request is { Put: null, Txn: null, DeleteRange: null, LeaseRevoke: null })
             ExamineNames(request, error, entry);
         else if (error is not null)
             ExamineRejection(request.Txn, error);
@@ -72,6 +76,12 @@ internal sealed class EtcdDisputes(StateMachine.StateMachine machine, Action<Dou
         request.AuthRoleAdd?.Name ?? request.AuthRoleDelete?.Role ?? request.AuthRoleGrantPermission?.Name
             ?? request.AuthRoleRevokePermission?.Role ?? request.AuthUserGrantRole?.Role
             ?? request.AuthUserRevokeRole?.Role ?? "");
+
+    // During a NOSPACE alarm, etcd 3.5 applies requests without authorizing them.
+    private bool IsUncheckedByEtcd(InternalRaftRequest request, EtcdException error) =>
+        machine.Alarms.HasNoSpace && RequestPermissions.ChangesAccess(request)
+        && Is(error, EtcdError.PermissionDenied, EtcdError.UserEmpty)
+        && EtcdVersion.Minor(machine.Members.ClusterVersion) is { Minor: 5 };
 
     private void ExamineRejection(TxnRequest? txn, EtcdException error)
     {

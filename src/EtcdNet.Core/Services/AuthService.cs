@@ -235,10 +235,18 @@ public sealed class AuthService
         where T : IMessage
     {
         AuthNames.Check(request);
-        var answer = (T)await _audit.WatchAsync(_guard.ProposeAsync(_proposer, request, call, call.Cancellation), request, call).ConfigureAwait(false);
+        var answer = (T)await _audit.WatchAsync(ProposeAsync(), request, call).ConfigureAwait(false);
         _audit.Note(request, call);
         _headers.Complete(headerOf(answer));
         return answer;
+
+        async ValueTask<IMessage> ProposeAsync()
+        {
+            // During a NOSPACE alarm, etcd 3.5 would apply the change without authorizing it.
+            if (_machine.Alarms.HasNoSpace && RequestPermissions.ChangesAccess(request))
+                await _guard.RequireAdminForChangeAsync(call).ConfigureAwait(false);
+            return await _guard.ProposeAsync(_proposer, request, call, call.Cancellation).ConfigureAwait(false);
+        }
     }
 
     // Rejects a client-supplied password hash whose bcrypt cost is too high. Only the cost is checked here. A hash that

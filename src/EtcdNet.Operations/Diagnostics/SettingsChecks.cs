@@ -69,7 +69,7 @@ internal static class SettingsChecks
                 "The existing connections hide this. The member cannot rejoin after a restart.",
                 $"Install its current certificate and key on the host of {each.Member.Name()}. Then check again.",
                 CheckAgain(report))));
-        // Nobody dials the peer port of a sole member.
+        // No member dials the peer port of a sole member.
         findings.AddRange(all.Where(each => each.Setting.WrongHost.Length > 0
                 && (report.Members.Count > 1 || !IsOfPeers(each.Setting)))
             .Select(each => WrongHost(each.Member, each.Setting, report)));

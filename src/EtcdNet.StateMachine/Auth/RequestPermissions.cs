@@ -13,11 +13,16 @@ public static class RequestPermissions
 {
     /// <summary>Returns true if a replicated request requires the root role.</summary>
     public static bool NeedAdmin(InternalRaftRequest request) =>
-        request.AuthEnable is not null || request.AuthDisable is not null || request.AuthStatus is not null
-        || request.AuthUserAdd is not null || request.AuthUserDelete is not null || request.AuthUserChangePassword is not null
-        || request.AuthUserGrantRole is not null || request.AuthUserRevokeRole is not null || request.AuthUserList is not null
-        || request.AuthRoleAdd is not null || request.AuthRoleDelete is not null || request.AuthRoleList is not null
-        || request.AuthRoleGrantPermission is not null || request.AuthRoleRevokePermission is not null;
+        ChangesAccess(request) || request.AuthEnable is not null || request.AuthStatus is not null
+        || request.AuthUserList is not null || request.AuthRoleList is not null;
+
+    /// <summary>Returns true if a request changes a user or role, or disables authentication.</summary>
+    public static bool ChangesAccess(InternalRaftRequest request) =>
+        request.AuthDisable is not null || request.AuthUserAdd is not null || request.AuthUserDelete is not null
+        || request.AuthUserChangePassword is not null || request.AuthUserGrantRole is not null
+        || request.AuthUserRevokeRole is not null || request.AuthRoleAdd is not null
+        || request.AuthRoleDelete is not null || request.AuthRoleGrantPermission is not null
+        || request.AuthRoleRevokePermission is not null;
 
     /// <summary>Authorizes a replicated request that accesses keys. Other requests always pass.</summary>
     /// <exception cref="EtcdException">UserEmpty, AuthOldRevision, PermissionDenied.</exception>

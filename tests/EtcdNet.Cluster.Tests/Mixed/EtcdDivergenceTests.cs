@@ -136,6 +136,31 @@ public sealed class EtcdDivergenceTests
     }
 
     [Fact]
+    public async Task A_role_added_without_permission_during_NOSPACE_is_prevented_or_raises_the_alarm()
+    {
+        await using ProcessCluster cluster = await StartAsync(ServerTarget.EtcdNet);
+        (ClusterMember etcd, ClusterMember ours) = (cluster.Members[0], cluster.Members[2]);
+        await EtcdctlAsync(etcd, "user", "add", "plain:secret");
+        await cluster.EnableAuthenticationAsync();
+        await NoSpaceAsync(etcd, AlarmRequest.Types.AlarmAction.Activate);
+        await Deadline.UntilAsync(
+            async () => (await ours.CallAsync<AlarmResponse>("Maintenance/Alarm", new AlarmRequest())).Alarms.Count > 0,
+            ProcessCluster.Limit);
+
+        CommandResult denied = await EtcdctlAsync(ours, "--user", "plain:secret", "role", "add", "mine");
+        Assert.Contains("permission denied", denied.Error, StringComparison.Ordinal);
+        Assert.Empty(await CorruptAsync(ours));
+
+        // This would fail if the etcd member had applied the first request.
+        CommandResult added = await EtcdctlAsync(etcd, "--user", "plain:secret", "role", "add", "mine");
+        Assert.True(added.ExitCode == 0, added.Error);
+        await AssertAlarmAsync(cluster, etcd, "a change of access without permission");
+
+        static Task<CommandResult> EtcdctlAsync(ClusterMember member, params string[] arguments) => Command.RunAsync(
+            ServerTarget.Oracle.Tool("etcdctl"), ["--endpoints", member.Server.Endpoint, .. arguments]);
+    }
+
+    [Fact]
     public async Task The_end_of_a_lease_with_older_keys_raises_the_alarm()
     {
         ServerTarget.RequireEtcdNet();

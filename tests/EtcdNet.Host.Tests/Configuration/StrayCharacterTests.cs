@@ -91,7 +91,7 @@ public sealed class StrayCharacterTests : IDisposable
         AssertRefused(Starter.Run($"--data-dir={Data}"), "move its contents to the data directory");
         Directory.Move(Data + ending, Data);
         Assert.Equal(Data, Starter.Run($"--data-dir={Data}").Options.DataDir);
-        AssertRefused(Starter.Run($"--data-dir={Data}{ending}"), "there is no member in");
+        AssertRefused(Starter.Run($"--data-dir={Data}{ending}"), "has no member; correct the setting");
     }
 
     [Fact]

@@ -5,7 +5,7 @@ namespace EtcdNet.AspNetCore.Configuration.Flags;
 /// <summary>Finds characters that an editor or an environment file has probably left on a value.</summary>
 internal static partial class StrayCharacters
 {
-    /// <summary>Describes such a character without quoting the value. Returns null if there is none.</summary>
+    /// <summary>Describes such a character without quoting the value. Returns null for a clean value.</summary>
     public static string? Find(string text) => FindInvisible(text)
         ?? (Quoted().IsMatch(text) ? $"is enclosed in quotes ({text[0]})"
             : Comment().IsMatch(text) ? "ends with a comment (#)"
