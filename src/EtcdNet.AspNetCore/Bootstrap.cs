@@ -186,7 +186,7 @@ internal sealed class Bootstrap(
         if (clusters.SelectMany(static cluster => cluster.Members).Any(one => one.Id == self && HasStarted(one)))
             throw Fatal($"member {self:x} has already been bootstrapped; its data is not in {options.DataDir}: "
                 + "remove the member from the cluster and add it again (etcdnet member remove, member add)"
-                + ", then start it with --initial-cluster-state=existing. " + RecoveryHints.WithoutQuorum);
+                + $", then start it with {RecoveryHints.JoinFlags}. {RecoveryHints.WithoutQuorum}");
     }
 
     /// <summary>

@@ -9,6 +9,10 @@ public static class RecoveryHints
     /// <summary>Follows any advice that adds a member by hand.</summary>
     public const string WithJoin = "With --etcdnet-join, skip the member commands: an empty member adds itself";
 
+    /// <summary>The flags of a member that has been added again.</summary>
+    public const string JoinFlags =
+        "the --initial-cluster that 'member add' prints and --initial-cluster-state=existing";
+
     /// <summary>What to do before the member commands, which need a quorum.</summary>
     public const string WithoutQuorum = "If the cluster has no quorum, start its other members first. If their data "
         + "is lost, keep all empty members stopped, or they can form a new cluster; then stop a member that has the "
@@ -17,7 +21,7 @@ public static class RecoveryHints
     /// <summary>How to replace a member of a cluster.</summary>
     public const string ReplaceMember =
         "run 'etcdnet member remove' and 'etcdnet member add' for this member, then start it with "
-        + "--initial-cluster-state=existing and an empty data directory (and --wal-dir, if any). " + WithJoin;
+        + JoinFlags + ", on an empty data directory (and --wal-dir, if any). " + WithJoin;
 
     /// <summary>The advice for a member that cannot start because its data is damaged.</summary>
     public const string Text =

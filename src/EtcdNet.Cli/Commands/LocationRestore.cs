@@ -72,6 +72,8 @@ internal static class LocationRestore
         BackupHistory history = state.History;
         output.WriteLine($"Restored revision {state.Revision} from {state.Source.Backup}.");
         Describe(output, target, state, histories);
+        if (state.Revision <= 1)
+            output.WriteLine("Warning: this state has no keys, because it was saved before the first write.");
         RestoreBump.Report(output, state.Member);
         output.WriteLine($"Restore the other members with: --cluster-id {history.Cluster:x} "
             + $"--history {history.SelectorAmong(histories)} --to-revision {state.Revision} --to-index {state.Index}"

@@ -9,7 +9,7 @@ internal sealed class HistoryReporter(TimeProvider time, ILogger log)
 {
     private const string Replace =
         "run 'etcdnet member remove', move its data directory away, run 'etcdnet member add', and start it with "
-        + "--initial-cluster-state=existing. " + RecoveryHints.WithJoin + ". " + RecoveryHints.WithoutQuorum;
+        + RecoveryHints.JoinFlags + ". " + RecoveryHints.WithJoin + ". " + RecoveryHints.WithoutQuorum;
 
     private static readonly TimeSpan s_interval = TimeSpan.FromSeconds(30);
     private static readonly TimeSpan s_patience = TimeSpan.FromSeconds(5);
@@ -32,10 +32,10 @@ internal sealed class HistoryReporter(TimeProvider time, ILogger log)
         if (own.IsWiped && IsDue(own.MemberId, HistoryConflict.None))
         {
             _log.Error(
-                "this member serves no clients, because it started empty although a larger cluster lists it as member "
-                + "{LocalMemberId:x}. It keeps what clients have written since. To return to that cluster, mount the "
+                "this member serves no clients, because it started empty although a larger cluster lists it. "
+                + "It keeps what clients have written since. To return to that cluster, mount the "
                 + "member's volume again, or replace the member: {Replace:l}. To keep this member's data instead, stop "
-                + "all members, run 'etcdnet recover' on this one and start it", own.MemberId, Replace);
+                + "all members, run 'etcdnet recover' on this one and start it", Replace);
         }
         foreach ((HistoryCard card, HistoryConflict kind) in agreement.Conflicts)
         {

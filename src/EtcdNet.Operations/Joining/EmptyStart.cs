@@ -30,9 +30,10 @@ public static class EmptyStart
                 return null;
             return new JoinStep.Wait("choice", $"{NoData}, but its cluster has backups, the last from "
                 + $"{RestoreTarget.Format(newest.Time)}. Check its volume and --data-dir. If other members have the "
-                + "data, replace this member. Otherwise run 'etcdnet snapshot restore' for each member, which then "
-                + $"starts by itself, or restart the members with {BootstrapPlan.Flag}=discard:{id:x16} to start "
-                + $"without that data (in a configuration file, '{BootstrapPlan.Flag[2..]}: discard:{id:x16}')"
+                + "data, replace this member. Otherwise run 'etcdnet snapshot restore BACKUPS' with the settings of "
+                + "each member, which then starts by itself, or restart the members with "
+                + $"{BootstrapPlan.Flag}=discard:{id:x16} to start without that data, including its users and "
+                + $"authentication (in a configuration file, '{BootstrapPlan.Flag[2..]}: discard:{id:x16}')"
                 + (newest.Cluster == cluster.ClusterId ? "" : BootstrapPlan.OtherCluster));
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)

@@ -39,6 +39,25 @@ public sealed class WipedFounderTests
         Assert.Equal("old", await GetAsync(first));
     }
 
+    [Fact]
+    public async Task It_stops_after_it_was_added_again_with_another_ID()
+    {
+        await using var cluster = await ProcessCluster.StartAsync(new() { Target = ServerTarget.EtcdNet, Size = 1 });
+        ClusterMember first = cluster.Members[0];
+        ClusterMember[] others = [await GrowAsync(cluster), await GrowAsync(cluster)];
+        ulong id = (await first.StatusAsync())!.Header.MemberId;
+        await cluster.LeadAsync(others[0]);
+        await first.WipeAsync();
+        await others[0].CallAsync<MemberRemoveResponse>("Cluster/MemberRemove", new MemberRemoveRequest { ID = id });
+        await others[0].CallAsync<MemberAddResponse>(
+            "Cluster/MemberAdd", new MemberAddRequest { IsLearner = true, PeerURLs = { first.Server.PeerUrl } });
+
+        // The operator forgets the flags that the addition prints.
+        await first.LaunchAsync();
+        await first.Server.LogsAsync(Stopped);
+        Assert.False(await first.ServesAsync());
+    }
+
     [Theory]
     [InlineData("this", false)]
     [InlineData("released", true)]

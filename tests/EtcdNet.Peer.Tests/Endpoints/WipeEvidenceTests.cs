@@ -38,7 +38,7 @@ public sealed class WipeEvidenceTests
             _members.RemoveRange(1, _members.Count - 1);
             _members.Add(Of(5) with { IsLearner = !hasGrown });
 
-            bool isProven = await Evidence.IsProvenAsync(2, Of(2).PeerUrls, Began);
+            bool isProven = await Evidence.IsProvenAsync(2, 1, Of(2).PeerUrls, Began);
 
             bool isInnocent =
                 isSilent || omitsSelf || omitsCaller || isYounger || isContradicted || isRemoved || hasGrown;
@@ -48,12 +48,22 @@ public sealed class WipeEvidenceTests
         Assert.InRange(stopped, 400, 800);
     }
 
+    [Theory]
+    [InlineData(1, true)]
+    [InlineData(7, false)]
+    public async Task Another_ID_counts_only_with_this_members_url(ulong ownerOfUrl, bool isProven)
+    {
+        _responses[Of(2).PeerUrls[0]] =
+            Task.FromResult<SurveyResponse?>(new(null, [Of(ownerOfUrl) with { Id = 7 }, Of(2)]));
+        Assert.Equal(isProven, await Evidence.IsProvenAsync(2, 7, Of(2).PeerUrls, Began));
+    }
+
     [Fact]
     public async Task A_hanging_member_delays_the_verdict_only_briefly()
     {
         Respond(2, [1, 2, 3], 0);
         _responses[Of(3).PeerUrls[0]] = new TaskCompletionSource<SurveyResponse?>().Task;
-        Task<bool> verdict = Evidence.IsProvenAsync(2, Of(2).PeerUrls, Began);
+        Task<bool> verdict = Evidence.IsProvenAsync(2, 1, Of(2).PeerUrls, Began);
         Assert.False(verdict.IsCompleted);
         _time.Advance(WipeEvidence.ObjectionTimeout);
         Assert.True(await verdict);
@@ -64,7 +74,7 @@ public sealed class WipeEvidenceTests
     {
         var response = new TaskCompletionSource<SurveyResponse?>();
         _responses[Of(2).PeerUrls[0]] = response.Task;
-        Task<bool> verdict = Evidence.IsProvenAsync(2, Of(2).PeerUrls, Began);
+        Task<bool> verdict = Evidence.IsProvenAsync(2, 1, Of(2).PeerUrls, Began);
         _members.Add(Of(2) with { IsLearner = true });
         response.SetResult(new SurveyResponse(null, [Of(1), Of(2)]));
         Assert.False(await verdict);
@@ -77,7 +87,7 @@ public sealed class WipeEvidenceTests
     public async Task A_member_with_tls_asks_only_hosts_that_prove_their_identity(string url)
     {
         _responses[url] = Task.FromResult<SurveyResponse?>(new(null, [Of(1), Of(2)]));
-        Assert.False(await Evidence.IsProvenAsync(2, [url], Began));
+        Assert.False(await Evidence.IsProvenAsync(2, 1, [url], Began));
         Assert.Empty(_asked);
     }
 

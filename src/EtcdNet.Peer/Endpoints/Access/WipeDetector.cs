@@ -38,7 +38,7 @@ internal sealed class WipeDetector(PeerTransport transport, IPeerAccess access, 
         IHeaderDictionary headers = context.Request.Headers;
         if (context.Request.Path.Value?.StartsWith(RaftEndpoints.StreamPath, StringComparison.Ordinal) != true
             || headers[PeerHeaders.ClusterId] != PeerHeaders.Hex(transport.Options.ClusterId)
-            || headers[PeerHeaders.To] != PeerHeaders.Hex(transport.Options.MemberId)
+            || !PeerHeaders.TryParseId(headers[PeerHeaders.To], out ulong called)
             || !PeerHeaders.TryParseId(headers[PeerHeaders.From], out ulong caller) || !_evidence.IsStranger(caller)
             || (context.Connection.ClientCertificate is { } shown && access.Describe(shown).IsLimitedUser))
             return;
@@ -51,17 +51,17 @@ internal sealed class WipeDetector(PeerTransport transport, IPeerAccess access, 
                     _inquiries.Remove(asked);
             }
             if (_inquiries.Count < InquiriesMax && !_inquiries.ContainsKey(caller))
-                _inquiries[caller] = Task.Run(() => InquireAsync(caller, urls));
+                _inquiries[caller] = Task.Run(() => InquireAsync(caller, called, urls));
         }
     }
 
-    private async Task InquireAsync(ulong caller, string[] urls)
+    private async Task InquireAsync(ulong caller, ulong called, string[] urls)
     {
         try
         {
             // A cluster that calls this early is the older one, whatever the hosts' clocks say.
             long began = history.HasJustBegun ? long.MaxValue : history.Record.BeganEmptyAt;
-            if (await _evidence.IsProvenAsync(caller, urls, began).ConfigureAwait(false))
+            if (await _evidence.IsProvenAsync(caller, called, urls, began).ConfigureAwait(false))
                 await history.MarkWipedAsync().ConfigureAwait(false);
         }
         catch (ObjectDisposedException)

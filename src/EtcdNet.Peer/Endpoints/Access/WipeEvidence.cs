@@ -29,9 +29,10 @@ internal sealed class WipeEvidence(
 
     /// <summary>Asks the caller, and the members that it lists, whether this member is one of them.</summary>
     /// <param name="caller">The ID that the caller claims.</param>
+    /// <param name="called">The ID that it calls. That is not this member's own if the member was ever replaced.</param>
     /// <param name="urls">The peer URLs that it claims.</param>
     /// <param name="beganEmptyAt">When this member began, in Unix seconds.</param>
-    public async Task<bool> IsProvenAsync(ulong caller, IEnumerable<string> urls, long beganEmptyAt)
+    public async Task<bool> IsProvenAsync(ulong caller, ulong called, IEnumerable<string> urls, long beganEmptyAt)
     {
         SurveyResponse? claim = null;
         await foreach (Task<SurveyResponse?> next in Task.WhenEach(AskAll(urls)).ConfigureAwait(false))
@@ -40,19 +41,21 @@ internal sealed class WipeEvidence(
                 break;
         }
         // A cluster that began with or after this member has grown from a copy of it, or from an empty stand-in.
-        if (claim is null || !Lists(claim, self) || !Lists(claim, caller) || claim.BeganEmptyAt >= beganEmptyAt)
+        if (claim is null || !claim.Members.Any(IsThis) || !Lists(claim, caller) || claim.BeganEmptyAt >= beganEmptyAt)
             return false;
         // The caller may have missed this member's removal.
         Task<SurveyResponse?>[] others = AskAll(claim.Members
-            .Where(member => member.Id != self && member.Id != caller).SelectMany(static member => member.PeerUrls));
+            .Where(member => member.Id != called && member.Id != caller).SelectMany(static one => one.PeerUrls));
         await ((Task)Task.WhenAll(others)).WaitAsync(ObjectionTimeout, time)
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         foreach (Task<SurveyResponse?> other in others.Where(static other => other.IsCompleted))
         {
-            if (await other.ConfigureAwait(false) is { Members.Count: > 0 } response && !Lists(response, self))
+            if (await other.ConfigureAwait(false) is { Members.Count: > 0 } response && !Lists(response, called))
                 return false;
         }
         return IsStranger(caller);
+
+        bool IsThis(Member member) => member.Id == called && (called == self || member.PeerUrls.Any(OwnUrls.Contains));
     }
 
     private static bool Lists(SurveyResponse response, ulong id) => response.Members.Any(member => member.Id == id);
