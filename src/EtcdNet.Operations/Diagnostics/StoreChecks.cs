@@ -53,7 +53,8 @@ internal static class StoreChecks
             + "an EtcdNet member leads, and add it again as an EtcdNet member with an empty data directory. Repeat "
             + "that for each member with the alarm. Only then run 'etcdnet alarm disarm'.",
             ShellCommand.Etcdnet(report, $"snapshot save {etcd.HexId()}.db", etcd) + " && "
-            + (ours == leader ? "" : ShellCommand.Etcdnet(report, $"move-leader {ours.HexId()}", leader) + " && ")
+            // With both endpoints, the move can be repeated if the removal fails.
+            + (ours == leader ? "" : ShellCommand.Etcdnet(report, $"move-leader {ours.HexId()}", leader, ours) + " && ")
             + ShellCommand.Etcdnet(report, $"member remove {etcd.HexId()}", ours));
     }
 
