@@ -107,7 +107,8 @@ public sealed class CommandLineTests
     [InlineData("--etcdnet-otlp-metrics-interval must be at least 1s and at most 24h0m0s (set to 10ms)", "--etcdnet-otlp-metrics", "--etcdnet-otlp-metrics-interval=10ms")]
     [InlineData("cannot specify both flags: --experimental-enable-lease-checkpoint=(true|false) and --feature-gates=LeaseCheckpoint=(true|false) at the same time, please just use --feature-gates=LeaseCheckpoint=(true|false)", "--feature-gates=LeaseCheckpoint=true", "--experimental-enable-lease-checkpoint")]
     [InlineData("error parsing CompactionRetention: time: invalid duration \"1x\"", "--auto-compaction-retention", "1x")]
-    [InlineData("enabling feature gate LeaseCheckpointPersist requires enabling feature gate LeaseCheckpoint", "--feature-gates=LeaseCheckpoint=false,LeaseCheckpointPersist=true")]
+    [InlineData("enabling feature gate LeaseCheckpointPersist requires enabling feature gate LeaseCheckpoint",
+        "--feature-gates=LeaseCheckpoint=false,LeaseCheckpointPersist=true")]
     [InlineData("error setting up initial cluster: empty URL given for \"a\"", "--initial-cluster", "a=")]
     [InlineData("cannot listen on TLS for 127.0.0.1:1: KeyFile and CertFile are not presented", "--listen-peer-urls", "https://127.0.0.1:1")]
     [InlineData("cannot listen on TLS for /run/sock: KeyFile and CertFile are not presented", "--listen-peer-urls", "unixs:///run/sock")]

@@ -29,7 +29,7 @@ internal sealed class WipeEvidence(
 
     /// <summary>Asks the caller, and the members that it lists, whether this member is one of them.</summary>
     /// <param name="caller">The ID that the caller claims.</param>
-    /// <param name="called">The ID that it calls. That is not this member's own if the member was ever replaced.</param>
+    /// <param name="called">The ID that it calls, which differs from this member's after a replacement.</param>
     /// <param name="urls">The peer URLs that it claims.</param>
     /// <param name="beganEmptyAt">When this member began, in Unix seconds.</param>
     public async Task<bool> IsProvenAsync(ulong caller, ulong called, IEnumerable<string> urls, long beganEmptyAt)
