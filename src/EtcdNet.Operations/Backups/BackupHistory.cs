@@ -108,14 +108,12 @@ public sealed record BackupHistory(ulong Cluster, int Number, IReadOnlyList<Rest
     }
 
     // Sequence numbers are not comparable between members, and a release that cannot see compressed backups reuses
-    // their numbers. The time therefore comes first.
+    // their numbers. The time therefore comes first. Histories that begin within one second both start at number 1,
+    // and the later one continues above the revisions of the earlier one.
     private static int Compare(BackupName one, BackupName other)
     {
-        if (one.Time != other.Time)
-            return one.Time.CompareTo(other.Time);
-        return one.Sequence != other.Sequence
-            ? one.Sequence.CompareTo(other.Sequence)
-            : string.CompareOrdinal(one.ToString(), other.ToString());
+        int order = (one.Time, one.Sequence, one.Revision).CompareTo((other.Time, other.Sequence, other.Revision));
+        return order != 0 ? order : string.CompareOrdinal(one.ToString(), other.ToString());
     }
 
     private static ArchiveFileName[] Sorted(IEnumerable<ArchiveFileName> chain)

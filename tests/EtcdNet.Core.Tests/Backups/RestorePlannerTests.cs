@@ -60,6 +60,17 @@ public sealed class RestorePlannerTests
         Assert.Throws<InvalidDataException>(() => new RestoreTarget { Time = At(300) }.SelectFrom(histories));
     }
 
+    [Theory]
+    [InlineData(1ul, 2ul)]
+    [InlineData(2ul, 1ul)]
+    public void Histories_that_begin_within_one_second_are_ordered_by_revision(ulong oldId, ulong newId)
+    {
+        BackupName old = Backup("a", 0, 1, 1) with { History = oldId };
+        BackupName recovered = Backup("a", 0, 1, 1_000_000_002) with { History = newId };
+        IReadOnlyList<BackupHistory> histories = BackupHistory.In([$"{recovered}", $"{old}"]);
+        Assert.Equal([(1, oldId), (2, newId)], histories.Select(static history => (history.Number, history.Id)));
+    }
+
     [Fact]
     public void A_restored_cluster_with_other_member_names_stays_separate_after_its_first_backup_expires()
     {
