@@ -73,6 +73,10 @@ public sealed class MemberView
     public async Task ChangeMemberAsync(ConfChange change, ulong term, CancellationToken cancellation) =>
         await _context.Core.Proposer.ProposeConfChangeAsync(change, term, cancellation).ConfigureAwait(false);
 
+    /// <summary>Returns the number of learners that every member accepts.</summary>
+    public Task<int> FindLearnerLimitAsync(CancellationToken cancellation) =>
+        _parts.Cluster.Versions.Releases.FindLearnerLimitAsync(cancellation);
+
     /// <summary>Promotes a learner, with the checks of the MemberPromote RPC.</summary>
     public async Task PromoteAsync(ulong learner, ulong term, CancellationToken cancellation) =>
         await _parts.Cluster.Changes.PromoteAsLeaderAsync(learner, term, cancellation).ConfigureAwait(false);

@@ -13,12 +13,13 @@ namespace EtcdNet.Core.Membership;
 /// <param name="members">The current membership.</param>
 /// <param name="check">The quorum check; null with <c>--strict-reconfig-check=false</c>.</param>
 /// <param name="client">Returns the client for reaching the leader, or null if there is no client.</param>
+/// <param name="versions">Provides the learner limit.</param>
 /// <param name="catchUp">Waits until this member has applied all acknowledged changes.</param>
 /// <param name="limits">Provides the timeout of a forwarded promotion.</param>
 /// <param name="time">The clock, on which new member IDs depend.</param>
 internal sealed class MembershipChanges(
     MemberCore core, MembershipStore members, ReconfigurationCheck? check, Func<IPeerClient?> client,
-    Func<CancellationToken, ValueTask> catchUp, ProposerLimits limits, TimeProvider time)
+    PeerVersions versions, Func<CancellationToken, ValueTask> catchUp, ProposerLimits limits, TimeProvider time)
 {
     /// <summary>As in etcd, a learner can be promoted when it has this fraction of the leader's log.</summary>
     private const double ReadyShare = 0.9;
@@ -47,7 +48,7 @@ internal sealed class MembershipChanges(
         if (asLearner)
         {
             await catchUp(cancellation).ConfigureAwait(false);
-            limit = members.LearnerLimit;
+            limit = await versions.FindLearnerLimitAsync(cancellation).ConfigureAwait(false);
             if (members.ValidateLearner(member, limit.Value) is { } error)
                 throw error.ToException();
         }

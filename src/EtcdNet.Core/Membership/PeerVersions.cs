@@ -43,6 +43,17 @@ internal sealed class PeerVersions(ulong self, MembershipStore members, Func<IPe
     }
 
     /// <summary>
+    /// Returns the learner limit for an addition. Until the version of a new cluster is decided, only the members' own
+    /// versions show that one of them is etcd 3.5, which would reject a second learner that the others accept.
+    /// </summary>
+    public async Task<int> FindLearnerLimitAsync(CancellationToken cancellation)
+    {
+        bool hasEtcd35 = !IsDecided && members.LearnerLimit > 1
+            && Releases(await AskOthersAsync(cancellation).ConfigureAwait(false)).Contains(new Version(3, 5));
+        return hasEtcd35 ? 1 : members.LearnerLimit;
+    }
+
+    /// <summary>
     /// Logs one warning for each member that cannot apply v2 requests. Call it only if the v2 store is in use. Calls
     /// must not overlap.
     /// </summary>

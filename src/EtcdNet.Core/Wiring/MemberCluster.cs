@@ -17,14 +17,14 @@ internal sealed class MemberCluster
         ReconfigurationCheck? check = options.StrictReconfigurationCheck
             ? new(context.Storage.MemberId, members, () => core.Client, time)
             : null;
-        Changes = new MembershipChanges(
-            core, members, check, () => core.Client, serving.CatchUpAsync, options.Proposals, time);
         Leadership = new Leadership(core, members, options, time, log);
         Versions = new ClusterVersionMonitor(members, core.State, core.Proposer, () => core.Client, time, log)
         {
             DowngradeInterval = options.DowngradeCheckInterval,
             V2 = context.Machine.V2,
         };
+        Changes = new MembershipChanges(
+            core, members, check, () => core.Client, Versions.Releases, serving.CatchUpAsync, options.Proposals, time);
     }
 
     public MembershipChanges Changes { get; }

@@ -48,13 +48,14 @@ public sealed class JoinSponsor(MemberView view, AutoRecoveryOptions? recovery)
             await view.Reads.WaitAsync(cancellation).ConfigureAwait(false);
             if (authorize() is { } rejection)
                 return rejection;
+            int limit = await view.FindLearnerLimitAsync(cancellation).ConfigureAwait(false);
             while (SponsorRules.Decide(
-                candidate, view.Machine.Members.Members, view.Machine.Members.LearnerLimit, IsActive, IsAbandoned,
+                candidate, view.Machine.Members.Members, limit, IsActive, IsAbandoned,
                 learner => view.Status.IsReplica(learner.Id)) is { } step)
             {
                 if ((step as JoinStep.Wait ?? unverified) is { } wait)
                     return wait;
-                await ChangeAsync(step, candidate, status.Term, cancellation).ConfigureAwait(false);
+                await ChangeAsync(step, candidate, limit, status.Term, cancellation).ConfigureAwait(false);
             }
             return null;
         }
@@ -69,10 +70,10 @@ public sealed class JoinSponsor(MemberView view, AutoRecoveryOptions? recovery)
     }
 
     // Neither change can cost the quorum, so --strict-reconfig-check does not apply.
-    private async Task ChangeAsync(JoinStep step, JoinCard candidate, ulong term, CancellationToken cancellation)
+    private async Task ChangeAsync(
+        JoinStep step, JoinCard candidate, int limit, ulong term, CancellationToken cancellation)
     {
         var learner = new Member { Id = candidate.CandidateId, PeerUrls = [.. candidate.PeerUrls], IsLearner = true };
-        int limit = view.Machine.Members.LearnerLimit;
         ReadOnlyMemory<byte> context = MemberJson.WriteContext(learner, learnerLimit: limit);
         ConfChange change = step is JoinStep.Remove(var old)
             ? new() { Type = ConfChangeType.RemoveNode, NodeId = old }

@@ -40,6 +40,9 @@ internal sealed class LocalNetwork
     /// <summary>Called for each message except snapshots. Returns true to drop the message silently.</summary>
     public Func<Message, bool>? Drops { get; set; }
 
+    /// <summary>The etcd version that the members report to each other.</summary>
+    public string ServerVersion { get; set; } = EtcdVersion.Server;
+
     /// <summary>Modifies the bytes of the next snapshot in transit.</summary>
     public void DamageNext(Action<byte[]> damage) => _damageOnce = damage;
 
@@ -130,7 +133,7 @@ internal sealed class LocalNetwork
         public override DateTimeOffset? ActiveSince(ulong member) => network.Find(self, member) is null ? null : DateTimeOffset.UnixEpoch;
 
         public override ValueTask<string?> AskServerVersionAsync(ulong member, CancellationToken cancellation) =>
-            new(network.Find(self, member) is null ? null : EtcdVersion.Server);
+            new(network.Find(self, member) is null ? null : network.ServerVersion);
 
         public override ValueTask<V2Support> AskV2SupportAsync(ulong member, CancellationToken cancellation) =>
             new(network.FindMember(self, member) is { } asked ? network.V2SupportOf(asked) : V2Support.Unreachable);

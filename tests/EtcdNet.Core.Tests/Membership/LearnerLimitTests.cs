@@ -105,6 +105,28 @@ public sealed class LearnerLimitTests
         Assert.All(world.Running, member => Assert.Equal(expected, member.Machine.Members.Members.Count));
     }
 
+    /// <summary>The third member never starts, so the cluster version remains undecided.</summary>
+    [Theory]
+    [InlineData("3.5.30", 1)]
+    [InlineData("3.6.14", 2)]
+    public async Task Before_the_cluster_version_is_decided_the_versions_of_the_peers_limit_the_learners(
+        string peerVersion, int expected)
+    {
+        await using var world = new ClusterWorld(3)
+        {
+            Adjust = static options => options with { MaxLearners = 4, StrictReconfigurationCheck = false },
+        };
+        world.Network.ServerVersion = peerVersion;
+        await Task.WhenAll(world.StartAsync(1), world.StartAsync(2));
+        await AddAsync(world[1], "http://m8:2380", new CallContext());
+
+        Exception? error = await Record.ExceptionAsync(() => AddAsync(world[1], "http://m9:2380", new CallContext()));
+
+        Assert.Equal(expected == 1 ? EtcdError.TooManyLearners.Message : null, error?.Message);
+        Assert.Equal(expected, world[1].Machine.Members.Members.Count(static member => member.IsLearner));
+        Assert.Contains(world[1].Machine.Members.ClusterVersion, (string[])["", "3.0.0"]);
+    }
+
     /// <summary>Without authentication, every membership change catches up before it is authorized.</summary>
     [Fact]
     public async Task A_member_that_has_not_yet_applied_a_removal_accepts_the_next_learner()
