@@ -239,7 +239,8 @@ public sealed partial class KvService
 
     /// <summary>Reserves the buffer and the copy that a comparison needs to read a value.</summary>
     private ValueTask ReserveComparisonsAsync(TxnRequest request, CallContext call) =>
-        ResponseMemory.ReserveMessageAsync(call, TxnSizes.OfComparedRecord(request, _store.View));
+        ResponseMemory.ReserveMessageAsync(
+            call, TxnSizes.OfComparedRecord(request, _store.View, _proposer.RequestBytesMax));
 
     private static TxnRequest Wrap(RequestOp operation) => new() { Success = { operation } };
 

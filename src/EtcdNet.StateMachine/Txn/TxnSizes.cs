@@ -9,6 +9,8 @@ namespace EtcdNet.StateMachine.Txn;
 /// <summary>Predicts the memory of a transaction from the index alone, over all of its branches.</summary>
 public struct TxnSizes
 {
+    private const int MeasuredKeysMax = 128;
+
     private long _putBytes;
 
     /// <summary>The number of comparisons and operations.</summary>
@@ -32,19 +34,31 @@ public struct TxnSizes
         .DefaultIfEmpty().Max();
 
     /// <summary>Returns the size of the largest record that a comparison of values can read.</summary>
-    public static int OfComparedRecord(TxnRequest request, ReadView view)
+    /// <param name="request">The transaction.</param>
+    /// <param name="view">The view.</param>
+    /// <param name="assumedBytes">
+    /// The size to assume for a range of many keys. Scanning it could cost far more than the comparison, which ends at
+    /// the first mismatch.
+    /// </param>
+    public static long OfComparedRecord(TxnRequest request, ReadView view, long assumedBytes)
     {
-        int bytes = 0;
+        long bytes = 0;
         foreach (Compare compare in request.Compare.AsSpan())
         {
             if (compare.Target != Compare.Types.CompareTarget.Value)
                 continue;
             KeyRange range = KeyRange.Of(compare.Key.Memory, compare.RangeEnd.Memory);
+            int keys = 0;
             foreach (KeyHistory item in view.Index.Keys(range, view.CurrentRevision))
-                bytes = Math.Max(bytes, item.TryGetLive(view.CurrentRevision, out KeyVersion live) ? live.Size : 0);
+            {
+                if (item.TryGetLive(view.CurrentRevision, out KeyVersion live))
+                    bytes = Math.Max(bytes, ++keys > MeasuredKeysMax ? assumedBytes : live.Size);
+                if (keys > MeasuredKeysMax)
+                    break;
+            }
         }
         foreach (RequestOp op in request.Success.Concat(request.Failure))
-            bytes = Math.Max(bytes, op.RequestTxn is { } nested ? OfComparedRecord(nested, view) : 0);
+            bytes = Math.Max(bytes, op.RequestTxn is { } nested ? OfComparedRecord(nested, view, assumedBytes) : 0);
         return bytes;
     }
 

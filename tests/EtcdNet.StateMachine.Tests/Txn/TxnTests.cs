@@ -12,6 +12,21 @@ public sealed class TxnTests
     private readonly Machine _machine = new();
 
     [Fact]
+    public void A_comparison_of_values_measures_a_few_records_and_assumes_the_size_of_many()
+    {
+        for (int i = 0; i < 200; i++)
+            _machine.Put($"{i:d3}", new string('v', i == 99 ? 5000 : 1));
+
+        Assert.InRange(BytesUpTo("099"), 1, 100);
+        Assert.InRange(BytesUpTo("100"), 5000, 5100);
+        Assert.Equal(1 << 20, BytesUpTo("200"));
+
+        long BytesUpTo(string end) => TxnSizes.OfComparedRecord(
+            Op.Txn(otherwise: [Op.Nested(Op.Txn([Op.When("0", Target.Value, "=", end: end)]))]), _machine.Store.View,
+            assumedBytes: 1 << 20);
+    }
+
+    [Fact]
     public void Headers_are_those_of_etcd()
     {
         _machine.Put("a");
