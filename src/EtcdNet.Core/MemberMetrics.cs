@@ -9,6 +9,7 @@ using EtcdNet.Core.Persistence;
 using EtcdNet.Core.Versioning;
 using EtcdNet.Core.Watch;
 using EtcdNet.Core.Wiring;
+using EtcdNet.Memory;
 using EtcdNet.Storage.WriteAhead;
 using Prometheus;
 
@@ -188,7 +189,7 @@ public static class MemberMetrics
             if (!last)
                 return;
             metrics.CompactionTotal.Observe(_total.TotalMilliseconds);
-            metrics.LastCompaction.Set(DateTimeOffset.UtcNow.ToUnixTimeSeconds());
+            metrics.LastCompaction.Set(WallClock.Now().ToUnixTimeSeconds());
             _total = TimeSpan.Zero;
         }
     }

@@ -20,6 +20,9 @@ public abstract class GrpcConnection(EndPoint? remote)
     /// <summary>When the connection was established, after any TLS handshake.</summary>
     public DateTimeOffset OpenedAt { get; init; }
 
+    /// <summary>The same moment as a clock timestamp, for measuring the connection's age.</summary>
+    public long OpenedTimestamp { get; init; }
+
     /// <summary>The client's TLS certificate, or null (no TLS, or none sent).</summary>
     public X509Certificate2? ClientCertificate => Tls?.ClientCertificate;
 

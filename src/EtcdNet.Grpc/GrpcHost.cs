@@ -261,7 +261,8 @@ public sealed class GrpcHost : IAsyncDisposable
             Lifetime = connection.Features.Get<IConnectionLifetimeNotificationFeature>(),
             Account = memory?.Account ?? MemoryBudget.Unlimited.Internal,
             Pool = memory,
-            OpenedAt = _options.TimeProvider.GetUtcNow(),
+            OpenedAt = WallClock.Now(_options.TimeProvider),
+            OpenedTimestamp = _options.TimeProvider.GetTimestamp(),
         };
         connection.Features.Set(state);
         ReadOnlyMemory<byte> chosen =

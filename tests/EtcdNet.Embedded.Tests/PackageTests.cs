@@ -146,7 +146,7 @@ public sealed partial class PackageTests : IDisposable
         .SelectMany(static path => XDocument.Load(path).Descendants("PackageReference"))
         .Where(static reference => reference.Attribute("Include") is not null && reference.Attribute("PrivateAssets") is null)
         .Select(static reference => reference.Attribute("Include")!.Value)
-        .Except(["Grpc.Tools", "Microsoft.CodeAnalysis.BannedApiAnalyzers", "Microsoft.Extensions.Http"]).Distinct();
+        .Except(["Grpc.Tools", "Microsoft.Extensions.Http"]).Distinct();
 
     private static IEnumerable<string> Blocks(string language) =>
         Block().Matches(File.ReadAllText(Path.Combine(Root, Project, "README.md"))).Where(block => block.Groups[1].Value == language).Select(static block => block.Groups[2].Value);

@@ -3,17 +3,19 @@ using System.Net;
 using System.Reflection.Metadata;
 using System.Reflection.PortableExecutable;
 using System.Text;
+using System.Text.RegularExpressions;
 using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.RepoRules.Tests;
 
 /// <summary>Builds a small project with the settings of the repository, without using the network.</summary>
 [Trait("needs", "tools")]
-public sealed class BuildTests : IDisposable
+public sealed partial class BuildTests : IDisposable
 {
     private const string Strict = "-p:StrictBuild=true";
 
     private readonly TempDirectory _directory = new();
+    private string _project = "Sample.csproj";
 
     public BuildTests()
     {
@@ -55,6 +57,37 @@ public sealed class BuildTests : IDisposable
 
         await DotnetAsync(exitCode: 0, "restore");
         Assert.Contains("error NU1903", await DotnetAsync(exitCode: 1, "restore", Strict));
+    }
+
+    [Fact]
+    [Trait("tier", "full")]
+    public async Task Reading_or_subtracting_dates_fails_a_strict_build_of_the_product()
+    {
+        string[] banned =
+        [
+            "DateTime.Now", "DateTime.Today", "DateTime.UtcNow", "DateTimeOffset.Now", "DateTimeOffset.UtcNow",
+            "time.GetUtcNow()", "time.GetLocalNow()", "date - date", "date - optional", "date.Subtract(date)",
+            "date.DateTime - date.DateTime", "date.DateTime.Subtract(date.DateTime)",
+        ];
+        string[] allowed = ["time.GetElapsedTime(time.GetTimestamp())", "date - TimeSpan.Zero", "WallClock.Now(time)"];
+        _project = "src/EtcdNet.Memory/Sample.csproj";
+        Directory.CreateDirectory(_directory.At("src/EtcdNet.Memory"));
+        File.Move(_directory.At("Sample.csproj"), _directory.At(_project));
+        foreach (string path in (string[])["src/BannedSymbols.Clock.txt", "src/EtcdNet.Memory/WallClock.cs"])
+            File.Copy(Path.Combine(Repository.Root, path), _directory.At(path));
+        File.WriteAllLines(_directory.At("src/EtcdNet.Memory/Sample.cs"),
+        [
+            "namespace EtcdNet.Memory; public static class Sample { public static object?[] Read("
+                + "TimeProvider time, DateTimeOffset date, DateTimeOffset? optional) => [",
+            .. banned.Concat(allowed).Select(static expression => expression + ","),
+            "]; }",
+        ]);
+
+        string output = await DotnetAsync(exitCode: 1, "build", Strict);
+
+        Assert.Equal(
+            banned.Select(static (_, index) => $"Sample.cs({index + 2}").ToHashSet(),
+            BannedUse().Matches(output).Select(static match => match.Groups[1].Value).ToHashSet());
     }
 
     [Fact]
@@ -135,9 +168,12 @@ public sealed class BuildTests : IDisposable
             ["no_proxy"] = "127.0.0.1",
         };
         CommandResult result = await Command.RunAsync(
-            "dotnet", [.. arguments, _directory.At("Sample.csproj"), "--disable-build-servers"],
+            "dotnet", [.. arguments, _directory.At(_project), "--disable-build-servers"],
             environment: environment, limit: TimeSpan.FromMinutes(5));
         Assert.True(result.ExitCode == exitCode, result.Output + result.Error);
         return result.Output;
     }
+
+    [GeneratedRegex(@"(\w+\.cs\(\d+),\d+\): error RS0030")]
+    private static partial Regex BannedUse();
 }

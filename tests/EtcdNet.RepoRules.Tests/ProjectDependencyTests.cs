@@ -8,11 +8,8 @@ public sealed class ProjectDependencyTests
     public static TheoryData<string, string[], string[]> Projects => new()
     {
         { "EtcdNet.Protocol", [], ["Google.Protobuf", "Grpc.Tools"] },
-        { "EtcdNet.Raft", [], ["Microsoft.CodeAnalysis.BannedApiAnalyzers"] },
-        {
-            "EtcdNet.StateMachine", ["EtcdNet.Memory", "EtcdNet.Protocol"],
-            ["Microsoft.CodeAnalysis.BannedApiAnalyzers"]
-        },
+        { "EtcdNet.Raft", [], [] },
+        { "EtcdNet.StateMachine", ["EtcdNet.Memory", "EtcdNet.Protocol"], [] },
         { "EtcdNet.Storage", ["EtcdNet.Raft", "EtcdNet.StateMachine"], ["Microsoft.FASTER.Core"] },
         { "EtcdNet.Memory", [], [] },
         {

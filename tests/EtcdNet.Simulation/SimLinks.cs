@@ -9,9 +9,9 @@ namespace EtcdNet.Simulation;
 /// <summary>Tells a member which peers it reaches, by which leaders rank their followers. It sends nothing.</summary>
 internal sealed class SimLinks(World world, SimMember self) : IPeerClient
 {
-    public DateTimeOffset? ActiveSince(ulong member) =>
+    public long? ActiveSince(ulong member) =>
         world.Find(member) is { IsUp: true } && !world.Network.IsCut(self.Id, member)
-        && !world.Network.IsCut(member, self.Id) ? DateTimeOffset.UnixEpoch : null;
+        && !world.Network.IsCut(member, self.Id) ? 0 : null;
 
     public ValueTask<string?> AskServerVersionAsync(ulong member, CancellationToken cancellation) =>
         throw new NotSupportedException();

@@ -96,8 +96,9 @@ internal sealed class ClientConnection : IDisposable
     public async Task<IMessage> SendAsync(
         Method<IMessage, IMessage> method, IMessage request, CancellationToken cancellation)
     {
-        DateTime deadline = DateTime.UtcNow + _options.DialTimeout + _options.RequestTimeout;
-        using var call = Calls.AsyncUnaryCall(method, null, new CallOptions(Headers, deadline, cancellation), request);
+        using var limit =
+            new CallTimeout(_options.DialTimeout + _options.RequestTimeout, TimeProvider.System, cancellation);
+        using var call = Calls.AsyncUnaryCall(method, null, limit.Options(Headers), request);
         return await call.ResponseAsync.ConfigureAwait(false);
     }
 

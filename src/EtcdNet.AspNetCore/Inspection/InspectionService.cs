@@ -5,6 +5,7 @@ using EtcdNet.Core.Calls;
 using EtcdNet.Core.Consensus;
 using EtcdNet.Core.Metrics;
 using EtcdNet.Core.Serving;
+using EtcdNet.Memory;
 using EtcdNet.Operations.Backups;
 using EtcdNet.Protocol.Etcdnetpb;
 using EtcdNet.StateMachine.Auth;
@@ -72,7 +73,7 @@ internal sealed class InspectionService(
         (long requests, double seconds) = clients.Totals;
         return new ActivityResponse
         {
-            Time = time.GetUtcNow().ToUnixTimeMilliseconds(),
+            Time = WallClock.Now(time).ToUnixTimeMilliseconds(),
             Requests = requests,
             RequestSeconds = seconds,
             Fsyncs = disk.WalFsync.Count,

@@ -1,6 +1,7 @@
 using EtcdNet.AspNetCore.Configuration.Flags;
 using EtcdNet.Core;
 using EtcdNet.Core.Services;
+using EtcdNet.Memory;
 using EtcdNet.Operations.Diagnostics;
 using EtcdNet.Peer.Transport;
 using EtcdNet.Peer.Wire;
@@ -64,7 +65,8 @@ internal sealed class OverviewCollector(
         // A shutdown cancels the requests, which would make healthy members appear unreachable.
         if (stopping.IsCancellationRequested)
             throw EtcdError.Stopped.ToException();
-        var report = new ClusterReport(time.GetUtcNow(), member.Status.Current.ClusterId, members, new FlagMentions())
+        var report = new ClusterReport(
+            WallClock.Now(time), member.Status.Current.ClusterId, members, new FlagMentions())
         {
             IsFromPeerPorts = true,
             Alarms = [.. member.Machine.Alarms.Get(AlarmType.None)],

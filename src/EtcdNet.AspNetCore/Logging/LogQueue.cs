@@ -1,5 +1,6 @@
 using System.Buffers;
 using EtcdNet.AspNetCore.Platform;
+using EtcdNet.Memory;
 using Serilog.Core;
 using Serilog.Events;
 using Serilog.Parsing;
@@ -212,7 +213,7 @@ internal sealed class LogQueue : ILogEventSink
     {
         try
         {
-            Enqueue(EntryOf(new LogEvent(DateTimeOffset.UtcNow, LogEventLevel.Warning, null, s_dropped,
+            Enqueue(EntryOf(new LogEvent(WallClock.Now(), LogEventLevel.Warning, null, s_dropped,
             [
                 new(Constants.SourceContextPropertyName, new ScalarValue(typeof(LogQueue).FullName)),
                 new("DroppedLines", new ScalarValue(_dropped - _reported)),

@@ -94,7 +94,7 @@ internal sealed class RotatingFile : SequentialStream
 
     private string BackupPath()
     {
-        DateTimeOffset now = _rotation.LocalTime ? _time.GetLocalNow() : _time.GetUtcNow();
+        DateTimeOffset now = Now();
         while (true)
         {
             string time = now.ToString(TimeFormat, CultureInfo.InvariantCulture);
@@ -130,7 +130,7 @@ internal sealed class RotatingFile : SequentialStream
             return;
         List<(string Path, DateTime Time)> backups = Backups();
         DateTime oldest = _rotation.MaxAge > TimeSpan.Zero
-            ? (_rotation.LocalTime ? _time.GetLocalNow() : _time.GetUtcNow()).DateTime - _rotation.MaxAge
+            ? Now().DateTime - _rotation.MaxAge
             : DateTime.MinValue;
         for (int i = 0; i < backups.Count; i++)
         {
@@ -174,4 +174,7 @@ internal sealed class RotatingFile : SequentialStream
         File.Move(partial, path + Gz, overwrite: true);
         File.Delete(path);
     }
+
+    private DateTimeOffset Now() =>
+        TimeZoneInfo.ConvertTime(WallClock.Now(_time), _rotation.LocalTime ? _time.LocalTimeZone : TimeZoneInfo.Utc);
 }

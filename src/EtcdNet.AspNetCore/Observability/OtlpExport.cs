@@ -2,6 +2,7 @@ using System.Diagnostics;
 using EtcdNet.AspNetCore.Configuration.Options;
 using EtcdNet.AspNetCore.Logging;
 using EtcdNet.Core.Metrics;
+using EtcdNet.Memory;
 using EtcdNet.Protocol.Otlp;
 using EtcdNet.StateMachine.Errors;
 using Prometheus;
@@ -101,7 +102,9 @@ internal sealed class OtlpExport : IAsyncDisposable
                 // Export once more before shutdown.
                 more = false;
             }
-            OtlpOutcome outcome = await _client.SendAsync(MetricsEncoder.Service, await encoder.EncodeAsync(DateTime.UtcNow).ConfigureAwait(false), _abort.Token).ConfigureAwait(false);
+            var metrics = await encoder.EncodeAsync(WallClock.Now().UtcDateTime).ConfigureAwait(false);
+            OtlpOutcome outcome =
+                await _client.SendAsync(MetricsEncoder.Service, metrics, _abort.Token).ConfigureAwait(false);
             (outcome == OtlpOutcome.Taken ? sent : dropped).Inc();
         }
     }

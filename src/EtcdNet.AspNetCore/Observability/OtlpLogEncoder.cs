@@ -1,4 +1,5 @@
 using EtcdNet.AspNetCore.Logging;
+using EtcdNet.Memory;
 using EtcdNet.Protocol.Otlp;
 using Google.Protobuf;
 using Serilog.Events;
@@ -15,7 +16,7 @@ internal sealed class OtlpLogEncoder(Resource resource)
     public IMessage Encode(IReadOnlyList<LogEvent> entries)
     {
         var scope = new ScopeLogs { Scope = OtlpText.Scope };
-        ulong now = OtlpText.Nanoseconds(DateTime.UtcNow);
+        ulong now = OtlpText.Nanoseconds(WallClock.Now().UtcDateTime);
         foreach (LogEvent entry in entries)
             scope.LogRecords.Add(Encode(entry, now));
         return new ExportLogsServiceRequest { ResourceLogs = { new ResourceLogs { Resource = resource, ScopeLogs = { scope } } } };

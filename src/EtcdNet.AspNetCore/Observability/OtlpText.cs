@@ -1,6 +1,7 @@
 using EtcdNet.AspNetCore.Common;
 using EtcdNet.AspNetCore.Configuration;
 using EtcdNet.AspNetCore.Configuration.Options;
+using EtcdNet.Memory;
 using EtcdNet.Protocol.Otlp;
 
 namespace EtcdNet.AspNetCore.Observability;
@@ -29,7 +30,8 @@ internal static class OtlpText
     };
 
     /// <summary>Nanoseconds since 1970.</summary>
-    public static ulong Nanoseconds(DateTime utc) => (ulong)(utc - DateTime.UnixEpoch).Ticks * TimeSpan.NanosecondsPerTick;
+    public static ulong Nanoseconds(DateTime utc) =>
+        (ulong)WallClock.Between(DateTimeOffset.UnixEpoch, utc).Ticks * TimeSpan.NanosecondsPerTick;
 
     /// <summary>Returns the resource that identifies this member.</summary>
     public static Resource ResourceOf(TelemetryOptions options)

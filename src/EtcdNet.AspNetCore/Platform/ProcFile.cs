@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using System.Globalization;
+using EtcdNet.Memory;
 
 namespace EtcdNet.AspNetCore.Platform;
 
@@ -66,7 +67,7 @@ public static class ProcFile
     public static double StartTimeSeconds()
     {
         if (!OperatingSystem.IsLinux())
-            return OfProcess(static self => (self.StartTime.ToUniversalTime() - DateTime.UnixEpoch).TotalSeconds);
+            return OfProcess(static self => WallClock.Between(DateTimeOffset.UnixEpoch, self.StartTime).TotalSeconds);
         var boot = Lines("/proc/stat").FirstOrDefault(line => line.StartsWith("btime ", StringComparison.Ordinal));
         return boot is null ? 0 : Number(boot[6..]) + Stat(FieldStartTime) / TicksPerSecond;
     }

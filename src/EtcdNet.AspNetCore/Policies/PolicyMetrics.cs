@@ -1,5 +1,6 @@
 using EtcdNet.Core.Metrics;
 using EtcdNet.Core.Policies;
+using EtcdNet.Memory;
 using Prometheus;
 
 namespace EtcdNet.AspNetCore.Policies;
@@ -38,7 +39,7 @@ internal sealed class PolicyMetrics
     public void Rejected(string limit, string entry)
     {
         _rejections.WithLabels(limit, entry).Inc();
-        _lastRejection.WithLabels(limit, entry).Set(_time.GetUtcNow().ToUnixTimeSeconds());
+        _lastRejection.WithLabels(limit, entry).Set(WallClock.Now(_time).ToUnixTimeSeconds());
     }
 
     public void ReloadFailed()

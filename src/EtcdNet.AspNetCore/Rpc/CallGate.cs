@@ -133,8 +133,11 @@ internal sealed class CallGate(ServerMetrics metrics, RunningMember member, Time
     /// </summary>
     public void DrainIfRedirecting(GrpcConnection? connection)
     {
-        if ((State & ServingState.Redirecting) != 0 && time.GetUtcNow() - connection?.OpenedAt >= RequestTimeout)
-            connection!.Drain();
+        if ((State & ServingState.Redirecting) != 0 && connection is not null
+            && time.GetElapsedTime(connection.OpenedTimestamp) >= RequestTimeout)
+        {
+            connection.Drain();
+        }
     }
 
     /// <summary>Returns the status of a call that the memory budget has rejected, perhaps before parsing it.</summary>

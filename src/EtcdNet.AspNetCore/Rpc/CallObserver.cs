@@ -98,6 +98,7 @@ internal sealed class CallObserver : IGrpcObserver
         series.Durations?.Observe(call, code == GrpcStatus.OK, elapsed);
         if (_tracing is not null && call.ObserverState is Activity span)
         {
+            span.SetEndTime(span.StartTimeUtc + elapsed);
             if (call.State is GrpcCallContext context)
                 RequestSpans.Add(span, context, elapsed);
             CallTracing.End(call, code, message);

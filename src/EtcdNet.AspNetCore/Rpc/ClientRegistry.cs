@@ -1,5 +1,6 @@
 using EtcdNet.Core.Calls;
 using EtcdNet.Grpc;
+using EtcdNet.Memory;
 using EtcdNet.Protocol;
 using EtcdNet.Protocol.Etcdnetpb;
 using Google.Protobuf;
@@ -108,7 +109,7 @@ internal sealed class ClientRegistry(bool certificatesAreUsers, TimeProvider tim
     {
         var slow = new SlowRequest
         {
-            Time = time.GetUtcNow().ToUnixTimeMilliseconds(),
+            Time = WallClock.Now(time).ToUnixTimeMilliseconds(),
             Method = method,
             Seconds = elapsed.TotalSeconds,
             Address = address,
@@ -139,7 +140,8 @@ internal sealed class ClientRegistry(bool certificatesAreUsers, TimeProvider tim
             ? left.Client.Id.CompareTo(right.Client.Id)
             : right.Requests.CompareTo(left.Requests));
 
-        var response = new ClientsResponse { Time = time.GetUtcNow().ToUnixTimeMilliseconds(), Total = ranked.Count };
+        var response =
+            new ClientsResponse { Time = WallClock.Now(time).ToUnixTimeMilliseconds(), Total = ranked.Count };
         int bytes = 0;
         for (int i = 0; i < Math.Min(ranked.Count, ClientsMax); i++)
         {

@@ -25,7 +25,6 @@ internal static class RequestSpans
         // end of the call instead, and clamp it to the parent span.
         long now = Stopwatch.GetTimestamp();
         DateTime start = parent.StartTimeUtc, end = start + took;
-        parent.SetEndTime(end);
         using Activity? operation = Start(parent, name, start, end);
         if (operation is null)
             return;

@@ -2,6 +2,7 @@ using System.Diagnostics;
 using EtcdNet.AspNetCore.Common;
 using EtcdNet.AspNetCore.Logging;
 using EtcdNet.Core.Calls;
+using EtcdNet.Memory;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.StateMachine.Txn;
 using Google.Protobuf;
@@ -31,7 +32,7 @@ internal static class RequestTrace
         List<(string Text, TimeSpan Took)> all = Steps(request, call, took);
         TimeSpan least = threshold / (all.Count + 1);
         string[] steps = [.. all.Where(step => step.Took > least).Select(step => $"{id} '{step.Text}'  (duration: {GoValue.FormatDuration(step.Took)})")];
-        DateTimeOffset end = DateTimeOffset.UtcNow;
+        DateTimeOffset end = WallClock.Now();
         log.With(
             ("detail", detail), ("duration", took), ("start", ZapFormatter.Timestamp(end - took)), ("end", ZapFormatter.Timestamp(end)),
             ("steps", steps), ("step_count", steps.Length)).Information("{Trace:l} {Name:l}", id, name);

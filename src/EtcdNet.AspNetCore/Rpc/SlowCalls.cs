@@ -1,6 +1,7 @@
 using EtcdNet.AspNetCore.Logging;
 using EtcdNet.Core.Calls;
 using EtcdNet.Grpc;
+using EtcdNet.Memory;
 using EtcdNet.Protocol;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.StateMachine.Txn;
@@ -115,7 +116,7 @@ internal sealed class SlowCalls(TimeSpan read, TimeSpan unary, Counter slowReads
                 _ => (-1L, -1L, -1L, -1L),
             };
         _log.With(
-            ("start time", ZapFormatter.Timestamp(DateTimeOffset.UtcNow - took)), ("time spent", took),
+            ("start time", ZapFormatter.Timestamp(WallClock.Now() - took)), ("time spent", took),
             ("remote", context?.Remote ?? ""),
             ("response type", call.Method.Path), ("request count", requestCount), ("request size", requestSize),
             ("response count", responseCount),

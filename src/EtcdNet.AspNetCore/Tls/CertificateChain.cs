@@ -1,5 +1,6 @@
 using System.Security.Cryptography.X509Certificates;
 using EtcdNet.AspNetCore.Tls.Validation;
+using EtcdNet.Memory;
 
 namespace EtcdNet.AspNetCore.Tls;
 
@@ -24,7 +25,7 @@ internal static class CertificateChain
         X509Certificate2 certificate, X509Certificate2Collection sent, TrustStore? trusted, string purpose)
     {
         CertificatePool anchors = (trusted ?? TrustStore.OfSystem).Pool;
-        return ChainValidator.Validate(certificate, sent, anchors, purpose, DateTime.UtcNow) is { } error
+        return ChainValidator.Validate(certificate, sent, anchors, purpose, WallClock.Now().UtcDateTime) is { } error
             ? new Refusal(error.Reason, error.Certificate)
             : null;
     }

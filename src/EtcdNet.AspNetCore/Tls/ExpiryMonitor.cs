@@ -1,6 +1,7 @@
 using System.Globalization;
 using EtcdNet.AspNetCore.Logging;
 using EtcdNet.Core.Metrics;
+using EtcdNet.Memory;
 using Prometheus;
 using Serilog;
 
@@ -94,8 +95,8 @@ internal sealed class ExpiryMonitor : IDisposable
 
     private void WarnIfDue(ExpiringFile file, Entry entry)
     {
-        (Expiry expiry, DateTimeOffset now) = (entry.Expiry, _time.GetUtcNow());
-        if (expiry.Time - now > Expiry.Notice)
+        (Expiry expiry, DateTimeOffset now) = (entry.Expiry, WallClock.Now(_time));
+        if (WallClock.Between(now, expiry.Time) > Expiry.Notice)
             return;
         bool isExpired = now > expiry.Time;
         if (entry.Warned is var (at, wasExpired) && wasExpired == isExpired

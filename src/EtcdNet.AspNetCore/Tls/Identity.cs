@@ -3,6 +3,7 @@ using System.Net.Security;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using EtcdNet.Core.Auth;
+using EtcdNet.Memory;
 
 namespace EtcdNet.AspNetCore.Tls;
 
@@ -16,7 +17,7 @@ internal sealed class Identity
 
     private Identity(X509Certificate2 withKey, X509Certificate2[] certificates, int leaf)
     {
-        var chain = new PresentedChain(withKey, [.. certificates.Where((_, i) => i != leaf)], DateTimeOffset.UtcNow);
+        var chain = new PresentedChain(withKey, [.. certificates.Where((_, i) => i != leaf)], WallClock.Now());
         (Context, Omitted) = (chain.CreateContext(), [.. chain.Omitted]);
         Expiries = [.. certificates.Select((each, i) => Expiry.Of(i == leaf ? Expiry.OwnKind : "chain", i, each))];
     }

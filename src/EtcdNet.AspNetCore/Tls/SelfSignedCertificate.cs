@@ -4,6 +4,7 @@ using System.Security.Cryptography.X509Certificates;
 using System.Text;
 using EtcdNet.AspNetCore.Logging;
 using EtcdNet.Core.Auth;
+using EtcdNet.Memory;
 using EtcdNet.Storage.Disk;
 using Serilog;
 
@@ -35,8 +36,9 @@ internal static class SelfSignedCertificate
             return (certFile, keyFile);
         disk.CreateDirectoryWithParents(directory);
         using ECDsa key = ECDsa.Create(ECCurve.NamedCurves.nistP521);
-        DateTimeOffset now = time.GetUtcNow();
-        using X509Certificate2 certificate = Make(key, hosts, now, now.AddDays(Math.Min(years * DaysOfYear, (DateTimeOffset.MaxValue - now).Days)));
+        DateTimeOffset now = WallClock.Now(time);
+        var days = Math.Min(years * DaysOfYear, WallClock.Between(now, DateTimeOffset.MaxValue).Days);
+        using X509Certificate2 certificate = Make(key, hosts, now, now.AddDays(days));
         log.With(("certificate-validity-bound-not-after", certificate.NotAfter.ToUniversalTime())).Warning("automatically generate certificates");
         // The key is removed first and written last, so that a crash never leaves a pair that does not match.
         disk.Delete(keyFile);

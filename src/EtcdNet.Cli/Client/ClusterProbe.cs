@@ -2,6 +2,7 @@ using System.Globalization;
 using EtcdNet.AspNetCore.Configuration;
 using EtcdNet.AspNetCore.Configuration.Flags;
 using EtcdNet.AspNetCore.Configuration.Options;
+using EtcdNet.Memory;
 using EtcdNet.Operations.Diagnostics;
 using EtcdNet.Protocol.Etcdserverpb;
 using Grpc.Core;
@@ -19,7 +20,7 @@ internal sealed class ClusterProbe : IDisposable
     private readonly List<EndpointProbe> _probes = [];
 
     // The time precedes all measurements, so that a slow probe cannot make a backup look older than it is.
-    private readonly DateTimeOffset _time = DateTimeOffset.UtcNow;
+    private readonly DateTimeOffset _time = WallClock.Now();
     private MemberListResponse? _list;
     private Metadata? _token;
     private bool? _hasQuorum;

@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using System.Net;
 using System.Net.Security;
 using System.Net.Sockets;
@@ -8,6 +9,7 @@ using System.Text.Json;
 using EtcdNet.AspNetCore.Client;
 using EtcdNet.AspNetCore.Configuration;
 using EtcdNet.AspNetCore.Tls;
+using EtcdNet.Memory;
 using EtcdNet.Operations.Diagnostics;
 using EtcdNet.Peer.Transport;
 using Grpc.Core;
@@ -32,10 +34,10 @@ internal sealed class HttpProbe
     public MetricSet? Metrics { get; private set; }
 
     /// <summary>Derives the clock offset from a Date header, which is rounded down to a second.</summary>
-    public static ClockOffset OffsetOf(DateTimeOffset date, DateTimeOffset sent, DateTimeOffset received)
+    public static ClockOffset OffsetOf(DateTimeOffset date, DateTimeOffset received, TimeSpan roundTrip)
     {
-        TimeSpan uncertainty = (TimeSpan.FromSeconds(1) + (received - sent).Duration()) / 2;
-        return new ClockOffset(date - received + uncertainty, uncertainty);
+        TimeSpan uncertainty = (TimeSpan.FromSeconds(1) + roundTrip) / 2;
+        return new ClockOffset(WallClock.Between(received, date) + uncertainty, uncertainty);
     }
 
     /// <summary>Sets the properties. It never fails, because a client port need not serve HTTP.</summary>
@@ -186,12 +188,13 @@ internal sealed class HttpProbe
 
     private async Task<string?> GetAsync(HttpClient http, string path, CancellationToken cancellation)
     {
-        DateTimeOffset sent = DateTimeOffset.UtcNow;
+        long sent = Stopwatch.GetTimestamp();
         using HttpResponseMessage response =
             await http.GetAsync(new Uri(path, UriKind.Relative), cancellation).ConfigureAwait(false);
         if (!response.IsSuccessStatusCode)
             return null;
-        if (response.Headers.Date is { } date && OffsetOf(date, sent, DateTimeOffset.UtcNow) is var offset
+        if (response.Headers.Date is { } date
+            && OffsetOf(date, WallClock.Now(), Stopwatch.GetElapsedTime(sent)) is var offset
             && (Clock is not { } best || offset.Uncertainty < best.Uncertainty))
         {
             Clock = offset;

@@ -51,22 +51,22 @@ internal sealed class SnapshotDownload(EtcdUrl endpoint, ClientOptions options, 
 
     /// <summary>Streams the snapshot. If this fails, the output is incomplete and cannot be restored.</summary>
     /// <param name="write">Writes to the output.</param>
-    /// <param name="deadline">The deadline of the transfer; null for none.</param>
+    /// <param name="timeout">The time limit of the transfer; null for none.</param>
     /// <exception cref="IOException">The call or the output failed.</exception>
     /// <exception cref="InvalidDataException">The checksum does not match.</exception>
-    public async Task StreamAsync(Action<ReadOnlyMemory<byte>> write, DateTime? deadline)
+    public async Task StreamAsync(Action<ReadOnlyMemory<byte>> write, TimeSpan? timeout)
     {
         using var writer = new VerifiedSnapshotWriter(write, Compress);
-        await FetchAsync(writer.Append, deadline).ConfigureAwait(false);
+        await FetchAsync(writer.Append, timeout).ConfigureAwait(false);
         writer.Complete();
     }
 
     /// <summary>Saves the snapshot. An existing file is replaced only on success.</summary>
     /// <param name="path">The destination file.</param>
-    /// <param name="deadline">The deadline of the transfer; null for none.</param>
+    /// <param name="timeout">The time limit of the transfer; null for none.</param>
     /// <exception cref="IOException">The call or a disk operation failed.</exception>
     /// <exception cref="InvalidDataException">The checksum does not match.</exception>
-    public async Task SaveAsync(string path, DateTime? deadline)
+    public async Task SaveAsync(string path, TimeSpan? timeout)
     {
         string part = Path.GetFullPath(path) + UnfinishedSuffix;
         if (Directory.Exists(path))
@@ -80,7 +80,7 @@ internal sealed class SnapshotDownload(EtcdUrl endpoint, ClientOptions options, 
             using (file)
             {
                 log.With(("path", path + UnfinishedSuffix)).Information("created temporary db file");
-                await WriteAsync(file, deadline).ConfigureAwait(false);
+                await WriteAsync(file, timeout).ConfigureAwait(false);
                 Progress?.Begin("syncing the file");
                 file.Sync();
             }
@@ -110,10 +110,10 @@ internal sealed class SnapshotDownload(EtcdUrl endpoint, ClientOptions options, 
         }
     }
 
-    private Task WriteAsync(IDiskFile file, DateTime? deadline)
+    private Task WriteAsync(IDiskFile file, TimeSpan? timeout)
     {
         long offset = 0, synced = 0;
-        return Compress ? StreamAsync(Append, deadline) : FetchAsync(chunk => Append(chunk.Memory), deadline);
+        return Compress ? StreamAsync(Append, timeout) : FetchAsync(chunk => Append(chunk.Memory), timeout);
 
         void Append(ReadOnlyMemory<byte> bytes)
         {
@@ -192,7 +192,7 @@ internal sealed class SnapshotDownload(EtcdUrl endpoint, ClientOptions options, 
             error.StatusCode is StatusCode.PermissionDenied or StatusCode.Unauthenticated or StatusCode.InvalidArgument;
     }
 
-    private async Task FetchAsync(Action<ByteString> write, DateTime? deadline)
+    private async Task FetchAsync(Action<ByteString> write, TimeSpan? timeout)
     {
         long started = Stopwatch.GetTimestamp();
         (long bytes, string version) = (0, "");
@@ -202,8 +202,10 @@ internal sealed class SnapshotDownload(EtcdUrl endpoint, ClientOptions options, 
             using var connection = new ClientConnection(endpoint, options, tls);
             await PrepareAsync(connection, tls).ConfigureAwait(false);
             log.With(("endpoint", endpoint.Text)).Information("fetching snapshot");
+            using var limit = new CallTimeout(
+                timeout - Stopwatch.GetElapsedTime(started), TimeProvider.System, CancellationToken.None);
             using AsyncServerStreamingCall<SnapshotResponse> call = connection.Calls.AsyncServerStreamingCall(
-                EtcdMethods.Snapshot, null, new CallOptions(connection.Headers, deadline), new SnapshotRequest());
+                EtcdMethods.Snapshot, null, limit.Options(connection.Headers), new SnapshotRequest());
             while (await call.ResponseStream.MoveNext(CancellationToken.None).ConfigureAwait(false))
             {
                 SnapshotResponse piece = call.ResponseStream.Current;

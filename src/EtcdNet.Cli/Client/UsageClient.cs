@@ -31,7 +31,8 @@ internal sealed class UsageClient(ClusterClient client, UsageRequest request)
         {
             return await client.RunAsync(async member =>
             {
-                var settings = new CallOptions(member.Headers, DateTime.UtcNow + timeout, cancellation);
+                using var limit = new CallTimeout(timeout, TimeProvider.System, cancellation);
+                CallOptions settings = limit.Options(member.Headers);
                 using var call = member.Calls.AsyncUnaryCall(EtcdMethods.Usage, null, settings, request);
                 return (UsageResponse)await call.ResponseAsync.ConfigureAwait(false);
             }, cancellation).ConfigureAwait(false);

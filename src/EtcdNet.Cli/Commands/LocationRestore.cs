@@ -1,6 +1,7 @@
 using System.Globalization;
 using EtcdNet.AspNetCore.Common;
 using EtcdNet.AspNetCore.Configuration.Flags;
+using EtcdNet.Memory;
 using EtcdNet.Operations.Backups;
 using EtcdNet.Operations.Migration;
 
@@ -55,7 +56,7 @@ internal static class LocationRestore
             Index = (ulong)index,
             ExpectsLatest = expectsLatest,
             Time = flags.IsGiven("to-time")
-                ? RestoreTime.Parse(flags.Text("to-time"), DateTimeOffset.UtcNow, TimeZoneInfo.Local)
+                ? RestoreTime.Parse(flags.Text("to-time"), WallClock.Now(), TimeZoneInfo.Local)
                 : null,
             Cluster = ParseCluster(flags.Text("cluster-id")),
             History = number,
@@ -93,7 +94,7 @@ internal static class LocationRestore
                 + $"{source.Backup.Member}.");
             if (target.Time is { } time)
             {
-                double seconds = Math.Max(1, Math.Ceiling((time - saved).TotalSeconds));
+                double seconds = Math.Max(1, Math.Ceiling(WallClock.Between(saved, time).TotalSeconds));
                 output.WriteLine($"Precision: no write after {RestoreTarget.Format(time)} is included. "
                     + (state.IsComplete
                         ? "Every write until one second before it is included."

@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Text.RegularExpressions;
 using EtcdNet.AspNetCore.Common;
+using EtcdNet.Memory;
 
 namespace EtcdNet.Cli.Commands;
 
@@ -23,7 +24,7 @@ internal static class RestoreTime
     public static DateTimeOffset Parse(string text, DateTimeOffset now, TimeZoneInfo zone)
     {
         string rest = string.Join(' ', text.Split((char[]?)null, StringSplitOptions.RemoveEmptyEntries));
-        if (ParseAge(rest) is { } age && age <= (now - DateTimeOffset.UnixEpoch).TotalSeconds)
+        if (ParseAge(rest) is { } age && age <= WallClock.Between(DateTimeOffset.UnixEpoch, now).TotalSeconds)
             return now.AddSeconds(-age);
         if (UnixTime.Match(rest) is { Success: true } unix && uint.TryParse(unix.Groups[1].Value, out uint seconds))
             return DateTimeOffset.FromUnixTimeSeconds(seconds);

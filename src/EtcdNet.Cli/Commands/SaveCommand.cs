@@ -53,7 +53,7 @@ internal static class SaveCommand
         // Wait for the member, as etcdctl does. The transfer itself cannot be repeated.
         if (call.IsLink)
             await client.RunAsync(Task.FromResult).ConfigureAwait(false);
-        DateTime? deadline = call.Flags.IsGiven("command-timeout") ? DateTime.UtcNow + options.RequestTimeout : null;
+        TimeSpan? timeout = call.Flags.IsGiven("command-timeout") ? options.RequestTimeout : null;
         var download = new SnapshotDownload(endpoint, client.Options, log)
         {
             Tls = client.LoadTls(),
@@ -66,11 +66,11 @@ internal static class SaveCommand
             log.Warning("the file name ends in .gz, but the snapshot is not compressed without --compress");
         if (isPiped)
         {
-            await download.StreamAsync(call.Terminal.WriteRaw, deadline).ConfigureAwait(false);
+            await download.StreamAsync(call.Terminal.WriteRaw, timeout).ConfigureAwait(false);
             progress.End();
             return 0;
         }
-        await download.SaveAsync(call.Words[0], deadline).ConfigureAwait(false);
+        await download.SaveAsync(call.Words[0], timeout).ConfigureAwait(false);
         call.Terminal.OutputStream.WriteDataLine(ClientCommand.WantsJson(call) && !call.IsLink
             ? $"{{\"path\":{JsonText.Quote(call.Words[0])},\"size\":{new FileInfo(call.Words[0]).Length}}}"
             : $"Snapshot saved at {call.Words[0]}");

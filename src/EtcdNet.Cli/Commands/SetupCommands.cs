@@ -4,6 +4,7 @@ using EtcdNet.AspNetCore.Common;
 using EtcdNet.AspNetCore.Configuration.Flags;
 using EtcdNet.Cli.Setup;
 using EtcdNet.Cli.Terminal;
+using EtcdNet.Memory;
 
 namespace EtcdNet.Cli.Commands;
 
@@ -81,7 +82,7 @@ internal static partial class SetupCommands
         string root = call.Flags.Text(s_output.Name);
         if (root.Length == 0)
             throw CommandArguments.Wrong("--output must not be empty");
-        var folder = new ClusterFolder(root, DateTimeOffset.UtcNow);
+        var folder = new ClusterFolder(root, WallClock.Now());
         return isUsable(folder) ? folder : throw new IOException(
             $"{Path.GetFullPath(root)} {(Directory.Exists(root) ? "has no CA" : "does not exist")}; set --output to "
             + $"the directory that 'etcdnet init' wrote. If that is lost, see {ClusterFolder.RecoveryPage}");
@@ -129,7 +130,7 @@ internal static partial class SetupCommands
             3. For the web console at {plan.Endpoints[0]}, import ca.crt and client.p12 into your browser.
                They are in {folder.OfClient("root")}, with the bundle's password in client.p12.password.
 
-            4. Before {DateTime.UtcNow.AddDays(days):yyyy-MM-dd}, renew the certificates.
+            4. Before {WallClock.Now().AddDays(days):yyyy-MM-dd}, renew the certificates.
                 etcdnet cert renew --output {NextStep.Quote(call.Flags.Text(s_output.Name))}
 
             {folder.OfClient(ScrapeFiles.Client)} has a certificate and a configuration for Prometheus.

@@ -1,6 +1,7 @@
 using Amazon.Runtime;
 using EtcdNet.AspNetCore.Configuration.Options;
 using EtcdNet.AspNetCore.Tls;
+using EtcdNet.Memory;
 using EtcdNet.Operations.Backups.S3;
 
 namespace EtcdNet.Cli.ConfigCheck;
@@ -58,7 +59,7 @@ internal static class TlsRisks
     /// </summary>
     private static IEnumerable<Finding> Expiring(string path, IEnumerable<Expiry>? expiries, TimeProvider time) =>
         from expiry in expiries ?? []
-        let left = expiry.Time - time.GetUtcNow()
+        let left = WallClock.Between(WallClock.Now(time), expiry.Time)
         where left < (expiry.Kind == Expiry.CrlKind ? TimeSpan.Zero : Expiry.Notice)
         let name = expiry.Kind switch
         {

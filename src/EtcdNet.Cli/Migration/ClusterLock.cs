@@ -81,9 +81,10 @@ internal sealed class ClusterLock(Func<CancellationToken, Task<ClientConnection>
 
     private static async Task<long> RenewAsync(ClientConnection connection, long id, CancellationToken cancellation)
     {
-        var options = new CallOptions(connection.Headers, DateTime.UtcNow + s_renewalInterval, cancellation);
+        using var limit = new CallTimeout(s_renewalInterval, TimeProvider.System, cancellation);
         using AsyncDuplexStreamingCall<LeaseKeepAliveRequest, LeaseKeepAliveResponse> call =
-            connection.Calls.AsyncDuplexStreamingCall(EtcdMethods.LeaseKeepAlive, null, options);
+            connection.Calls.AsyncDuplexStreamingCall(
+                EtcdMethods.LeaseKeepAlive, null, limit.Options(connection.Headers));
         await call.SendAsync(new LeaseKeepAliveRequest { ID = id }, cancellation).ConfigureAwait(false);
         return await call.ResponseStream.MoveNext(cancellation).ConfigureAwait(false)
             ? call.ResponseStream.Current.TTL

@@ -3,6 +3,7 @@ using EtcdNet.AspNetCore.Client;
 using EtcdNet.AspNetCore.Configuration;
 using EtcdNet.AspNetCore.Configuration.Options;
 using EtcdNet.Cli.Client;
+using EtcdNet.Memory;
 using EtcdNet.Operations.Diagnostics;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Storage.Bolt;
@@ -102,10 +103,10 @@ internal sealed class MigrationCluster : IMigrationCluster, IAsyncDisposable
 
     public async Task<string> BackUpAsync(MemberReport source)
     {
-        string name = $"migration-{source.HexId()}-{DateTime.UtcNow:yyyyMMdd-HHmmss}.db";
+        string name = $"migration-{source.HexId()}-{WallClock.Now():yyyyMMdd-HHmmss}.db";
         string path = Path.Combine(_backupDirectory, name);
         var download = new SnapshotDownload(UrlOf(source), _options, Serilog.Core.Logger.None) { Progress = _progress };
-        await download.SaveAsync(path, DateTime.UtcNow + _timeout).ConfigureAwait(false);
+        await download.SaveAsync(path, _timeout).ConfigureAwait(false);
         using SnapshotFile saved = SnapshotFile.Open(path);
         return new EtcdDatabaseReader(saved.OpenDatabase()).FindAuthProblem() is { } problem
             ? throw new MigrationException(problem)

@@ -1,4 +1,5 @@
 using System.Text.Json;
+using EtcdNet.Memory;
 using EtcdNet.StateMachine.Auth;
 using EtcdNet.StateMachine.Errors;
 using Microsoft.IdentityModel.JsonWebTokens;
@@ -31,7 +32,7 @@ public sealed class JwtTokens(JwtOptions options, TimeProvider time) : ITokenPro
         return _handler.CreateToken(new SecurityTokenDescriptor
         {
             Claims = new Dictionary<string, object> { [UserClaim] = user, [RevisionClaim] = (long)revision },
-            Expires = (time.GetUtcNow() + options.Lifetime).UtcDateTime,
+            Expires = (WallClock.Now(time) + options.Lifetime).UtcDateTime,
             SigningCredentials = signer,
         });
     }
@@ -53,7 +54,7 @@ public sealed class JwtTokens(JwtOptions options, TimeProvider time) : ITokenPro
         {
             using var document = JsonDocument.Parse(Base64UrlEncoder.DecodeBytes(payload));
             JsonElement claims = document.RootElement;
-            double now = (time.GetUtcNow() - DateTimeOffset.UnixEpoch).TotalSeconds;
+            double now = WallClock.Between(DateTimeOffset.UnixEpoch, WallClock.Now(time)).TotalSeconds;
             if (!TryReadTime(claims, ExpiryClaim, out double? expires) || now >= expires || !TryReadTime(claims, NotBeforeClaim, out double? begins) || now < begins)
                 return null;
             if (!claims.TryGetProperty(UserClaim, out JsonElement user) || user.ValueKind != JsonValueKind.String || user.GetString() is not { Length: > 0 } name)

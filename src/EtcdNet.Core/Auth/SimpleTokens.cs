@@ -2,6 +2,7 @@ using System.Collections.Concurrent;
 using System.Globalization;
 using System.Security.Cryptography;
 using EtcdNet.Core.Consensus.Proposals;
+using EtcdNet.Memory;
 using EtcdNet.StateMachine.Auth;
 
 namespace EtcdNet.Core.Auth;
@@ -130,7 +131,7 @@ public sealed class SimpleTokens(
 
     private void Revive(string text, string user, DateTimeOffset lastUse)
     {
-        TimeSpan unused = time.GetUtcNow() - lastUse;
+        TimeSpan unused = WallClock.Between(lastUse, WallClock.Now(time));
         // If the clock was set back, the token's age is unknown, so drop it.
         if (unused >= TimeSpan.Zero && unused <= lifetime)
             _tokens[text] = new Token(user, time.GetTimestamp() - (long)(unused.TotalSeconds * time.TimestampFrequency));
@@ -173,7 +174,7 @@ public sealed class SimpleTokens(
             if (Volatile.Read(ref _isDisposed))
                 return;
             if (appliedIndex() < replayedUpTo)
-                _memory!.Save(replayedUpTo, time.GetUtcNow(), static () => new Dictionary<string, PersistedToken>());
+                _memory!.Save(replayedUpTo, WallClock.Now(time), static () => new Dictionary<string, PersistedToken>());
             else
                 SaveUnderLock();
         }
@@ -187,11 +188,11 @@ public sealed class SimpleTokens(
     {
         ulong index = appliedIndex();
         if (index >= replayedUpTo)
-            _memory?.Save(index, time.GetUtcNow(), Collect);
+            _memory?.Save(index, WallClock.Now(time), Collect);
     }
 
     private Dictionary<string, PersistedToken> Collect() => _tokens.Where(token => !HasEnded(token.Value))
-        .ToDictionary(static token => token.Key, token => new PersistedToken(token.Value.User, time.GetUtcNow() - time.GetElapsedTime(token.Value.LastUse)));
+        .ToDictionary(static token => token.Key, token => new PersistedToken(token.Value.User, WallClock.Now(time) - time.GetElapsedTime(token.Value.LastUse)));
 
     private Token? Find(string text)
     {

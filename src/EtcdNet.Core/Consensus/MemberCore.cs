@@ -248,7 +248,6 @@ internal sealed class MemberCore : IDisposable
 
     private bool WasConnectedSince(long started)
     {
-        DateTimeOffset then = _time.GetUtcNow() - _time.GetElapsedTime(started);
         IReadOnlyList<ulong> voters = State.Configuration.Voters;
         if (State.Leader == 0)
             return true;
@@ -256,7 +255,7 @@ internal sealed class MemberCore : IDisposable
             return IsConnected(State.Leader);
         return voters.Count(id => id == State.MemberId || IsConnected(id)) > voters.Count / 2;
 
-        bool IsConnected(ulong id) => Client?.ActiveSince(id) is { } since && since <= then;
+        bool IsConnected(ulong id) => Client?.ActiveSince(id) <= started;
     }
 
     private sealed record LeaderStart(ulong Term, ProposedIds Proposed);

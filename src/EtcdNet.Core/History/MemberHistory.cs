@@ -1,4 +1,5 @@
 using System.Threading.Channels;
+using EtcdNet.Memory;
 using EtcdNet.Protocol.Etcdnetpb;
 using EtcdNet.Raft;
 using EtcdNet.StateMachine.Cluster;
@@ -109,7 +110,7 @@ public sealed class MemberHistory
         if (!ReferenceEquals(record, stored) && state.Term <= HistoryRecords.BootstrapTerm && entries.LastIndex > 0
             && machine.Store.CurrentRevision <= 1)
         {
-            record.BeganEmptyAt = time.GetUtcNow().ToUnixTimeSeconds();
+            record.BeganEmptyAt = WallClock.Now(time).ToUnixTimeSeconds();
             record.MayBeWiped = record.IsAdmitted && !isForced;
         }
         var agreement = new HistoryAgreement(

@@ -7,7 +7,7 @@ namespace EtcdNet.Core.Membership;
 internal sealed class EtcdPeers(Func<IPeerClient?> client)
 {
     // A member can change its program only with a restart, so a response is valid as long as the connection.
-    private readonly ConcurrentDictionary<ulong, (DateTimeOffset Connected, bool IsEtcd)> _known = [];
+    private readonly ConcurrentDictionary<ulong, (long Connected, bool IsEtcd)> _known = [];
 
     /// <summary>Returns whether a member runs etcd, or null if it does not respond.</summary>
     public async ValueTask<bool?> IsEtcdAsync(ulong member, CancellationToken cancellation)

@@ -2,6 +2,7 @@ using EtcdNet.Core.Consensus;
 using EtcdNet.Core.Consensus.Entries;
 using EtcdNet.Core.Consensus.Peers;
 using EtcdNet.Core.Consensus.Proposals;
+using EtcdNet.Memory;
 using EtcdNet.Raft;
 using EtcdNet.StateMachine.Cluster;
 using EtcdNet.StateMachine.Errors;
@@ -41,7 +42,8 @@ internal sealed class MembershipChanges(
         // The timestamp ensures that the ID differs from that of a removed member with the same URLs.
         var member = new Member
         {
-            Id = MemberIds.OfMember(urls, "", time.GetUtcNow().ToUnixTimeSeconds()), PeerUrls = urls, IsLearner = asLearner,
+            Id = MemberIds.OfMember(urls, "", WallClock.Now(time).ToUnixTimeSeconds()),
+            PeerUrls = urls, IsLearner = asLearner,
         };
         int? limit = null;
         // A rejected entry stays in the log, and etcd would add the learner if it replayed that with a higher limit.

@@ -70,5 +70,6 @@ internal sealed class ReconfigurationCheck(ulong self, MembershipStore members, 
     }
 
     private bool IsConnected(Member member) =>
-        member.Id == self || (client()?.ActiveSince(member.Id) is { } since && time.GetUtcNow() - since >= HealthyAfter);
+        member.Id == self
+        || (client()?.ActiveSince(member.Id) is { } since && time.GetElapsedTime(since) >= HealthyAfter);
 }

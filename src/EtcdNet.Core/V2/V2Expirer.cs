@@ -1,4 +1,5 @@
 using EtcdNet.Core.Consensus.Proposals;
+using EtcdNet.Memory;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.StateMachine.Errors;
 using EtcdNet.StateMachine.V2;
@@ -33,7 +34,7 @@ internal sealed class V2Expirer(
                     V2Readiness.Incomplete(status.Current.MemberId).Message);
             wasKnown = isKnown;
             await Task.Delay(s_interval, time, cancellation).ConfigureAwait(false);
-            long now = time.GetUtcNow().UnixNanoseconds();
+            long now = WallClock.Now(time).UnixNanoseconds();
             ConsensusStatus current = status.Current;
             // The time is negative if a TTL overflowed. That key is due, and hides the expiration of all others.
             if (current.IsLeader && state.Store.NextExpiration is not 0 and var next && next <= now)

@@ -1,3 +1,5 @@
+using EtcdNet.Memory;
+
 namespace EtcdNet.Core.V2;
 
 /// <summary>Converts times to the representation of the v2 store.</summary>
@@ -5,5 +7,5 @@ public static class V2Time
 {
     /// <summary>Returns the nanoseconds since the Unix epoch.</summary>
     public static long UnixNanoseconds(this DateTimeOffset time) =>
-        (time - DateTimeOffset.UnixEpoch).Ticks * TimeSpan.NanosecondsPerTick;
+        WallClock.Between(DateTimeOffset.UnixEpoch, time).Ticks * TimeSpan.NanosecondsPerTick;
 }

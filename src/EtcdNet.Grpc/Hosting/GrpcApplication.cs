@@ -116,7 +116,7 @@ internal sealed class GrpcApplication(
         }
         // Set the Date header here, because only the Kestrel transport adds it automatically. The gRPC responses above
         // do not need it.
-        http.Response.Headers.Date = DateTimeOffset.UtcNow.ToString("r", CultureInfo.InvariantCulture);
+        http.Response.Headers.Date = WallClock.Now().ToString("r", CultureInfo.InvariantCulture);
         return FallBackAsync(context);
     }
 

@@ -102,7 +102,7 @@ internal sealed class AutoPromoter(
             return;
         }
         // A new connection reveals a restart or an outage between two checks.
-        DateTimeOffset? connected = cluster.ActiveSince(candidate.Id);
+        long? connected = cluster.ActiveSince(candidate.Id);
         if (candidate.HealthySince is null || connected != candidate.ConnectedSince)
             candidate.HealthySince = Time.GetTimestamp();
         candidate.ConnectedSince = connected;
@@ -202,7 +202,7 @@ internal sealed class AutoPromoter(
         /// <summary>The timestamp since which every check has passed; null if the wait has not begun.</summary>
         public long? HealthySince { get; set; }
 
-        public DateTimeOffset? ConnectedSince { get; set; }
+        public long? ConnectedSince { get; set; }
 
         /// <summary>Whether the learner reports its applied index. etcd and older EtcdNet versions do not.</summary>
         public bool ReportsProgress { get; set; }

@@ -27,7 +27,7 @@ internal interface IRecoveryCluster
     bool IsReplica(ulong member);
 
     /// <inheritdoc cref="IPeerClient.ActiveSince"/>
-    DateTimeOffset? ActiveSince(ulong member);
+    long? ActiveSince(ulong member);
 
     /// <summary>Returns the highest log index that a member has acknowledged to this leader.</summary>
     Task<ulong> MatchIndexAsync(ulong member, CancellationToken cancellation);

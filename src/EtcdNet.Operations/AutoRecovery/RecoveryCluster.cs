@@ -28,7 +28,7 @@ internal sealed class RecoveryCluster(MemberView view) : IRecoveryCluster
     public bool IsReplica(ulong member) => view.Status.IsReplica(member);
 
     /// <inheritdoc/>
-    public DateTimeOffset? ActiveSince(ulong member) => view.Peers?.ActiveSince(member);
+    public long? ActiveSince(ulong member) => view.Peers?.ActiveSince(member);
 
     /// <inheritdoc/>
     public Task<ulong> MatchIndexAsync(ulong member, CancellationToken cancellation) =>

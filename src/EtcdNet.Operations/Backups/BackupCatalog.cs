@@ -1,4 +1,5 @@
 using System.Security.Cryptography;
+using EtcdNet.Memory;
 using Serilog;
 
 namespace EtcdNet.Operations.Backups;
@@ -214,7 +215,7 @@ internal sealed class BackupCatalog(
         IReadOnlyList<ArchiveFileName> files = owner.SegmentsIn(Files);
         // Ignore log files dated in the future. Their times never decrease, so after the clock was set back they do not
         // show whether a file was written before or after the backup.
-        DateTimeOffset now = time.GetUtcNow();
+        DateTimeOffset now = WallClock.Now(time);
         return (files.Count > 0 && _listedLate.Contains(backup)) || files.Any(file =>
             file.Chain.Time < backup.Time && file.Time > backup.Time && file.Time <= now
             && file.After < backup.Sequence);

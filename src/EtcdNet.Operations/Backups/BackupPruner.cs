@@ -1,3 +1,4 @@
+using EtcdNet.Memory;
 using Serilog;
 
 namespace EtcdNet.Operations.Backups;
@@ -94,7 +95,7 @@ internal sealed class BackupPruner(
         IReadOnlySet<BackupName> counted = await catalog.FindCountedAsync(cancellation).ConfigureAwait(false);
         return
         [
-            .. plan.Retention.Surplus(catalog.Kept, time.GetUtcNow(), counted.Contains, pending, plan.Interval)
+            .. plan.Retention.Surplus(catalog.Kept, WallClock.Now(time), counted.Contains, pending, plan.Interval)
                 .Where(backup => backup != catalog.LastSaved),
         ];
     }

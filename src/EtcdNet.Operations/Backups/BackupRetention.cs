@@ -1,3 +1,5 @@
+using EtcdNet.Memory;
+
 namespace EtcdNet.Operations.Backups;
 
 /// <summary>
@@ -28,7 +30,7 @@ public readonly record struct BackupRetention(int Count, TimeSpan Age)
         int newer = pending;
         foreach (BackupName backup in backups.OrderByDescending(static backup => backup.Sequence))
         {
-            bool isOld = Age > TimeSpan.Zero && now - backup.Time > Age;
+            bool isOld = Age > TimeSpan.Zero && WallClock.Between(backup.Time, now) > Age;
             bool isExpired = (Count > 0 && newer >= Count) || (isOld && newer >= countMin);
             if (isExpired && backup.Revision <= highest)
                 surplus.Add(backup);

@@ -1,4 +1,5 @@
 using EtcdNet.Core.Services;
+using EtcdNet.Memory;
 using Serilog;
 
 namespace EtcdNet.Operations.Backups;
@@ -101,7 +102,7 @@ internal sealed class BackupSchedule
                 (pause, wake) = (NextRetry(), s_never);
                 _log.WithError(error).ForContext("retry-after", pause).Error("failed to save a backup");
                 LastError = BackupLogging.Reason(error);
-                Finished(new BackupResult(Target, _time.GetUtcNow(), 0, 0, TimeSpan.Zero, LastError));
+                Finished(new BackupResult(Target, WallClock.Now(_time), 0, 0, TimeSpan.Zero, LastError));
             }
             await wake.WaitAsync(pause, _time, cancellation).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             cancellation.ThrowIfCancellationRequested();
@@ -154,7 +155,9 @@ internal sealed class BackupSchedule
     /// </summary>
     private TimeSpan? AgeOfLastBackup()
     {
-        TimeSpan? age = _time.GetUtcNow() - (_catalog.LastSaved ?? _catalog.Newest)?.Time;
+        if ((_catalog.LastSaved ?? _catalog.Newest) is not { } last)
+            return null;
+        TimeSpan age = WallClock.Between(last.Time, WallClock.Now(_time));
         return age >= TimeSpan.Zero ? age : null;
     }
 
@@ -199,7 +202,7 @@ internal sealed class BackupSchedule
         long started = _time.GetTimestamp();
         // Take the backup's time before its state is pinned, so that no log file with later entries has an earlier
         // time.
-        DateTimeOffset began = _time.GetUtcNow();
+        DateTimeOffset began = WallClock.Now(_time);
         BackupName? name = null;
         BackupWriter? writer = null;
         try
@@ -230,7 +233,7 @@ internal sealed class BackupSchedule
         TimeSpan took = _time.GetElapsedTime(started);
         _log.WithFile(name!).ForContext("revision", name!.Revision).ForContext("bytes", writer!.Bytes)
             .ForContext("took", took).Information("saved and verified a backup");
-        Finished(new BackupResult(Target, _time.GetUtcNow(), name.Revision, writer.Bytes, took, Error: null));
+        Finished(new BackupResult(Target, WallClock.Now(_time), name.Revision, writer.Bytes, took, Error: null));
         return name;
     }
 
@@ -240,7 +243,7 @@ internal sealed class BackupSchedule
     /// </summary>
     private BackupName NewName(DateTimeOffset began, long revision, long sequence)
     {
-        DateTimeOffset earliest = _time.GetUtcNow().AddSeconds(1) - BackupName.CaptureDelayMax;
+        DateTimeOffset earliest = WallClock.Now(_time).AddSeconds(1) - BackupName.CaptureDelayMax;
         BackupName name = _owner.NewName(began > earliest ? began : earliest, revision, sequence);
         return name with { IsCompressed = _plan.Compress };
     }

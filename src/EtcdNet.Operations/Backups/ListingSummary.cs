@@ -1,3 +1,5 @@
+using EtcdNet.Memory;
+
 namespace EtcdNet.Operations.Backups;
 
 /// <summary>
@@ -34,7 +36,7 @@ internal sealed class ListingSummary
             if (file is null)
                 summary._backups.Add(name);
             else
-                summary.Add(file, time.GetUtcNow());
+                summary.Add(file, WallClock.Now(time));
         }, cancellation).ConfigureAwait(false);
         return summary;
     }

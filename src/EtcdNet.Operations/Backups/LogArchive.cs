@@ -1,4 +1,5 @@
 using EtcdNet.Core.Consensus.Proposals;
+using EtcdNet.Memory;
 using EtcdNet.Raft;
 using EtcdNet.Storage.WriteAhead;
 using Serilog;
@@ -116,7 +117,7 @@ internal sealed class LogArchive : IDisposable
                 await ListingSummary.ReadAsync(_target, _owner.Owns, _time, cancellation).ConfigureAwait(false);
             await ResumeAsync(files.Names(), cancellation).ConfigureAwait(false);
         }
-        DateTimeOffset began = _time.GetUtcNow();
+        DateTimeOffset began = WallClock.Now(_time);
         ulong applied = _status.Current.AppliedIndex;
         while (await CopyNextFileAsync(applied, isFinal, cancellation).ConfigureAwait(false))
             cancellation.ThrowIfCancellationRequested();
@@ -317,7 +318,7 @@ internal sealed class LogArchive : IDisposable
             {
                 if (entries.Count == 0 || _chain != chain)
                     return null;
-                DateTimeOffset time = BackupName.WholeSeconds(NotBefore(_time.GetUtcNow()));
+                DateTimeOffset time = BackupName.WholeSeconds(NotBefore(WallClock.Now(_time)));
                 var name = new ArchiveFileName(chain.Backup, entries[0].Index, entries[^1].Index, time, _announced);
                 return _pending = new ArchiveFile(name, entries, Clock.Take());
             }
@@ -342,7 +343,7 @@ internal sealed class LogArchive : IDisposable
         lock (_gate)
         {
             return Clock.HasMarks && (isFinal || Math.Min(_confirmed, _announced) > (_lastWritten?.After ?? 0))
-                && BackupName.WholeSeconds(_time.GetUtcNow()) > _latestTime;
+                && BackupName.WholeSeconds(WallClock.Now(_time)) > _latestTime;
         }
     }
 
@@ -357,7 +358,7 @@ internal sealed class LogArchive : IDisposable
         _log.ForContext("reason", reason).Warning(
             "gap in the archived log; later revisions can be restored again after the next backup, which is now due");
         MoveTo(null);
-        GapFound(_time.GetUtcNow());
+        GapFound(WallClock.Now(_time));
         Interlocked.Exchange(ref _nextGap, new(TaskCreationOptions.RunContinuationsAsynchronously)).SetResult();
     }
 

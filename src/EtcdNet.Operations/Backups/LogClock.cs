@@ -1,4 +1,5 @@
 using EtcdNet.Core.Consensus.Proposals;
+using EtcdNet.Memory;
 using EtcdNet.StateMachine.Errors;
 
 namespace EtcdNet.Operations.Backups;
@@ -46,7 +47,7 @@ internal sealed class LogClock(IConsensusStatus status, TimeProvider time)
     /// <summary>Marks the applied index, if a quorum confirms that the member is up to date.</summary>
     public async Task MarkAsync(IReadIndexGate reads, CancellationToken cancellation)
     {
-        DateTimeOffset began = time.GetUtcNow();
+        DateTimeOffset began = WallClock.Now(time);
         long timestamp = time.GetTimestamp();
         try
         {
@@ -57,7 +58,7 @@ internal sealed class LogClock(IConsensusStatus status, TimeProvider time)
             return;
         }
         ulong index = status.Current.AppliedIndex;
-        DateTimeOffset now = time.GetUtcNow();
+        DateTimeOffset now = WallClock.Now(time);
         lock (_gate)
         {
             // A clock that is set back must not date new entries before older ones.

@@ -72,7 +72,7 @@ internal sealed class TimeCoverage(BackupHistory history, DateTimeOffset time)
 
     /// <summary>Returns whether, by some member's clock, the state at an index has a write after the time.</summary>
     public bool IsTooLate(ulong index) => _marks.Exists(mark =>
-        mark.CompleteAt - time > Precision && mark.Index < index && LastWithSameState(mark.Index) < index);
+        mark.CompleteAt > time + Precision && mark.Index < index && LastWithSameState(mark.Index) < index);
 
     // A restart or an election in an idle period adds entries before the next mark.
     private ulong LastWithSameState(ulong index)

@@ -1,4 +1,5 @@
 using System.Security.Cryptography.X509Certificates;
+using EtcdNet.Memory;
 using EtcdNet.Protocol.Etcdnetpb;
 using EtcdNet.Protocol.Etcdserverpb;
 
@@ -152,6 +153,6 @@ internal sealed record CertificateExpiry(string Name, DateTimeOffset NotAfter)
     public static CertificateExpiry Of(X509Certificate2 certificate) =>
         new(certificate.Subject, certificate.NotAfter.ToUniversalTime())
         {
-            IsExpired = certificate.NotAfter.ToUniversalTime() < DateTime.UtcNow,
+            IsExpired = certificate.NotAfter.ToUniversalTime() < WallClock.Now().UtcDateTime,
         };
 }

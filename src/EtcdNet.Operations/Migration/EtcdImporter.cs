@@ -1,6 +1,7 @@
 using EtcdNet.Core.Options;
 using EtcdNet.Core.Persistence;
 using EtcdNet.Core.Versioning;
+using EtcdNet.Memory;
 using EtcdNet.Raft;
 using EtcdNet.StateMachine;
 using EtcdNet.Storage;
@@ -190,7 +191,7 @@ public sealed class EtcdImporter
                 + "clusters. Nothing was changed");
         }
         if (!_options.EnableV2)
-            V2DataCheck.ThrowIfDataRemains(members, behind, files.Log.HardState.Commit, _time.GetUtcNow());
+            V2DataCheck.ThrowIfDataRemains(members, behind, files.Log.HardState.Commit, WallClock.Now(_time));
         else if (members.V2.UpdatesDirectories)
             members.Replay(behind);
         V2DataCheck.ThrowIfDirectoryUpdateRemains(members, last.Index);

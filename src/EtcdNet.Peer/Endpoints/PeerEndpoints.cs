@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Text.Json;
 using EtcdNet.Core.Versioning;
+using EtcdNet.Memory;
 using EtcdNet.Peer.Endpoints.Access;
 using EtcdNet.Peer.Transport;
 using EtcdNet.Peer.Wire;
@@ -75,7 +76,8 @@ public sealed class PeerEndpoints(
     {
         json.WriteStartObject();
         json.WriteBoolean("OK", true);
-        json.WriteString("Now", time.GetUtcNow().ToString("yyyy-MM-dd'T'HH:mm:ss.fffffff'Z'", CultureInfo.InvariantCulture));
+        json.WriteString(
+            "Now", WallClock.Now(time).ToString("yyyy-MM-dd'T'HH:mm:ss.fffffff'Z'", CultureInfo.InvariantCulture));
         json.WriteEndObject();
     }
 

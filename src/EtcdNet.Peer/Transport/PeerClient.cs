@@ -41,7 +41,7 @@ public sealed class PeerClient(PeerTransport transport, long? heapLimit = null) 
     private readonly SemaphoreSlim _others = Slots(heapLimit, heapBytesEach: 16 << 20);
 
     /// <inheritdoc/>
-    public DateTimeOffset? ActiveSince(ulong member) => transport.ActiveSince(member);
+    public long? ActiveSince(ulong member) => transport.ActiveSince(member);
 
     /// <inheritdoc/>
     public long AppendActivity(ulong member) => LinkTo(member)?.AppendActivity ?? 0;

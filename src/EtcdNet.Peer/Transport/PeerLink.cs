@@ -80,13 +80,13 @@ internal sealed class PeerLink
     /// <summary>The version that the peer last reported, or null.</summary>
     public string? Version { get; set; }
 
-    /// <summary>The time since which at least one stream has been continuously connected, or null.</summary>
-    public DateTimeOffset? ActiveSince
+    /// <summary>The clock timestamp since which at least one stream has been continuously connected, or null.</summary>
+    public long? ActiveSince
     {
         get
         {
             lock (_gate)
-                return _connected > 0 ? new DateTimeOffset(_activeSince, TimeSpan.Zero) : null;
+                return _connected > 0 ? _activeSince : null;
         }
     }
 
@@ -114,8 +114,8 @@ internal sealed class PeerLink
         {
             if (_connected++ > 0)
                 return;
-            _firstActive ??= Options.Time.GetTimestamp();
-            _activeSince = Options.Time.GetUtcNow().UtcTicks;
+            _activeSince = Options.Time.GetTimestamp();
+            _firstActive ??= _activeSince;
             _active.Set(1);
         }
 

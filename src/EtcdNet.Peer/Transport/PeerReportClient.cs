@@ -2,6 +2,7 @@ using System.Globalization;
 using System.Net;
 using System.Text;
 using System.Text.Json;
+using EtcdNet.Memory;
 using EtcdNet.Peer.Wire;
 
 namespace EtcdNet.Peer.Transport;
@@ -92,7 +93,7 @@ public sealed class PeerReportClient(PeerTransport transport)
         if (!result.IsReachable)
             return result;
         TimeProvider time = link.Options.Time;
-        DateTimeOffset sent = time.GetUtcNow();
+        DateTimeOffset sent = WallClock.Now(time);
         long started = time.GetTimestamp();
         string? text = await PeerJsonRequest.AskAsync(
             link, "/raft/probing",
@@ -100,7 +101,7 @@ public sealed class PeerReportClient(PeerTransport transport)
             cancellation, timeout).ConfigureAwait(false);
         TimeSpan half = time.GetElapsedTime(started) / 2;
         return DateTimeOffset.TryParse(text, CultureInfo.InvariantCulture, DateTimeStyles.None, out var remote)
-            ? result with { ClockOffset = remote - sent - half, ClockUncertainty = half }
+            ? result with { ClockOffset = WallClock.Between(sent, remote) - half, ClockUncertainty = half }
             : result;
     }
 }

@@ -119,7 +119,7 @@ public sealed class PeerTransport : IPeerTransport, IAsyncDisposable
     }
 
     /// <summary>See <see cref="IPeerClient.ActiveSince"/>.</summary>
-    public DateTimeOffset? ActiveSince(ulong member) => _peers.TryGetValue(member, out var peer) ? peer.ActiveSince : null;
+    public long? ActiveSince(ulong member) => _peers.TryGetValue(member, out var peer) ? peer.ActiveSince : null;
 
     /// <summary>
     /// Whether both streams to a member are connected, so that no message has to be sent as a separate request.

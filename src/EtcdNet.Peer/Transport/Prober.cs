@@ -2,6 +2,7 @@ using System.Net.Sockets;
 using System.Security.Authentication;
 using System.Text.Json;
 using EtcdNet.Core.Metrics;
+using EtcdNet.Memory;
 using Prometheus;
 
 namespace EtcdNet.Peer.Transport;
@@ -125,7 +126,7 @@ internal sealed class Prober(PeerLink link, PeerMetrics metrics, HttpClient unpo
         using var json = JsonDocument.Parse(await answer.Content.ReadAsByteArrayAsync(cancellation).ConfigureAwait(false));
         if (!json.RootElement.TryGetProperty("Now", out var value) || !value.TryGetDateTimeOffset(out var now))
             return;
-        var difference = link.Options.Time.GetUtcNow() - took / 2 - now;
+        var difference = WallClock.Between(now, WallClock.Now(link.Options.Time)) - took / 2;
         if (difference.Duration() > ClockDifferenceMax)
             link.Note(log => log.Warning("prober found high clock drift: {ClockDrift}", difference));
     }

@@ -50,7 +50,7 @@ internal sealed class RemotePeer : IAsyncDisposable
     /// <summary>Whether the peer is a remote, which is missing from the local member list.</summary>
     public bool IsRemote { get; }
 
-    public DateTimeOffset? ActiveSince => Link.ActiveSince;
+    public long? ActiveSince => Link.ActiveSince;
 
     public bool HasStreams => _messages.IsConnected && _appends.IsConnected;
 

@@ -21,7 +21,7 @@ internal sealed class RenewalForwarder(PeerLink link)
     private (List<long> Ids, Task<long[]?> Ttls)? _next;
 
     // When the connection began on which the leader lacked the route. It may be upgraded at its next restart.
-    private DateTimeOffset? _unsupportedSince = DateTimeOffset.MinValue;
+    private long? _unsupportedSince = long.MinValue;
 
     /// <summary>Returns each TTL, or <see cref="RenewalBatch.Deferred"/> if the lease needs its own request.</summary>
     /// <exception cref="EtcdException">The member is unreachable or no longer the leader.</exception>
@@ -76,7 +76,7 @@ internal sealed class RenewalForwarder(PeerLink link)
 
     private async Task<long[]?> PostAsync(List<long> ids, CancellationToken cancellation)
     {
-        DateTimeOffset? since = link.ActiveSince;
+        long? since = link.ActiveSince;
         using HttpRequestMessage request = link.Request(HttpMethod.Post, link.Urls.Current, RenewalCodec.Path);
         request.Content = new ByteArrayContent(RenewalCodec.Write(ids));
         using HttpResponseMessage response = await link.Http.SendAsync(request, cancellation).ConfigureAwait(false);

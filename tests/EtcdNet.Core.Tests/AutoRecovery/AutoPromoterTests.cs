@@ -157,7 +157,7 @@ public sealed class AutoPromoterTests
                     _cluster.Term++;
                     break;
                 case 1:
-                    _cluster.ConnectedSince += TimeSpan.FromSeconds(1);
+                    _cluster.ConnectedSince++;
                     break;
                 case 2:
                     _cluster.Conditions[4] = new MemberCondition(false, "no response");

@@ -26,7 +26,7 @@ internal sealed class FakeRecoveryCluster : IRecoveryCluster
 
     public Dictionary<ulong, MemberCondition> Conditions { get; } = [];
 
-    public DateTimeOffset? ConnectedSince { get; set; } = DateTimeOffset.UnixEpoch;
+    public long? ConnectedSince { get; set; } = 0;
 
     /// <summary>How far the logs of other members are behind. The default keeps up with the writes.</summary>
     public ulong LogLag { get; set; } = 5;
@@ -88,7 +88,7 @@ internal sealed class FakeRecoveryCluster : IRecoveryCluster
 
     public bool IsReplica(ulong member) => Replicas.Contains(member);
 
-    public DateTimeOffset? ActiveSince(ulong member) => ConnectedSince;
+    public long? ActiveSince(ulong member) => ConnectedSince;
 
     public Task<ulong> MatchIndexAsync(ulong member, CancellationToken cancellation) =>
         Task.FromResult(_commitIndex - LogLag);

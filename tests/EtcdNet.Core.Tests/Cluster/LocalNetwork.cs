@@ -130,7 +130,7 @@ internal sealed class LocalNetwork
 
     private sealed class Client(LocalNetwork network, ulong self) : SilentClient
     {
-        public override DateTimeOffset? ActiveSince(ulong member) => network.Find(self, member) is null ? null : DateTimeOffset.UnixEpoch;
+        public override long? ActiveSince(ulong member) => network.Find(self, member) is null ? null : 0;
 
         public override ValueTask<string?> AskServerVersionAsync(ulong member, CancellationToken cancellation) =>
             new(network.Find(self, member) is null ? null : network.ServerVersion);

@@ -10,7 +10,7 @@ namespace EtcdNet.Core.Tests.Cluster;
 /// <summary>A peer client whose peers are disconnected and never respond.</summary>
 internal abstract class SilentClient : IPeerClient
 {
-    public virtual DateTimeOffset? ActiveSince(ulong member) => null;
+    public virtual long? ActiveSince(ulong member) => null;
 
     public virtual ValueTask<string?> AskServerVersionAsync(ulong member, CancellationToken cancellation) => new((string?)null);
 

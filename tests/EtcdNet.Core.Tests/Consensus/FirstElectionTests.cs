@@ -114,6 +114,6 @@ public sealed class FirstElectionTests
     {
         public ConcurrentDictionary<ulong, bool> Connected { get; } = new();
 
-        public override DateTimeOffset? ActiveSince(ulong member) => Connected.ContainsKey(member) ? DateTimeOffset.UnixEpoch : null;
+        public override long? ActiveSince(ulong member) => Connected.ContainsKey(member) ? 0 : null;
     }
 }

@@ -111,7 +111,7 @@ public sealed class LeaseCheckpointTests : IDisposable
     {
         public bool? IsEtcd { get; set; } = false;
 
-        public override DateTimeOffset? ActiveSince(ulong member) => DateTimeOffset.UnixEpoch;
+        public override long? ActiveSince(ulong member) => 0;
 
         public ValueTask<bool?> AskIsEtcdAsync(ulong member, CancellationToken cancellation) => new(IsEtcd);
     }

@@ -57,12 +57,16 @@ public sealed class ReconfigurationCheckTests
     public void Promoting(string cluster, int number, string? refusal) =>
         Expect(refusal, Check(cluster), check => check.ThrowUnlessPromotable((ulong)number));
 
-    [Fact]
-    public void A_member_is_healthy_after_five_seconds()
+    [Theory]
+    [InlineData(0)]
+    [InlineData(-1)]
+    [InlineData(1)]
+    public void A_member_is_healthy_after_five_seconds_however_the_clock_is_set(int hours)
     {
         var time = new ManualTimeProvider();
-        var connections = new FakeConnections { [2] = time.GetUtcNow() };
+        var connections = new FakeConnections { [2] = time.GetTimestamp() };
         var check = new ReconfigurationCheck(1, Members("SS"), () => connections, time);
+        time.DateOffset = TimeSpan.FromHours(hours);
         Expect("health", check, static check => check.ThrowUnlessAddable(asLearner: false));
         time.Advance(TimeSpan.FromSeconds(4.9));
         Expect("health", check, static check => check.ThrowUnlessAddable(asLearner: false));
@@ -89,7 +93,7 @@ public sealed class ReconfigurationCheckTests
         for (int i = 1; i < cluster.Length; i++)
         {
             if (cluster[i] is 'S' or 'L')
-                connections[(ulong)i + 1] = time.GetUtcNow();
+                connections[(ulong)i + 1] = time.GetTimestamp();
         }
         time.Advance(TimeSpan.FromMinutes(1));
         return new ReconfigurationCheck(1, Members(cluster), () => connections, time);
@@ -106,9 +110,9 @@ public sealed class ReconfigurationCheckTests
 /// <summary>A fake peer client with configurable connection times and peer responses.</summary>
 internal sealed class FakeConnections : SilentClient
 {
-    private readonly Dictionary<ulong, DateTimeOffset> _since = [];
+    private readonly Dictionary<ulong, long> _since = [];
 
-    public DateTimeOffset this[ulong member]
+    public long this[ulong member]
     {
         set => _since[member] = value;
     }
@@ -117,7 +121,7 @@ internal sealed class FakeConnections : SilentClient
 
     public Func<ulong, long, ValueTask<MemberHash?>> Hashes { get; set; } = static (_, _) => new((MemberHash?)null);
 
-    public override DateTimeOffset? ActiveSince(ulong member) => _since.TryGetValue(member, out DateTimeOffset since) ? since : null;
+    public override long? ActiveSince(ulong member) => _since.TryGetValue(member, out long since) ? since : null;
 
     public override ValueTask<string?> AskServerVersionAsync(ulong member, CancellationToken cancellation) => new(Versions.GetValueOrDefault(member));
 

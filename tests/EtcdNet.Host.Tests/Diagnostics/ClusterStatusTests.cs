@@ -92,7 +92,9 @@ public sealed class ClusterStatusTests
             {
                 long date = (sent.AddMilliseconds(delay) + offset).ToUnixTimeSeconds();
                 ClockOffset measured =
-                    HttpProbe.OffsetOf(DateTimeOffset.FromUnixTimeSeconds(date), sent, sent.AddMilliseconds(200));
+                    HttpProbe.OffsetOf(
+                        DateTimeOffset.FromUnixTimeSeconds(date), sent.AddMilliseconds(200),
+                        TimeSpan.FromMilliseconds(200));
                 Assert.InRange(offset, measured.Value - measured.Uncertainty, measured.Value + measured.Uncertainty);
             }
         }

@@ -1,6 +1,7 @@
 using System.Text;
 using EtcdNet.AspNetCore.Http.V2.Auth;
 using EtcdNet.Core.V2;
+using EtcdNet.Memory;
 using EtcdNet.Protocol.Etcdnetpb;
 using Microsoft.AspNetCore.Http;
 
@@ -69,7 +70,7 @@ internal sealed class EventWriter(HttpContext context, TimeProvider time, Cancel
     /// </summary>
     public async ValueTask WriteAsync(V2Event change)
     {
-        _now = time.GetUtcNow().UnixNanoseconds();
+        _now = WallClock.Now(time).UnixNanoseconds();
         _deadline = new WriteDeadline(time);
         _json.Append("{\"action\":").AppendQuoted(change.Action);
         if (change.Node is { } node)

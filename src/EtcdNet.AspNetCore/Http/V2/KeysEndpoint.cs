@@ -45,7 +45,7 @@ internal sealed class KeysEndpoint(
             long started = Stopwatch.GetTimestamp();
             V2Form form = await V2Form.ReadAsync(context, _bodyBytesMax).ConfigureAwait(false);
             (Request request, bool omitsNodes) =
-                KeyRequestParser.Parse(context.Request.Method, key, form, time.GetUtcNow());
+                KeyRequestParser.Parse(context.Request.Method, key, form, WallClock.Now(time));
             if (request.Method is not ("GET" or "HEAD") && service.Serving.MayBeOutdated)
                 await service.Serving.CatchUpAsync(context.RequestAborted).ConfigureAwait(false);
             (V2KeyAccess access, V2User? user) =

@@ -3,6 +3,7 @@ using EtcdNet.AspNetCore.Common;
 using EtcdNet.Core;
 using EtcdNet.Core.Consensus.Proposals;
 using EtcdNet.Core.V2;
+using EtcdNet.Memory;
 using EtcdNet.Peer.Transport;
 using Microsoft.AspNetCore.Http;
 
@@ -20,6 +21,7 @@ internal sealed class StatsEndpoint : IPeerObserver
     private readonly Dictionary<ulong, FollowerStatistics> _followers = [];
     private ulong _leader;
     private DateTimeOffset _leaderSince;
+    private long _leaderTimestamp;
     private long _sent;
     private long _received;
 
@@ -27,7 +29,8 @@ internal sealed class StatsEndpoint : IPeerObserver
     {
         (_member, _name, _time) = (member, name, time);
         _id = member.Status.Current.MemberId;
-        _started = _leaderSince = time.GetUtcNow();
+        _started = _leaderSince = WallClock.Now(time);
+        _leaderTimestamp = time.GetTimestamp();
     }
 
     public void AppendSent(ulong peer)
@@ -89,7 +92,8 @@ internal sealed class StatsEndpoint : IPeerObserver
             // time.
             if (_leader != 0 && status.Leader != 0)
                 NoteLeader(status.Leader);
-            return json.Append(",\"uptime\":").AppendQuoted(GoValue.FormatDuration(_time.GetUtcNow() - _leaderSince))
+            TimeSpan uptime = _time.GetElapsedTime(_leaderTimestamp);
+            return json.Append(",\"uptime\":").AppendQuoted(GoValue.FormatDuration(uptime))
                 .Append(",\"startTime\":").AppendTime(_leaderSince.UnixNanoseconds())
                 .Append($"}},\"recvAppendRequestCnt\":{_received},\"sendAppendRequestCnt\":{_sent}}}").ToString();
         }
@@ -113,7 +117,7 @@ internal sealed class StatsEndpoint : IPeerObserver
     private void NoteLeader(ulong leader)
     {
         if (leader != _leader)
-            (_leader, _leaderSince) = (leader, _time.GetUtcNow());
+            (_leader, _leaderSince, _leaderTimestamp) = (leader, WallClock.Now(_time), _time.GetTimestamp());
     }
 
     private FollowerStatistics Follower(ulong peer)

@@ -9,9 +9,9 @@ namespace EtcdNet.Core.Consensus.Peers;
 public interface IPeerClient
 {
     /// <summary>
-    /// Returns the time since which a member has been continuously connected, or null if it is disconnected.
+    /// Returns the clock timestamp since which a member has been continuously connected, or null if it is disconnected.
     /// </summary>
-    DateTimeOffset? ActiveSince(ulong member);
+    long? ActiveSince(ulong member);
 
     /// <summary>
     /// Returns a number that changes whenever bytes of entries arrive from a member, also within one entry.

@@ -1,6 +1,7 @@
 using System.Net;
 using Amazon.S3;
 using Amazon.S3.Model;
+using EtcdNet.Memory;
 using Serilog;
 
 namespace EtcdNet.Operations.Backups.S3;
@@ -25,7 +26,7 @@ internal sealed class StaleUploads(S3Connection connection, TimeProvider time, I
     private static readonly TimeSpan s_retryInterval = TimeSpan.FromHours(1);
 
     private readonly Lock _lock = new();
-    private readonly DateTime _startedAt = time.GetUtcNow().UtcDateTime;
+    private readonly DateTime _startedAt = WallClock.Now(time).UtcDateTime;
 
     // The keys of the uploads in progress. A backup and a log archive file can be in flight at the same time.
     private readonly HashSet<string> _activeKeys = [];

@@ -31,7 +31,7 @@ export function trackActivity(signal, onsample) {
   poll(signal, POLL_MS, async () => {
     // The view reports failures, so a failed sample only leaves a gap.
     const current = await call('inspection/activity', {}, { signal, needsLeader: false }).catch(() => undefined);
-    const time = Date.now();
+    const time = performance.now();
     samples = samples.filter(sample => sample.time >= time - WINDOW_MS);
     samples.push({ time, ...(previous && current && rates(previous, current)) });
     previous = current;
