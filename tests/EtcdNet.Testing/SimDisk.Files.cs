@@ -185,6 +185,7 @@ public sealed partial class SimDisk
 
         public int Read(long offset, Span<byte> buffer)
         {
+            disk.DelayRead?.Invoke();
             lock (disk._lock)
             {
                 ObjectDisposedException.ThrowIf(_closed, this);

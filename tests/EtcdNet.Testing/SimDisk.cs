@@ -85,6 +85,9 @@ public sealed partial class SimDisk : IDisk
     /// <summary>Called before every read of a file with its path and offset; may throw an <see cref="IOException"/>.</summary>
     public Action<string, long>? BeforeRead { get; set; }
 
+    /// <summary>Called before each read without the disk's lock, so it may block.</summary>
+    public Action? DelayRead { get; set; }
+
     /// <summary>
     /// Simulates power loss. Invalidates open files and discards unsynced data as <paramref name="torn"/> specifies.
     /// </summary>

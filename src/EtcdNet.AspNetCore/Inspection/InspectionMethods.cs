@@ -2,6 +2,7 @@ using EtcdNet.AspNetCore.Rpc;
 using EtcdNet.Core;
 using EtcdNet.Core.Calls;
 using EtcdNet.Grpc;
+using EtcdNet.Memory;
 using EtcdNet.Operations.Diagnostics;
 using EtcdNet.Protocol.Etcdnetpb;
 using EtcdNet.Protocol.Etcdserverpb;
@@ -42,8 +43,8 @@ internal static class InspectionMethods
         if ((await member.Services.Kv.RangeAsync(range, call).ConfigureAwait(false)).Kvs is not [{ Value: var value }])
             return new DescribeResponse();
         await call.Memory.ReserveAsync(KubernetesValue.MemoryFor(value.Span), call.Cancellation).ConfigureAwait(false);
-        string? text = await Task.Run(() => KubernetesValue.Describe(value.Span)).ConfigureAwait(false);
-        return new DescribeResponse { Text = text ?? "" };
+        await LongWork.Medium.EnterAsync(call.Cancellation);
+        return new DescribeResponse { Text = KubernetesValue.Describe(value.Span) ?? "" };
     }
 
     private static GrpcMethod Unary<TRequest, TResponse>(

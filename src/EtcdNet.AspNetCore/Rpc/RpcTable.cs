@@ -209,27 +209,32 @@ internal sealed class RpcTable(CallGate gate, MemoryBudget memory)
     {
         ValueTask<(RangeResponse?, IEncodedResponse?)> answering = kv.RespondToRangeAsync(request, context);
         if (!answering.IsCompletedSuccessfully)
-            return AnswerAsync(answering, call);
+            return AnswerAsync(answering, call, context);
         (RangeResponse? Message, IEncodedResponse? Encoded) answer = answering.Result;
-        return answer.Encoded is null ? new(answer.Message) : AnswerAsync(new(answer), call);
+        return answer.Encoded is null ? new(answer.Message) : AnswerAsync(new(answer), call, context);
     }
 
     private static async ValueTask<RangeResponse?> AnswerAsync(
-        ValueTask<(RangeResponse?, IEncodedResponse?)> answering, GrpcCall call)
+        ValueTask<(RangeResponse?, IEncodedResponse?)> answering, GrpcCall call, CallContext context)
     {
         (RangeResponse? message, IEncodedResponse? encoded) = await answering.ConfigureAwait(false);
         if (encoded is not null)
-            await SendAsync(encoded, call).ConfigureAwait(false);
+            await SendAsync(encoded, call, context).ConfigureAwait(false);
         return message;
     }
 
-    private static async ValueTask SendAsync(IEncodedResponse answer, GrpcCall call)
+    private static async ValueTask SendAsync(IEncodedResponse answer, GrpcCall call, CallContext context)
     {
         using (answer)
         {
             await call.Output.BeginAsync(answer.Size).ConfigureAwait(false);
             while (answer.WriteNext(call.Output))
+            {
                 await call.Output.FlushAsync(call.Cancellation).ConfigureAwait(false);
+                await answer.PrepareNextAsync(context);
+                if (!context.Memory.IsPacedByClient)
+                    context.Memory.IsPacedByClient = true;
+            }
         }
     }
 

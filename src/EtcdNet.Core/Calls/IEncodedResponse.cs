@@ -1,4 +1,5 @@
 using System.Buffers;
+using EtcdNet.Memory;
 
 namespace EtcdNet.Core.Calls;
 
@@ -10,6 +11,9 @@ public interface IEncodedResponse : IDisposable
 {
     /// <summary>The size of the serialized message, in bytes.</summary>
     long Size { get; }
+
+    /// <summary>Moves to the thread for the next chunk. It may clear <c>IsPacedByClient</c> for the wait.</summary>
+    LongWork.Turn PrepareNextAsync(CallContext call);
 
     /// <summary>
     /// Appends the next chunk of a few tens of kilobytes. Returns false when the message is complete.

@@ -1,3 +1,4 @@
+using EtcdNet.Memory;
 using EtcdNet.StateMachine;
 using EtcdNet.StateMachine.Mvcc;
 using Serilog;
@@ -23,7 +24,8 @@ internal sealed class LocalKvHasher(StateMachine.StateMachine machine, ILogger l
         await _turn.WaitAsync(cancellation).ConfigureAwait(false);
         try
         {
-            return await Task.Run(() => machine.HashKv(revision, cancellation), cancellation).ConfigureAwait(false);
+            await LongWork.Scans.EnterAsync(cancellation);
+            return machine.HashKv(revision, cancellation);
         }
         catch (BackendCorruptedException damage)
         {

@@ -1,6 +1,7 @@
 using EtcdNet.Core.Auth;
 using EtcdNet.Core.Calls;
 using EtcdNet.Core.Consensus;
+using EtcdNet.Memory;
 using EtcdNet.Protocol.Etcdnetpb;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.StateMachine.Errors;
@@ -39,8 +40,11 @@ public sealed class KeyInspector : IDisposable
     /// <summary>Lists one level of the keys that the caller may read.</summary>
     /// <exception cref="EtcdException">NoLeader, a timeout or an authorization error.</exception>
     public async ValueTask<BrowseResponse> BrowseAsync(BrowseRequest request, CallContext call) =>
-        await ReadAsync(request.Prefix, call, keys => Task.Run(() => KeyBrowser.Browse(_machine.Store, keys, request)))
-            .ConfigureAwait(false);
+        await ReadAsync(request.Prefix, call, async keys =>
+        {
+            await LongWork.Medium.EnterAsync(call.Cancellation);
+            return KeyBrowser.Browse(_machine.Store, keys, request);
+        }).ConfigureAwait(false);
 
     /// <summary>Lists the retained versions of a key.</summary>
     /// <exception cref="EtcdException">EmptyKey, NoLeader, a timeout or an authorization error.</exception>
@@ -49,9 +53,11 @@ public sealed class KeyInspector : IDisposable
         if (request.Key.IsEmpty)
             throw EtcdError.EmptyKey.ToException();
         await ConfirmAsync(call).ConfigureAwait(false);
-        return await _guard.ReadAsync(
-            new RangeRequest { Key = request.Key }, call, _machine,
-            (machine, _, _) => ValueTask.FromResult(KeyBrowser.History(machine.Store, request))).ConfigureAwait(false);
+        return await _guard.ReadAsync(new RangeRequest { Key = request.Key }, call, _machine, async (machine, _, _) =>
+        {
+            await LongWork.Medium.EnterAsync(call.Cancellation);
+            return KeyBrowser.History(machine.Store, request);
+        }).ConfigureAwait(false);
     }
 
     /// <summary>Adds up the keys that the caller may read.</summary>
@@ -116,10 +122,7 @@ public sealed class KeyInspector : IDisposable
             if (Interlocked.Increment(ref _scans) > ScansMax)
                 throw EtcdError.TooManyRequests(Limit.UsageScans);
             await _scanner.WaitAsync(cancellation).ConfigureAwait(false);
-            // A scan can take seconds, so it gets its own thread. It must always start, to release the semaphore.
-            return await Task.Factory.StartNew(
-                () => Scan(scan, cancellation), CancellationToken.None, TaskCreationOptions.LongRunning,
-                TaskScheduler.Default).ConfigureAwait(false);
+            return await ScanAsync(scan, cancellation).ConfigureAwait(false);
         }
         catch (OperationCanceledException) when (_closed.IsCancellationRequested)
         {
@@ -131,10 +134,11 @@ public sealed class KeyInspector : IDisposable
         }
     }
 
-    private T Scan<T>(Func<CancellationToken, T> scan, CancellationToken cancellation)
+    private async Task<T> ScanAsync<T>(Func<CancellationToken, T> scan, CancellationToken cancellation)
     {
         try
         {
+            await LongWork.Scans.EnterAsync(cancellation);
             for (int attempt = 1; ; attempt++)
             {
                 try

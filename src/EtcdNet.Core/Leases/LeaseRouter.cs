@@ -2,6 +2,7 @@ using EtcdNet.Core.Auth;
 using EtcdNet.Core.Consensus.Peers;
 using EtcdNet.Core.Consensus.Proposals;
 using EtcdNet.Core.Membership;
+using EtcdNet.Memory;
 using EtcdNet.Protocol;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.StateMachine.Errors;
@@ -70,7 +71,15 @@ public sealed class LeaseRouter(
         LeaseTimeToLiveRequest request, CancellationToken cancellation)
     {
         await ConfirmAsync(cancellation);
-        return ReadTimeToLive(request);
+        // Read the time first, because this member may lose the leadership while the call waits for its turn.
+        LeaseTimeToLiveResponse? answer = ReadTimeToLive(request);
+        if (answer is null || !request.Keys)
+            return answer;
+        long bytes = expirer.Store.ListBytesOf(request.ID, LongWork.BytesPerItem);
+        await LongWork.EnterAsync(bytes / LongWork.BytesPerItem, cancellation);
+        foreach (ReadOnlyMemory<byte> key in expirer.Store.KeysOf(request.ID))
+            answer.Keys.Add(Google.Protobuf.ByteString.CopyFrom(key.Span));
+        return answer;
     }
 
     /// <summary>Confirms that this member is the leader and has applied all acknowledged entries.</summary>
@@ -134,18 +143,12 @@ public sealed class LeaseRouter(
         // clock would, so that the default timeout of one second does not appear as more than the granted TTL.
         if (remaining.TotalSeconds >= granted + 1)
             remaining -= TimeSpan.FromMilliseconds(1);
-        var answer = new LeaseTimeToLiveResponse
+        return new LeaseTimeToLiveResponse
         {
             ID = request.ID,
             TTL = (long)remaining.TotalSeconds,
             GrantedTTL = granted,
         };
-        if (request.Keys)
-        {
-            foreach (ReadOnlyMemory<byte> key in expirer.Store.KeysOf(request.ID))
-                answer.Keys.Add(Google.Protobuf.ByteString.CopyFrom(key.Span));
-        }
-        return answer;
     }
 
     private async ValueTask<T> RouteAsync<TQuestion, T>(TQuestion question, CancellationToken cancellation)

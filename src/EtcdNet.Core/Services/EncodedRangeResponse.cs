@@ -26,6 +26,7 @@ internal sealed class EncodedRangeResponse : IEncodedResponse
     private const long KeptBytesMax = 2 << 20;
 
     private readonly PinnedRange _range;
+    private readonly ReadLanes _lanes;
     private readonly ITimer _pinTimer;
     private readonly byte[] _head;
     private readonly byte[] _tail;
@@ -39,9 +40,10 @@ internal sealed class EncodedRangeResponse : IEncodedResponse
     /// <param name="range">The range to send. This object disposes it.</param>
     /// <param name="header">The response header.</param>
     /// <param name="time">The clock for the pin limit.</param>
-    public EncodedRangeResponse(PinnedRange range, ResponseHeader header, TimeProvider time)
+    /// <param name="lanes">Chooses the threads that read.</param>
+    public EncodedRangeResponse(PinnedRange range, ResponseHeader header, TimeProvider time, ReadLanes lanes)
     {
-        _range = range;
+        (_range, _lanes) = (range, lanes);
         // The header precedes the pairs, and More and Count follow them, so that the fields are in field number order,
         // as in a normally serialized message.
         _head = new RangeResponse { Header = header }.ToByteArray();
@@ -62,6 +64,7 @@ internal sealed class EncodedRangeResponse : IEncodedResponse
     /// <param name="memory">The call's reservation, to which spare memory may be added.</param>
     public bool MeasureNext(MemoryReservation memory)
     {
+        using ReadLanes.Reading reading = _lanes.Begin();
         long bytes = _isKept ? _range.ReadNext(_kept, int.MaxValue, PieceBytes) : _range.MeasureNext(PairsPerMeasure);
         _pairBytes += bytes;
         // Stop buffering early if the first pairs show that the response will be too large.
@@ -94,6 +97,10 @@ internal sealed class EncodedRangeResponse : IEncodedResponse
         _kept.Dispose();
         _range.Rewind();
     }
+
+    /// <inheritdoc/>
+    public LongWork.Turn PrepareNextAsync(CallContext call) =>
+        _isKept ? default : _lanes.YieldAsync(_range.NextStepCost, call);
 
     /// <inheritdoc/>
     public bool WriteNext(IBufferWriter<byte> destination)
@@ -138,6 +145,7 @@ internal sealed class EncodedRangeResponse : IEncodedResponse
 
     private long ReadPairs(IBufferWriter<byte> destination)
     {
+        using ReadLanes.Reading reading = _lanes.Begin();
         if (_range.LargestPair < BufferedChunkBytes)
             return _range.ReadNext(destination, int.MaxValue, PieceBytes);
         // The transport receives a large record in chunks, so that it does not hold a second copy.

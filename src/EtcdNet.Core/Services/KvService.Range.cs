@@ -1,4 +1,5 @@
 using EtcdNet.Core.Calls;
+using EtcdNet.Memory;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.StateMachine.Errors;
 using EtcdNet.StateMachine.Mvcc;
@@ -9,9 +10,6 @@ namespace EtcdNet.Core.Services;
 // Range and RangeStream. A read is authorized before it reserves memory, and again if permissions change meanwhile.
 public sealed partial class KvService
 {
-    // Reads of more keys move to the thread pool. Reading this many takes about a millisecond.
-    private const int KeysAtOnceMax = 1000;
-
     // While measuring a large response, yield the thread after this many MeasureNext calls (about half a megabyte).
     private const int SlicesPerTurn = 16;
 
@@ -45,16 +43,20 @@ public sealed partial class KvService
         RangeStreamer.Check(request);
         if (!request.Serializable)
             await _reads.WaitAsync(call.Cancellation).ConfigureAwait(false);
-        if (request.CountOnly || IsSortedByValue(request))
+        bool isLoaded = request.CountOnly || IsSortedByValue(request);
+        long cost = CostOf(request, canEncode: !isLoaded);
+        await _lanes.EnterAsync(cost, call);
+        if (isLoaded)
         {
-            RangeResponse response = await ReadAdmittedAsync(request, SizeIfSmall(request), call).ConfigureAwait(false);
+            RangeResponse response =
+                await ReadAdmittedAsync(request, SizeIfSmall(request), cost, call).ConfigureAwait(false);
             call.Memory.IsPacedByClient = true;
             await RangeStreamer.SendLoadedAsync(response, responses, call.Cancellation).ConfigureAwait(false);
             return;
         }
         long reserved = RangeStreamer.BufferBytes + RecordBytesMax;
-        using PinnedRange range = await OpenAdmittedAsync(request, reserved, call).ConfigureAwait(false);
-        await RangeStreamer.RunAsync(range, reserved, _headers, _time, responses, call).ConfigureAwait(false);
+        using PinnedRange range = await OpenAdmittedAsync(request, reserved, cost, call).ConfigureAwait(false);
+        await RangeStreamer.RunAsync(range, reserved, _headers, _time, _lanes, responses, call).ConfigureAwait(false);
     }
 
     // Sorting by value needs all values in memory.
@@ -63,15 +65,15 @@ public sealed partial class KvService
 
     private int? SizeIfSmall(RangeRequest request) => RangeSizes.OfSmall(request, _store.View);
 
-    private bool HasManyKeys(RangeRequest request) =>
-        !request.RangeEnd.IsEmpty && !request.CountOnly && _store.CountNow(request) > KeysAtOnceMax;
+    private long CostOf(RangeRequest request, bool canEncode) =>
+        canEncode ? ReadCosts.OfOpening(request, _store.View) : ReadCosts.Of(request, _store.View);
 
     private ValueTask<(RangeResponse? Message, IEncodedResponse? Encoded)> ReadAsync(
         RangeRequest request, CallContext call, bool canEncode)
     {
         RequestChecks.Check(request);
         ValueTask confirmed = request.Serializable ? ValueTask.CompletedTask : _reads.WaitAsync(call);
-        return confirmed.IsCompletedSuccessfully && !_guard.IsOn && !HasManyKeys(request)
+        return confirmed.IsCompletedSuccessfully && !_guard.IsOn && CostOf(request, canEncode) <= LongWork.ShortItemsMax
             && TryReadUnguarded(request, SizeIfSmall(request)) is { } response
                 ? new((response, null))
                 : ReadConfirmedAsync(confirmed, request, call, canEncode);
@@ -83,64 +85,70 @@ public sealed partial class KvService
         await confirmed.ConfigureAwait(false);
         if (!request.Serializable)
             call.ReadConfirmed();
-        // Do not run a long read on the calling thread, which may be the connection's reader.
-        if (HasManyKeys(request))
-            await Task.Yield();
+        long cost = CostOf(request, canEncode);
+        if (cost > LongWork.ShortItemsMax)
+            await _lanes.EnterAsync(cost, call);
         int? size = SizeIfSmall(request);
         if (size is null && canEncode)
-            return (null, await EncodeAdmittedAsync(request, call).ConfigureAwait(false));
+            return (null, await EncodeAdmittedAsync(request, cost, call).ConfigureAwait(false));
         return (
-            TryReadUnguarded(request, size) ?? await ReadAdmittedAsync(request, size, call).ConfigureAwait(false),
+            TryReadUnguarded(request, size) ?? await ReadAdmittedAsync(request, size, cost, call).ConfigureAwait(false),
             null);
     }
 
     /// <summary>
     /// Reads without authorization and without a reservation. Returns null unless the response is small enough for
-    /// that, and authentication is disabled both before and after the read.
+    /// that, the calling thread may read it, and authentication is disabled both before and after the read.
     /// </summary>
     private RangeResponse? TryReadUnguarded(RangeRequest request, int? size)
     {
-        if (_guard.IsOn || size is not <= ResponseMemory.FreeBytes)
+        if (_guard.IsOn || size is not <= ResponseMemory.FreeBytes || (size > 0 && _lanes.For(1) is not null))
             return null;
         RangeResponse response = ReadRange(request);
         return _guard.CanSkipAuthorization ? response : null;
     }
 
-    private ValueTask<RangeResponse> ReadAdmittedAsync(RangeRequest request, int? size, CallContext call) =>
-        _guard.ReadAsync(request, call, (this, request, size, call), static async (state, _, _) =>
+    private ValueTask<RangeResponse> ReadAdmittedAsync(RangeRequest request, int? size, long cost, CallContext call) =>
+        _guard.ReadAsync(request, call, (this, request, size, cost, call), static async (state, _, _) =>
         {
-            (KvService kv, RangeRequest request, int? size, CallContext call) = state;
-            long bytes = size
-                ?? await kv.EstimateAsync(Wrap(new RequestOp { RequestRange = request }), call).ConfigureAwait(false);
+            (KvService kv, RangeRequest request, int? size, long cost, CallContext call) = state;
+            long bytes = size ?? await kv.EstimateAsync(Wrap(new RequestOp { RequestRange = request }), cost, call)
+                .ConfigureAwait(false);
             await ResponseMemory.ReserveMessageAsync(call, bytes).ConfigureAwait(false);
+            // A missing key needs no disk.
+            if (size != 0 || cost > 1)
+                await kv._lanes.EnterAsync(cost + (bytes / LongWork.BytesPerItem), call);
             return kv.ReadRange(request);
         });
 
-    private ValueTask<PinnedRange> OpenAdmittedAsync(RangeRequest request, long bufferBytes, CallContext call) =>
-        _guard.ReadAsync(request, call, (_store, request, bufferBytes, call), static async (state, _, attempt) =>
+    private ValueTask<PinnedRange> OpenAdmittedAsync(
+        RangeRequest request, long bufferBytes, long cost, CallContext call) =>
+        _guard.ReadAsync(request, call, (this, request, bufferBytes, cost, call), static async (state, _, attempt) =>
         {
-            (MvccStore store, RangeRequest request, long bufferBytes, CallContext call) = state;
+            (KvService kv, RangeRequest request, long bufferBytes, long cost, CallContext call) = state;
+            await kv._lanes.EnterAsync(cost, call);
             if (attempt == 1)
             {
-                long bytes = bufferBytes + RangeSizes.OfOrdering(request, store.View);
+                long bytes = bufferBytes + RangeSizes.OfOrdering(request, kv._store.View);
                 await ResponseMemory.ReserveAsync(call, bytes).ConfigureAwait(false);
+                await kv._lanes.EnterAsync(cost, call);
             }
-            return store.OpenRange(request);
+            return kv._store.OpenRange(request);
         });
 
-    private async ValueTask<IEncodedResponse> EncodeAdmittedAsync(RangeRequest request, CallContext call)
+    private async ValueTask<IEncodedResponse> EncodeAdmittedAsync(RangeRequest request, long cost, CallContext call)
     {
         long reserved = EncodedRangeResponse.BytesToMeasure(RecordBytesMax);
-        PinnedRange range = await OpenAdmittedAsync(request, reserved, call).ConfigureAwait(false);
-        var answer = new EncodedRangeResponse(range, _headers.Header(range.CurrentRevision), _time);
+        PinnedRange range = await OpenAdmittedAsync(request, reserved, cost, call).ConfigureAwait(false);
+        var answer = new EncodedRangeResponse(range, _headers.Header(range.CurrentRevision), _time, _lanes);
         try
         {
+            await _lanes.EnterAsync(range.NextStepCost, call);
             for (int slice = 1; answer.MeasureNext(call.Memory); slice++)
             {
-                if (slice % SlicesPerTurn != 0)
-                    continue;
-                call.Cancellation.ThrowIfCancellationRequested();
-                await Task.Yield();
+                await (slice % SlicesPerTurn == 0 && range.NextStepCost == 1 && !range.IsAtEnd
+                    ? LongWork.Medium.YieldAsync(call.Cancellation)
+                    : _lanes.EnterAsync(range.NextStepCost, call));
             }
             answer.Measured(call.Memory, reserved);
             return answer;
@@ -154,6 +162,7 @@ public sealed partial class KvService
 
     private RangeResponse ReadRange(RangeRequest request)
     {
+        using ReadLanes.Reading reading = _lanes.Begin();
         RangeResponse response = _store.Range(request);
         _headers.Complete(response.Header);
         return response;

@@ -4,6 +4,7 @@ using EtcdNet.Core.Calls;
 using EtcdNet.Core.Compaction;
 using EtcdNet.Core.Consensus.Proposals;
 using EtcdNet.Core.Policies;
+using EtcdNet.Memory;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.StateMachine.Alarms;
 using EtcdNet.StateMachine.Errors;
@@ -33,6 +34,7 @@ public sealed partial class KvService
     private readonly HeaderSource _headers;
     private readonly QuotaGuard _quota;
     private readonly CompactionWaiters _compactions;
+    private readonly ReadLanes _lanes = new();
     private readonly int _txnOpsMax;
     private readonly TimeProvider _time;
 
@@ -118,9 +120,9 @@ public sealed partial class KvService
                 await _reads.WaitAsync(call.Cancellation).ConfigureAwait(false);
                 call.ReadConfirmed();
             }
-            // The transaction may read any number of keys, so do not run it on the calling thread.
-            await Task.Yield();
-            response = await ReadAdmittedAsync(request, call).ConfigureAwait(false);
+            long cost = ReadCosts.Of(request, _store.View);
+            await _lanes.EnterAsync(cost, call);
+            response = await ReadAdmittedAsync(request, cost, call).ConfigureAwait(false);
         }
         else
         {
@@ -149,14 +151,17 @@ public sealed partial class KvService
         return response;
     }
 
-    private ValueTask<TxnResponse> ReadAdmittedAsync(TxnRequest request, CallContext call) =>
-        _guard.ReadAsync(request, call, (this, request, call), static async (state, _, _) =>
+    private ValueTask<TxnResponse> ReadAdmittedAsync(TxnRequest request, long cost, CallContext call) =>
+        _guard.ReadAsync(request, call, (this, request, cost, call), static async (state, _, _) =>
         {
-            (KvService kv, TxnRequest request, CallContext call) = state;
+            (KvService kv, TxnRequest request, long cost, CallContext call) = state;
+            await kv._lanes.EnterAsync(cost, call);
             await kv.ReserveComparisonsAsync(request, call).ConfigureAwait(false);
             long bytes = TxnSizes.Of(request, kv._store.View).SmallBytes
-                ?? await kv.EstimateAsync(request, call).ConfigureAwait(false);
+                ?? await kv.EstimateAsync(request, cost, call).ConfigureAwait(false);
             await ResponseMemory.ReserveMessageAsync(call, bytes).ConfigureAwait(false);
+            await kv._lanes.EnterAsync(cost + (bytes / LongWork.BytesPerItem), call);
+            using ReadLanes.Reading reading = kv._lanes.Begin();
             return kv._txns.Read(request);
         });
 
@@ -198,17 +203,26 @@ public sealed partial class KvService
         // The errors of the revision and size checks reveal stored data, so only authorized callers may see them.
         if (_guard.IsOn && !await IsAdmittedAsync(request, namesRevision, call).ConfigureAwait(false))
             return;
+        long cost = ReadCosts.Of(request, _store.View);
+        await _lanes.EnterAsync(cost, call);
         await ReserveComparisonsAsync(request, call).ConfigureAwait(false);
         if (namesRevision)
-            _txns.Check(request);
+            await CheckAsync(request, cost, call).ConfigureAwait(false);
         if (!isLarge)
             return;
-        long bytes = smallBytes ?? await EstimateAsync(request, call).ConfigureAwait(false);
+        long bytes = smallBytes ?? await EstimateAsync(request, cost, call).ConfigureAwait(false);
         _txns.CheckResponseSize(bytes);
         await ResponseMemory.ReserveMessageAsync(call, bytes).ConfigureAwait(false);
         // A compaction may have been applied during the wait.
         if (namesRevision)
-            _txns.Check(request);
+            await CheckAsync(request, cost, call).ConfigureAwait(false);
+    }
+
+    private async ValueTask CheckAsync(TxnRequest request, long cost, CallContext call)
+    {
+        await _lanes.EnterAsync(cost, call);
+        using ReadLanes.Reading reading = _lanes.Begin();
+        _txns.Check(request);
     }
 
     /// <summary>
@@ -245,12 +259,14 @@ public sealed partial class KvService
     private static TxnRequest Wrap(RequestOp operation) => new() { Success = { operation } };
 
     /// <summary>Returns the memory of a large response. Estimating it sorts keys as the read itself does.</summary>
-    private async ValueTask<long> EstimateAsync(TxnRequest request, CallContext call)
+    private async ValueTask<long> EstimateAsync(TxnRequest request, long cost, CallContext call)
     {
         // Large records are read to find their sizes.
         long record = Math.Max(0, RecordBytesMax - call.Memory.Bytes);
         await ResponseMemory.ReserveAsync(call, record + TxnSizes.OfOrdering(request, _store.View))
             .ConfigureAwait(false);
+        await _lanes.EnterAsync(cost, call);
+        using ReadLanes.Reading reading = _lanes.Begin();
         long bytes = _txns.EstimateResponseSize(request);
         call.Memory.Release(Math.Max(0, record - (2 * bytes)));
         return bytes;

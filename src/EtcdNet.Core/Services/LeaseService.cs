@@ -5,6 +5,7 @@ using EtcdNet.Core.Consensus.Proposals;
 using EtcdNet.Core.Consensus.Stalls;
 using EtcdNet.Core.Leases;
 using EtcdNet.Core.Watch;
+using EtcdNet.Memory;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.StateMachine.Errors;
 using EtcdNet.StateMachine.Mvcc;
@@ -183,6 +184,8 @@ public sealed class LeaseService(
             await ResponseMemory.ReserveMessageAsync(context, bytes);
         }
         LeaseTimeToLiveResponse? answer = await router.TimeToLiveAsync(request, context.Cancellation);
+        if (answer?.Keys.Count > LongWork.ShortItemsMax)
+            await LongWork.EnterAsync(answer.Keys.Count, context.Cancellation);
         if (answer is null)
             answer = new LeaseTimeToLiveResponse { ID = request.ID, TTL = -1 };
         else if (guard is not null && request.Keys)
@@ -198,6 +201,8 @@ public sealed class LeaseService(
         ArgumentNullException.ThrowIfNull(request);
         await readIndex.WaitAsync(context.Cancellation);
         await ResponseMemory.ReserveMessageAsync(context, expirer.Store.Count * ResponseMemory.ListItemBytes);
+        // Even a few leases can have many keys to authorize.
+        await (LongWork.For(expirer.Store.Count) ?? LongWork.Medium).EnterAsync(context.Cancellation);
         long[] ids = [.. expirer.IdsByExpiry()];
         if (guard is not null)
             await guard.CheckAsync(context, LeaseAccess.Read, ids.SelectMany(expirer.Store.EnumerateKeys));

@@ -6,6 +6,7 @@ using EtcdNet.Core.Consensus.Proposals;
 using EtcdNet.Core.Consensus.Stalls;
 using EtcdNet.Core.Membership;
 using EtcdNet.Core.Versioning;
+using EtcdNet.Memory;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.StateMachine;
 using EtcdNet.StateMachine.Errors;
@@ -132,6 +133,7 @@ public sealed class MaintenanceService
         while (true)
         {
             using PinnedHash pinned = await PinHashAsync(call.Cancellation).ConfigureAwait(false);
+            await LongWork.Scans.EnterAsync(call.Cancellation);
             if (pinned.Compute(call.Cancellation) is { } hash)
                 return new HashResponse { Header = _headers.Header(pinned.Revision), Hash = hash };
         }
@@ -148,8 +150,7 @@ public sealed class MaintenanceService
         // The entries that were applied meanwhile may have enabled authentication.
         await _guard.RequireAdminAsync(call).ConfigureAwait(false);
         await ReserveForHashAsync(call).ConfigureAwait(false);
-        // Hashing reads all keys, so do not run it on the calling thread.
-        await Task.Yield();
+        await LongWork.Scans.EnterAsync(call.Cancellation);
         KvHashResult hash = _machine.HashKv(request.Revision, call.Cancellation);
         return new HashKVResponse
         {

@@ -78,24 +78,26 @@ internal sealed class RangeStreamer
     /// <summary>Sends a range that is not <c>count_only</c>.</summary>
     /// <remarks>The caller has reserved <paramref name="reserved"/> bytes, which suffice for any message.</remarks>
     public static async Task RunAsync(
-        PinnedRange range, long reserved, HeaderSource headers, TimeProvider time,
+        PinnedRange range, long reserved, HeaderSource headers, TimeProvider time, ReadLanes lanes,
         IResponseStream<RangeStreamResponse> responses, CallContext call)
     {
         using ITimer pinTimer = time.CreateTimer(
             static state =>
                 ((PinnedRange)state!).Unpin(), range, EncodedRangeResponse.PinLimit, Timeout.InfiniteTimeSpan);
         await new RangeStreamer(range, headers.Header(range.CurrentRevision), responses)
-            .SendAllAsync(reserved, call).ConfigureAwait(false);
+            .SendAllAsync(reserved, lanes, call).ConfigureAwait(false);
     }
 
-    private async Task SendAllAsync(long reserved, CallContext call)
+    private async Task SendAllAsync(long reserved, ReadLanes lanes, CallContext call)
     {
         call.Memory.IsPacedByClient = true;
         for (int pairsMax = PairsFirst; ; pairsMax = Math.Min(pairsMax * 2, PairsMax))
         {
+            await lanes.EnterAsync(_range.NextStepCost, call);
             using (var pairs = new PooledChunks())
             {
-                _range.ReadNext(pairs, pairsMax, BytesPerMessage);
+                using (lanes.Begin())
+                    _range.ReadNext(pairs, pairsMax, BytesPerMessage);
                 if (_range.IsAtEnd)
                     pairs.Write(new RangeResponse { More = _range.More, Count = _range.Count }.ToByteArray());
                 call.Memory.Charge(pairs.Capacity - reserved);
@@ -104,6 +106,8 @@ internal sealed class RangeStreamer
             }
             if (_range.IsAtEnd)
                 return;
+            await lanes.YieldAsync(_range.NextStepCost, call);
+            call.Memory.IsPacedByClient = true;
             // A rejection would restart a long list. Only a sorted range, which holds memory meanwhile, risks one.
             if (call.Memory.Bytes == 0)
                 await call.Memory.WaitAsync(reserved, call.Cancellation).ConfigureAwait(false);

@@ -1,5 +1,6 @@
 using System.Security.Cryptography;
 using EtcdNet.Core.Calls;
+using EtcdNet.Memory;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.StateMachine;
 using EtcdNet.Storage.Bolt;
@@ -45,7 +46,9 @@ internal sealed class SnapshotStreamer(
     /// <exception cref="BackendCorruptedException">A record is corrupt.</exception>
     public async Task RunAsync(CancellationToken cancellation)
     {
-        await RunOnDedicatedThreadAsync(() => Measure(cancellation), cancellation).ConfigureAwait(false);
+        await LongWork.Scans.EnterAsync(cancellation);
+        while (_file.MeasureNext(StepBytes))
+            cancellation.ThrowIfCancellationRequested();
         string size = ByteSize.Text(_file.Size, MidpointRounding.AwayFromZero);
         ILogger sized = log.ForContext("total-bytes", _file.Size);
         sized.ForContext("size", size).ForContext("storage-version", _storageVersion)
@@ -72,29 +75,15 @@ internal sealed class SnapshotStreamer(
         _hash.Dispose();
     }
 
-    // Scanning and sorting the entire index takes too long for the thread pool, which also sends heartbeats.
-    private static Task RunOnDedicatedThreadAsync(Action work, CancellationToken cancellation) =>
-        Task.Factory.StartNew(work, cancellation, TaskCreationOptions.LongRunning, TaskScheduler.Default);
-
-    private void Measure(CancellationToken cancellation)
-    {
-        while (_file.MeasureNext(StepBytes))
-            cancellation.ThrowIfCancellationRequested();
-    }
-
     private async Task SendFileAsync(CancellationToken cancellation)
     {
-        ReadOnlyMemory<byte> step = default;
-        void Generate() => step = _file.WriteNext(StepBytes);
-
         // The file rewinds the history only in the middle of a step, too late to predict the first scan.
         state.History.Rewind();
         while (true)
         {
-            if (state.History.MayScanWithin(StepRecordsMax))
-                await RunOnDedicatedThreadAsync(Generate, cancellation).ConfigureAwait(false);
-            else
-                Generate();
+            LongWork lane = state.History.MayScanWithin(StepRecordsMax) ? LongWork.Scans : LongWork.Medium;
+            await lane.YieldAsync(cancellation);
+            ReadOnlyMemory<byte> step = _file.WriteNext(StepBytes);
             if (step.IsEmpty)
                 return;
             cancellation.ThrowIfCancellationRequested();

@@ -85,6 +85,8 @@ public sealed class V2Service
             await _readiness.EnsureAsync(cancellation).ConfigureAwait(false);
         if (request.Quorum || request.Method == "QGET")
             await _core.Reads.WaitAsync(cancellation).ConfigureAwait(false);
+        if (Store.ListsMoreThan(request.Path, request.Recursive, LongWork.ShortItemsMax))
+            await LongWork.Heavy.EnterAsync(cancellation);
         V2Result result = Store.Get(request.Path, request.Recursive);
         // Check after the read, because a snapshot may have replaced the store with one that missed v2 writes.
         ThrowIfUnknown();

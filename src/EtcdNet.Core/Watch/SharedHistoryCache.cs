@@ -79,6 +79,7 @@ internal sealed class SharedHistoryCache(IHistory history, WatchOptions options,
                 await _readers.WaitAsync(cancellation);
                 try
                 {
+                    await LongWork.Medium.EnterAsync(cancellation);
                     return TryGrow(memory, job.NeededBytes) ? Read(job, memory) : null;
                 }
                 finally

@@ -31,9 +31,6 @@ internal sealed class WatchDispatcher(WatchHub hub, IHistory history, SharedHist
     /// <summary>The history cache that all streams share.</summary>
     public SharedHistoryCache Past { get; } = past;
 
-    /// <summary>Limits how many streams read and send historical events at the same time.</summary>
-    public CatchUpLimiter Turns { get; } = new(hub.Options.ConcurrentCatchUpsMax);
-
     /// <summary>
     /// Runs one catch-up step: takes the job's remaining events from memory and marks its watchers as synced if
     /// possible, and otherwise reads one chunk of history. The returned chunk applies to every watcher of the job,

@@ -70,12 +70,6 @@ public sealed class WatchOptions
     /// </summary>
     public int HistoryChunksMax { get; init; } = 64;
 
-    /// <summary>
-    /// The maximum number of streams that read and send historical events concurrently. Default: the CPU count, at
-    /// least 2.
-    /// </summary>
-    public int ConcurrentCatchUpsMax { get; init; } = Math.Max(2, Environment.ProcessorCount);
-
     /// <summary>Reads of the history that may run at a time. Default: number of processors, at least 2.</summary>
     public int HistoryReadersMax { get; init; } = Math.Max(2, Environment.ProcessorCount);
 }

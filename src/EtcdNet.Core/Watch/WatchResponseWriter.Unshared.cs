@@ -83,6 +83,7 @@ internal sealed partial class WatchResponseWriter
         HubWatcher watcher, EventSource source, long sourceBytes, MemoryReservation memory, List<long> sizes,
         CancellationToken cancellation)
     {
+        await LongWork.Medium.EnterAsync(cancellation);
         sizes.Clear();
         long sinceYield = 0, awaited = 0;
         foreach (WatchEvent one in EventsFor(watcher, source(TryReserve)))
@@ -94,8 +95,7 @@ internal sealed partial class WatchResponseWriter
             if ((sinceYield += size) < hub.Options.CatchUpBytesMax)
                 continue;
             sinceYield = 0;
-            await Task.Yield();
-            cancellation.ThrowIfCancellationRequested();
+            await LongWork.Medium.YieldAsync(cancellation);
         }
         return awaited;
 

@@ -199,26 +199,15 @@ internal sealed class WatchSessionWriter(WatchHub hub, WatchStream stream, IHead
     private async ValueTask<CatchUpOutcome> StepAsync(CatchUpJob job, long bytes, CancellationToken cancellation)
     {
         var memory = new MemoryReservation(stream.Memory.Account);
-        CatchUpOutcome outcome = CatchUpOutcome.Behind;
         bool ownsMemory = true;
         try
         {
             stream.Memory.SetDelayed(true);
             if (bytes > 0)
                 await hub.Memory.WaitAsync(stream.Memory, memory, bytes, cancellation);
-            await hub.Dispatcher.Turns.TakeAsync(ReadAndWriteAsync, cancellation);
-            return outcome;
-        }
-        finally
-        {
-            if (ownsMemory)
-                memory.Dispose();
-        }
-
-        async ValueTask ReadAndWriteAsync()
-        {
+            await LongWork.Medium.YieldAsync(cancellation);
             (long next, bool wasAtEnd) = (job.Next, job.IsAtEnd);
-            (outcome, HistoryChunk? piece) = await hub.Dispatcher.StepAsync(job, memory, cancellation);
+            (CatchUpOutcome outcome, HistoryChunk? piece) = await hub.Dispatcher.StepAsync(job, memory, cancellation);
             ownsMemory = false;
             if (piece?.Memory != memory && memory.Bytes > 0)
                 memory.Dispose();
@@ -241,6 +230,12 @@ internal sealed class WatchSessionWriter(WatchHub hub, WatchStream stream, IHead
             _hasGathered |= !job.Response.IsEmpty;
             await output.FlushAsync(cancellation);
             ReportBatch(started);
+            return outcome;
+        }
+        finally
+        {
+            if (ownsMemory)
+                memory.Dispose();
         }
     }
 

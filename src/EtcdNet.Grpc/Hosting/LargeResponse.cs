@@ -33,6 +33,8 @@ internal sealed class LargeResponse : IBufferWriter<byte>
         var writer = new LargeResponse();
         while (writer._sectionEnd < size)
         {
+            if (size > LongWork.ShortItemsMax * LongWork.BytesPerItem)
+                await LongWork.Medium.EnterAsync(call.Cancellation);
             writer.SerializeNext(message, section);
             while (writer._chunks.TryDequeue(out ArraySegment<byte> chunk))
             {

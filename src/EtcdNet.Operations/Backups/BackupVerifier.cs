@@ -1,6 +1,7 @@
 using System.IO.Compression;
 using System.Runtime.CompilerServices;
 using System.Security.Cryptography;
+using EtcdNet.Memory;
 
 namespace EtcdNet.Operations.Backups;
 
@@ -51,8 +52,7 @@ internal static class BackupVerifier
         while (await gzip.ReadAsync(slice, cancellation).ConfigureAwait(false) is > 0 and int read)
         {
             yield return slice.AsMemory(0, read);
-            // Let other work run on this thread.
-            await Task.Yield();
+            await LongWork.Medium.YieldAsync(cancellation);
         }
     }
 

@@ -1,4 +1,5 @@
 using EtcdNet.Core.Calls;
+using EtcdNet.Memory;
 using EtcdNet.Protocol.Etcdserverpb;
 
 namespace EtcdNet.Operations.Backups;
@@ -59,7 +60,7 @@ internal sealed class BackupWriter(IBackupTarget target, BackupName name)
         _gzip ??= new GzipEncoder(isScheduledBackup: true);
         for (int offset = 0; offset < bytes.Length; offset += SliceBytes)
         {
-            await Task.Yield();
+            await LongWork.Medium.YieldAsync(cancellation);
             int length = Math.Min(SliceBytes, bytes.Length - offset);
             ReadOnlyMemory<byte> output = _gzip.Compress(bytes.Span.Slice(offset, length));
             if (!output.IsEmpty)

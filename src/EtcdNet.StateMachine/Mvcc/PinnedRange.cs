@@ -74,6 +74,14 @@ public sealed class PinnedRange : IDisposable
     public bool IsAtEnd => _read == Pairs;
 
     /// <summary>
+    /// The keys that the next read or measurement must scan, or 1 if it is short. Each of them stops before a long
+    /// scan, so that the caller can move that to another thread.
+    /// </summary>
+    public long NextStepCost => IsBeforeScan && !IsAtEnd ? Count : 1;
+
+    private bool IsBeforeScan => _place >= _keys.Batch.Count && _keys.RescansManyKeys;
+
+    /// <summary>
     /// Releases the pin. Reading can continue until a compaction passes the read revision. Thread-safe.
     /// </summary>
     public void Unpin() => _pin.Dispose();
@@ -110,7 +118,7 @@ public sealed class PinnedRange : IDisposable
     public long ReadNext(IBufferWriter<byte> destination, int pairsMax, int bytesEnough)
     {
         long bytes = 0;
-        for (int pairs = 0; pairs < pairsMax && bytes < bytesEnough && _read < Pairs;)
+        for (int pairs = 0; pairs < pairsMax && bytes < bytesEnough && _read < Pairs && (pairs == 0 || !IsBeforeScan);)
         {
             int read = ReadMany(destination, (int)Math.Min(pairsMax - pairs, Pairs - _read), bytesEnough - bytes, ref bytes);
             if (read == 0)
@@ -135,7 +143,7 @@ public sealed class PinnedRange : IDisposable
     public long MeasureNext(int pairsMax)
     {
         long bytes = 0;
-        for (int pairs = 0; pairs < pairsMax && _read < Pairs; pairs++, _read++)
+        for (int pairs = 0; pairs < pairsMax && _read < Pairs && (pairs == 0 || !IsBeforeScan); pairs++, _read++)
         {
             int index = Next();
             int size = _request.KeysOnly ? PairOf(index).CalculateSize() : _keys.Batch.Version(index).Size;

@@ -53,6 +53,10 @@ internal sealed class RangeCursor
     /// <summary>The current batch.</summary>
     public KeyBatch Batch { get; } = new();
 
+    /// <summary>Whether each batch needs a scan of many keys.</summary>
+    public bool RescansManyKeys =>
+        _ranks is { Length: > OrderedBatchKeysMin * OrderedBatchesMax } && Batch.Count < Selected;
+
     /// <summary>If set, it keeps the older versions of a range in key order for reuse after a rewind.</summary>
     public KeptVersions? Kept { get; set; }
 

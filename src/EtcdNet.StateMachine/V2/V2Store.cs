@@ -219,6 +219,28 @@ public sealed partial class V2Store
             return Read(path, recursive, _localReads);
     }
 
+    /// <summary>Returns whether <see cref="Get"/> would list more than a number of nodes. It stops there.</summary>
+    public bool ListsMoreThan(string path, bool recursive, int nodes)
+    {
+        path = StorePath.Clean(path);
+        lock (_lock)
+            return _tree.FindClosest(path) is var node && node.Path == path && Subtract(node, recursive, nodes) < 0;
+
+        static int Subtract(StoreNode node, bool recursive, int left)
+        {
+            if (node.Children is not { } children)
+                return left;
+            left -= children.Count;
+            foreach (StoreNode child in children.Values)
+            {
+                if (!recursive || left < 0)
+                    break;
+                left = Subtract(child, recursive, left);
+            }
+            return left;
+        }
+    }
+
     /// <summary>Returns the length of a key's value, or 0 if there is none. It does not count as a read.</summary>
     public int ValueLength(string path)
     {

@@ -76,7 +76,7 @@ public sealed class WatchHistoryTests
     [Fact]
     public async Task Clients_that_do_not_read_do_not_keep_others_from_catching_up()
     {
-        using var world = new WatchWorld(new WatchOptions { RecentRevisionsMax = 1, ConcurrentCatchUpsMax = 1 });
+        using var world = new WatchWorld(new WatchOptions { RecentRevisionsMax = 1 });
         Fill(world);
         List<WatchCall> stuck = await OpenAsync(world);
         foreach (WatchCall call in stuck)

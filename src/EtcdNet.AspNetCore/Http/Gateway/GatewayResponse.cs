@@ -34,6 +34,8 @@ internal sealed class GatewayResponse(GatewayExchange exchange, MemoryReservatio
     // Room for the conversion step that crosses the end of a part.
     private const int SlackBytes = 56 << 10;
 
+    private const int ReadsPerTurn = 32;
+
     private bool _isStream;
     private bool _hasBegun;
     private bool _isInsideMessage;
@@ -117,11 +119,14 @@ internal sealed class GatewayResponse(GatewayExchange exchange, MemoryReservatio
         Func<ReadOnlySequence<byte>, long> convert = bytes => memory.Account.IsClosing
             ? throw new IOException("the connection is being closed to free memory")
             : transcoder.Write(bytes, partBytes);
-        while (await call.ReadAsync(convert).ConfigureAwait(false))
+        for (int reads = 1; await call.ReadAsync(convert).ConfigureAwait(false); reads++)
         {
             memory.Resize(json.Capacity);
             if (transcoder.IsComplete)
                 return true;
+            // If neither the handler nor the client makes this loop wait, it would keep its thread.
+            if (reads % ReadsPerTurn == 0)
+                await LongWork.Medium.YieldAsync(CancellationToken.None);
             if (json.Written.Length >= partBytes && !_isInsideMessage)
                 partBytes = await EnlargeAsync(json, size).ConfigureAwait(false) ?? partBytes;
             if (json.Written.Length < partBytes)

@@ -70,6 +70,13 @@ internal sealed class IndexReader(KeyIndex index, bool isWriter)
         return count;
     }
 
+    /// <summary>Like <see cref="Count"/> for an interval, but returns null if counting takes long.</summary>
+    public long? CountInOneStep(in KeyRange range, long revision)
+    {
+        var counter = new KeyCounter(this, range, revision);
+        return CreatesFit(revision) && !counter.Step() ? counter.Count : null;
+    }
+
     /// <summary>
     /// Enters the newest epoch without waiting for the writer. The writer may wait for the caller, which must therefore
     /// leave soon and must not block in the meantime.

@@ -1,0 +1,64 @@
+using EtcdNet.Memory;
+using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Protocol.Wire;
+using EtcdNet.StateMachine.Mvcc;
+using Google.Protobuf;
+
+namespace EtcdNet.StateMachine.Txn;
+
+/// <summary>Estimates how many keys a read visits, in logarithmic time per range. Thread-safe.</summary>
+public static class ReadCosts
+{
+    // The cost of a count that is too slow for an estimate.
+    private const int SlowCount = LongWork.ShortItemsMax + 1;
+
+    /// <summary>Returns the cost of reading a range at once.</summary>
+    public static long Of(RangeRequest request, ReadView view)
+    {
+        if (request.RangeEnd.IsEmpty)
+            return 1;
+        long limit = request.CountOnly ? 0
+            : request.Limit > 0 && RangeCursor.IsInKeyOrder(request) ? request.Limit : long.MaxValue;
+        bool isPast = request.Revision > 0 && request.Revision < view.CurrentRevision;
+        if (!isPast && limit <= LongWork.ShortItemsMax)
+            return limit;
+        KeyRange range = KeyRange.Of(request.Key.Memory, request.RangeEnd.Memory);
+        if (isPast && view.Index.CountInOneStep(range, request.Revision) is { } keys)
+            return Math.Min(limit, keys);
+        return Math.Min(limit, CountNow(range, view)) + (isPast ? SlowCount : 0);
+    }
+
+    /// <summary>Returns the cost of starting to read a range as a <see cref="PinnedRange"/>.</summary>
+    public static long OfOpening(RangeRequest request, ReadView view) =>
+        Math.Min(Of(request, view), RangeCursor.IsInKeyOrder(request) ? SlowCount : long.MaxValue);
+
+    /// <summary>Returns the cost of what a transaction compares and returns, over all of its branches.</summary>
+    public static long Of(TxnRequest request, ReadView view)
+    {
+        long keys = 0;
+        foreach (Compare compare in request.Compare.AsSpan())
+            keys += Of(compare.Key, compare.RangeEnd, view);
+        return keys + Of(request.Success.AsSpan(), view) + Of(request.Failure.AsSpan(), view);
+    }
+
+    private static long Of(ReadOnlySpan<RequestOp> branch, ReadView view)
+    {
+        long keys = 0;
+        foreach (RequestOp op in branch)
+        {
+            keys += op switch
+            {
+                { RequestRange: { } range } => Of(range, view),
+                { RequestDeleteRange: { PrevKv: true } delete } => Of(delete.Key, delete.RangeEnd, view),
+                { RequestTxn: { } nested } => Of(nested, view),
+                _ => 1,
+            };
+        }
+        return keys;
+    }
+
+    private static long Of(ByteString key, ByteString rangeEnd, ReadView view) =>
+        rangeEnd.IsEmpty ? 1 : CountNow(KeyRange.Of(key.Memory, rangeEnd.Memory), view);
+
+    private static long CountNow(in KeyRange range, ReadView view) => view.Index.Count(range, KeyVersion.MaxRevision);
+}

@@ -1,0 +1,34 @@
+using EtcdNet.Memory;
+
+namespace EtcdNet.Core.Tests.Scheduling;
+
+/// <summary>The lanes belong to the process, so tests that fill one run alone.</summary>
+[CollectionDefinition(nameof(FillsLanes), DisableParallelization = true)]
+public sealed class FillsLanes;
+
+/// <summary>Occupies all threads of a lane until it is disposed.</summary>
+internal sealed class FullLane : IDisposable
+{
+    private readonly TaskCompletionSource _released = new();
+
+    public static async Task<FullLane> OfAsync(LongWork lane)
+    {
+        var full = new FullLane();
+        for (int i = 0; i < LongWork.ThreadsMax; i++)
+        {
+            var started = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+            _ = Task.Run(() => full.BlockAsync(lane, started));
+            await started.Task.WaitAsync(Deadline.Limit);
+        }
+        return full;
+    }
+
+    public void Dispose() => _released.TrySetResult();
+
+    private async Task BlockAsync(LongWork lane, TaskCompletionSource started)
+    {
+        await new LongWork.Turn(lane, CancellationToken.None);
+        started.SetResult();
+        _released.Task.Wait();
+    }
+}

@@ -1,0 +1,249 @@
+using System.Buffers;
+using System.Collections.Concurrent;
+using EtcdNet.Core.Calls;
+using EtcdNet.Core.Services;
+using EtcdNet.Core.Tests.Cluster;
+using EtcdNet.Memory;
+using EtcdNet.Protocol.Etcdserverpb;
+using Google.Protobuf;
+using static EtcdNet.Protocol.Etcdserverpb.RangeRequest.Types;
+
+namespace EtcdNet.Core.Tests.Scheduling;
+
+/// <summary>A member with one lease and enough keys for a heavy read. Revision 2 has only the first few.</summary>
+public sealed class ManyKeys : IAsyncLifetime, IAsyncDisposable
+{
+    public const int Count = 25_000;
+
+    internal ClusterWorld World { get; } = new(1) { RequestTimeout = Deadline.Limit };
+
+    public async Task InitializeAsync()
+    {
+        await World.StartAllAsync();
+        await World[1].Services.Lease.LeaseGrantAsync(new() { ID = 1, TTL = 3600 }, new CallContext());
+        foreach (int[] numbers in Enumerable.Range(0, Count).Chunk(125))
+        {
+            var txn = new TxnRequest();
+            txn.Success.AddRange(numbers.Select(static number => new RequestOp
+            {
+                RequestPut = new() { Key = ByteString.CopyFromUtf8($"k{number:d5}"), Lease = 1 },
+            }));
+            await World[1].Services.Kv.TxnAsync(txn, new CallContext());
+        }
+        string deep = string.Concat(Enumerable.Repeat("/d", 20));
+        for (int i = 0; i < 60; i++)
+            await World[1].V2.DoAsync(new() { Method = "PUT", Path = $"/1/{i}{deep}" }, CancellationToken.None);
+    }
+
+    Task IAsyncLifetime.DisposeAsync() => Task.CompletedTask;
+
+    public ValueTask DisposeAsync() => World.DisposeAsync();
+}
+
+/// <summary>Tests that long calls wait in the lane for their length, and that shorter calls pass them.</summary>
+[Collection(nameof(FillsLanes))]
+public sealed class LongCallTests(ManyKeys keys) : IClassFixture<ManyKeys>
+{
+    private static readonly Dictionary<string, (LongWork Lane, Call Run)> s_calls = new()
+    {
+        ["list"] = (LongWork.Medium, (m, c) => ListAsync(m, All(), c)),
+        ["sorted list"] = (LongWork.Heavy, (m, c) => ListAsync(m, Newest("l"), c)),
+        ["short sorted list"] = (LongWork.Medium, (m, c) => ListAsync(m, Newest("k05"), c)),
+        ["filtered list"] = (LongWork.Heavy, (m, c) => ListAsync(m, All(r => r.MinModRevision = 1 << 20), c)),
+        ["list by value"] = (LongWork.Heavy, (m, c) => ListAsync(m, All(r => r.SortTarget = SortTarget.Value), c)),
+        ["past count"] = (LongWork.Medium, (m, c) => ListAsync(m, All(r => (r.CountOnly, r.Revision) = (true, 2)), c)),
+        ["stream"] = (LongWork.Medium, (m, c) =>
+            m.Services.Kv.RangeStreamAsync(All(), new FakeResponses<RangeStreamResponse>(), c)),
+        ["many reads"] = (LongWork.Heavy, (m, c) => TxnAsync(m, c, new()
+        {
+            Success = { Enumerable.Repeat(new RequestOp { RequestRange = Newest("k005") }, 100) },
+        })),
+        ["nested comparison"] = (LongWork.Heavy, (m, c) => TxnAsync(m, c, new()
+        {
+            Failure =
+            {
+                new RequestOp
+                {
+                    RequestTxn = new() { Compare = { new Compare { Key = Text("k"), RangeEnd = Text("l") } } },
+                },
+            },
+        })),
+        ["write with a read"] = (LongWork.Heavy, (m, c) => TxnAsync(m, c, new()
+        {
+            Success = { new RequestOp { RequestRange = Newest("l") } },
+            Failure = { new RequestOp { RequestPut = new() { Key = Text("w") } } },
+        })),
+        ["keys of a lease"] = (LongWork.Heavy, (m, c) =>
+            m.Services.Lease.LeaseTimeToLiveAsync(new() { ID = 1, Keys = true }, c).AsTask()),
+        ["leases"] = (LongWork.Medium, (m, c) => m.Services.Lease.LeaseLeasesAsync(new(), c).AsTask()),
+        ["hash"] = (LongWork.Scans, (m, c) => m.Services.Maintenance.HashAsync(new(), c).AsTask()),
+        ["hash of keys"] = (LongWork.Scans, (m, c) => m.Services.Maintenance.HashKvAsync(new(), c).AsTask()),
+        ["snapshot"] = (LongWork.Scans, (m, c) =>
+            m.Services.Maintenance.SnapshotAsync(new(), new FakeResponses<SnapshotResponse>(), c)),
+        ["browse"] = (LongWork.Medium, (m, c) => m.Keys.BrowseAsync(new(), c).AsTask()),
+        ["key history"] = (LongWork.Medium, (m, c) => m.Keys.KeyHistoryAsync(new() { Key = Text("k") }, c).AsTask()),
+        ["usage"] = (LongWork.Scans, (m, c) => m.Keys.UsageAsync(new(), c).AsTask()),
+        ["v2 tree"] = (LongWork.Heavy, (m, c) =>
+            m.V2.DoAsync(new() { Method = "GET", Path = "/1", Recursive = true }, c.Cancellation).AsTask()),
+        ["watch"] = (LongWork.Medium, CatchUpAsync),
+    };
+
+    private delegate Task Call(RunningMember member, CallContext call);
+
+    public static TheoryData<string> Calls => [.. s_calls.Keys];
+
+    private RunningMember Member => keys.World[1];
+
+    [Theory]
+    [MemberData(nameof(Calls))]
+    public async Task A_long_call_waits_in_its_lane_while_shorter_calls_pass(string name)
+    {
+        (LongWork lane, Call run) = s_calls[name];
+        Task call;
+        using (await FullLane.OfAsync(lane))
+        {
+            call = run(Member, new CallContext());
+            await keys.World.UntilAsync(() => lane.Waiting > 0 || call.IsCompleted, "the call is queued");
+            await ShortCallsAsync().WaitAsync(Deadline.Limit);
+            if (lane != LongWork.Medium)
+                await ListAsync(Member, All(), new CallContext()).WaitAsync(Deadline.Limit);
+            Assert.False(call.IsCompleted);
+        }
+        await call.WaitAsync(Deadline.Limit);
+    }
+
+    [Fact]
+    public async Task A_queued_read_holds_no_memory_and_ends_when_it_is_cancelled()
+    {
+        using FullLane full = await FullLane.OfAsync(LongWork.Heavy);
+        using var cancellation = new CancellationTokenSource();
+        var call = new CallContext { Cancellation = cancellation.Token };
+        Task read = ListAsync(Member, Newest("l"), call);
+        Assert.Equal((1, 0L), (LongWork.Heavy.Waiting, call.Memory.Bytes));
+        await cancellation.CancelAsync();
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => read.WaitAsync(Deadline.Limit));
+        Assert.Equal(0, Member.Machine.Store.Pins.Count);
+    }
+
+    [Fact]
+    public async Task Small_reads_complete_on_the_calling_thread()
+    {
+        RangeRequest[] reads =
+        [
+            new() { Key = Text("k00001"), Serializable = true }, All(r => r.Limit = 10), All(r => r.CountOnly = true),
+            Newest("k001"), All(r => (r.RangeEnd, r.Revision) = (Text("k0001"), 2)),
+        ];
+        foreach (RangeRequest read in reads)
+        {
+            Assert.True(ListAsync(Member, read, new CallContext()).IsCompletedSuccessfully);
+            var txn = new TxnRequest { Success = { new RequestOp { RequestRange = read } } };
+            Task<TxnResponse> answer = TxnAsync(Member, new CallContext(), txn);
+            Assert.True(answer.IsCompletedSuccessfully);
+            Assert.NotEqual(0, (await answer).Responses[0].ResponseRange.Count);
+        }
+    }
+
+    [Fact]
+    public async Task A_sorted_list_that_scans_for_each_batch_is_complete()
+    {
+        RangeRequest request = All(r => (r.SortTarget, r.SortOrder) = (SortTarget.Mod, SortOrder.Descend));
+        RangeResponse list = await ListAsync(Member, request, new CallContext());
+        Assert.Equal(ManyKeys.Count, list.Kvs.Count);
+        Assert.Equal(await Member.Services.Kv.RangeAsync(request, new CallContext()), list);
+    }
+
+    [Fact]
+    public async Task Only_a_few_small_reads_wait_for_the_disk_outside_a_lane()
+    {
+        await using var world = new ClusterWorld(1);
+        await world.StartAllAsync();
+        for (int i = 0; i < 200; i++)
+            await ClusterWorld.PutAsync(world[1], $"k{i}", new string('v', i == 0 ? 1 : 100_000));
+        var lanes = new ConcurrentQueue<LongWork?>();
+        var isReader = new AsyncLocal<bool>();
+        var released = new TaskCompletionSource();
+        world.DiskOf(1).DelayRead = () =>
+        {
+            if (!isReader.Value || released.Task.IsCompleted)
+                return;
+            lanes.Enqueue(LongWork.Current);
+            released.Task.Wait(Deadline.Limit);
+        };
+        List<Task<string?>> reads = [];
+        try
+        {
+            while (reads.Count <= ReadLanes.InlineReadsMax)
+            {
+                reads.Add(Task.Factory
+                    .StartNew(ReadAsync, default, TaskCreationOptions.LongRunning, TaskScheduler.Default).Unwrap());
+                await world.UntilAsync(() => lanes.Count == reads.Count, "the read waits for the disk");
+            }
+            Assert.Equal([.. new LongWork?[ReadLanes.InlineReadsMax], LongWork.Medium], lanes);
+            Assert.True(ClusterWorld.GetAsync(world[1], "missing", serializable: true).IsCompletedSuccessfully);
+        }
+        finally
+        {
+            released.SetResult();
+        }
+        Assert.All(await Task.WhenAll(reads), static value => Assert.Equal("v", value));
+
+        Task<string?> ReadAsync()
+        {
+            isReader.Value = true;
+            return ClusterWorld.GetAsync(world[1], "k0", serializable: true);
+        }
+    }
+
+    private async Task ShortCallsAsync()
+    {
+        var requests = new FakeRequests<LeaseKeepAliveRequest>();
+        var responses = new FakeResponses<LeaseKeepAliveResponse>();
+        requests.Send(new() { ID = 1 });
+        requests.HalfClose();
+        await Member.Services.Lease.LeaseKeepAliveAsync(requests, responses, new CallContext());
+        Assert.Equal(3600, (await responses.NextAsync()).TTL);
+        await ClusterWorld.PutAsync(Member, "a", "1");
+        Assert.Equal("1", await ClusterWorld.GetAsync(Member, "a"));
+    }
+
+    private static async Task CatchUpAsync(RunningMember member, CallContext call)
+    {
+        (FakeRequests<WatchRequest> requests, FakeResponses<WatchResponse> responses) = (new(), new());
+        using var ended = CancellationTokenSource.CreateLinkedTokenSource(call.Cancellation);
+        Task watch = member.Services.Watch.WatchAsync(requests, responses, new() { Cancellation = ended.Token });
+        requests.Send(new() { CreateRequest = new() { Key = Text("k00000"), StartRevision = 2 } });
+        Assert.True((await responses.NextAsync()).Created);
+        Assert.Single((await responses.NextAsync()).Events);
+        await ended.CancelAsync();
+        await watch.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+    }
+
+    private static async Task<RangeResponse> ListAsync(RunningMember member, RangeRequest request, CallContext call)
+    {
+        (RangeResponse? message, IEncodedResponse? encoded) =
+            await member.Services.Kv.RespondToRangeAsync(request, call);
+        using (encoded)
+        {
+            var sent = new ArrayBufferWriter<byte>();
+            while (encoded?.WriteNext(sent) == true)
+                await encoded.PrepareNextAsync(call);
+            return message ?? RangeResponse.Parser.ParseFrom(sent.WrittenSpan);
+        }
+    }
+
+    private static Task<TxnResponse> TxnAsync(RunningMember member, CallContext call, TxnRequest request) =>
+        member.Services.Kv.TxnAsync(request, call).AsTask();
+
+    private static RangeRequest Newest(string end) => All(request =>
+        (request.RangeEnd, request.SortTarget, request.SortOrder, request.Limit) =
+            (Text(end), SortTarget.Mod, SortOrder.Descend, 1));
+
+    private static RangeRequest All(Action<RangeRequest>? change = null)
+    {
+        var request = new RangeRequest { Key = Text("k"), RangeEnd = Text("l"), Serializable = true };
+        change?.Invoke(request);
+        return request;
+    }
+
+    private static ByteString Text(string text) => ByteString.CopyFromUtf8(text);
+}
