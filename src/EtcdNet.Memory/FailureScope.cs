@@ -50,7 +50,10 @@ public sealed class FailureScope : IDisposable
         },
         out _);
 
-    /// <summary>Calls a function, and returns false if it runs out of memory. That failure is not reported.</summary>
+    /// <summary>
+    /// Calls a function, and returns false if it runs out of memory. That failure is reported only if it ends a static
+    /// initializer, which the runtime never runs again.
+    /// </summary>
     internal static bool TryOptional<TState, T>(
         TState state, Func<TState, T> function, [MaybeNullWhen(false)] out T result)
         where TState : allows ref struct
@@ -119,7 +122,10 @@ public sealed class FailureScope : IDisposable
 
     private void OnThrown(object? sender, FirstChanceExceptionEventArgs thrown)
     {
-        if (thrown.Exception is OutOfMemoryException && !s_isTolerant && (_ownsProcess || Current == this))
+        bool isFatal = thrown.Exception is TypeInitializationException permanent
+            ? permanent.GetBaseException() is OutOfMemoryException
+            : thrown.Exception is OutOfMemoryException && !s_isTolerant;
+        if (isFatal && (_ownsProcess || Current == this))
             Fail(thrown.Exception);
     }
 

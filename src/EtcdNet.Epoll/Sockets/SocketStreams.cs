@@ -11,24 +11,25 @@ namespace EtcdNet.Epoll.Sockets;
 /// <param name="name">The name of the threads.</param>
 public sealed class SocketStreams(string name) : IDisposable
 {
-    // The threads start with the first connection.
-    private readonly Lazy<SocketLoop> _loop = new(() => new SocketLoop(name) { PollsBeforeLast = false });
+    private SocketLoop? _loop;
+    private object? _gate;
+
+    internal Func<SocketLoop> NewLoop { get; init; } = () => new SocketLoop(name) { PollsBeforeLast = false };
+
+    // The threads start with the first connection. A Lazy would keep a temporary lack of file descriptors forever.
+    private SocketLoop Loop => LazyInitializer.EnsureInitialized(ref _loop, ref _gate, NewLoop);
 
     /// <summary>Returns an asynchronous-only stream that owns a connected socket.</summary>
     public Stream Open(Socket socket)
     {
-        var connection = new SocketConnection(socket, MemoryPool<byte>.Shared, _loop.Value);
-        _loop.Value.Add(connection);
+        var connection = new SocketConnection(socket, MemoryPool<byte>.Shared, Loop);
+        Loop.Add(connection);
         return new LoopStream(connection);
     }
 
     /// <summary>Runs a short work item after the ready sockets have been read, or after a maximum delay.</summary>
-    public void PostLast(IThreadPoolWorkItem work) => _loop.Value.PostLast(work);
+    public void PostLast(IThreadPoolWorkItem work) => Loop.PostLast(work);
 
     /// <summary>Stops the threads. Call this after the last connection has closed.</summary>
-    public void Dispose()
-    {
-        if (_loop.IsValueCreated)
-            _loop.Value.Dispose();
-    }
+    public void Dispose() => _loop?.Dispose();
 }
