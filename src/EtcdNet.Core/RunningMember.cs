@@ -50,7 +50,6 @@ public sealed class RunningMember : IAsyncDisposable
             recovered, options.ForCore(storage.MemberId, time, log), core => new StageRouter(core, Events), time, log);
         StorageSizing.Report(storage, options, _log);
         _threads = new ConsensusThreads(_core.Loop, _core.Writer, _core.Applier, fatal, log);
-        storage.WriteFailed = _threads.Fail;
         var context = new MemberContext(options, storage, _core, time, log, _stopping.Token);
         Parts = new MemberComponents(context, Events.OnRemoved);
         View = new MemberView(Parts);
@@ -161,7 +160,10 @@ public sealed class RunningMember : IAsyncDisposable
         MemberStorage storage = MemberStorage.Open(options, disk, time, log, walObserver);
         try
         {
-            return new RunningMember(options, storage, fatal, time, log);
+            var member = new RunningMember(options, storage, fatal, time, log);
+            // A disabled disk ends the member, also if the failing caller carries on or another thread waits for it.
+            disk.OnFailure(member._threads.Fail);
+            return member;
         }
         catch
         {

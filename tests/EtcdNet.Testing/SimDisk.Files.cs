@@ -229,8 +229,7 @@ public sealed partial class SimDisk
             told.Wait();
             var reported = new DiskFailedException("sync_file_range", path, "Input/output error (planted)");
             lock (disk._lock)
-                disk._failure ??= reported;
-            throw reported;
+                throw disk.Fail(reported);
         }
 
         public void DropCache(long offset)
@@ -249,7 +248,7 @@ public sealed partial class SimDisk
             {
                 Check("fallocate");
                 if (!HasRoomFor(length))
-                    throw disk._failure = new DiskFailedException("fallocate", path, "No space left on device");
+                    throw disk.Fail(new DiskFailedException("fallocate", path, "No space left on device"));
                 if (length > file.Length)
                     file.SetLength((int)length);
             }

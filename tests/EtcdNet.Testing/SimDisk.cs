@@ -33,6 +33,7 @@ public sealed partial class SimDisk : IDisk
     private readonly HashSet<string> _locks = new(StringComparer.Ordinal);
     private readonly List<(string Operation, string Path)> _refused = [];
     private DiskFailedException? _failure;
+    private Action<DiskFailedException>? _report;
     private int _incarnation;
 
     /// <summary>Called with the operation name and path before each change. Throw from it to inject a fault.</summary>
@@ -127,7 +128,7 @@ public sealed partial class SimDisk : IDisk
         lock (_lock)
         {
             _incarnation++;
-            _failure = null;
+            (_failure, _report) = (null, null);
             _locks.Clear();
             BeforeChange = null;
             BeforeRead = null;
@@ -200,6 +201,17 @@ public sealed partial class SimDisk : IDisk
     {
         lock (_lock)
             return _names[path].ToArray();
+    }
+
+    /// <inheritdoc/>
+    public void OnFailure(Action<DiskFailedException>? report)
+    {
+        lock (_lock)
+        {
+            _report = report;
+            if (_failure is not null)
+                report?.Invoke(_failure);
+        }
     }
 
     /// <inheritdoc/>
@@ -367,10 +379,21 @@ public sealed partial class SimDisk : IDisk
         }
         catch (DiskFailedException e)
         {
-            _failure = e;
             failed?.Invoke();
+            Fail(e);
             throw;
         }
+    }
+
+    private DiskFailedException Fail(DiskFailedException failure)
+    {
+        if (_failure is null)
+        {
+            _failure = failure;
+            _report?.Invoke(failure);
+        }
+
+        return failure;
     }
 
     private sealed class Unlock(SimDisk disk, string path) : IDisposable

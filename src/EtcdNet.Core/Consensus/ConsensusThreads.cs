@@ -40,7 +40,9 @@ internal sealed class ConsensusThreads
     {
         try
         {
-            _fatal(error);
+            // A failed disk reports first, and then each thread that uses it.
+            if (!Failed.IsCompleted)
+                _fatal(error);
         }
         finally
         {

@@ -31,7 +31,7 @@ internal sealed class MemberStorage : IStateStore, IDisposable
 
     private readonly MemberFiles _store;
     private readonly MemberOptions _options;
-    private readonly FileDisk? _disk;
+    private readonly IDisk _disk;
     private readonly List<SwappableBackend.Retired> _retired = [];
     private readonly ulong _storedIndex;
     private int _pins;
@@ -39,7 +39,9 @@ internal sealed class MemberStorage : IStateStore, IDisposable
     // The free space to keep while receiving a snapshot, for the next WAL segments and the snapshot's checkpoint.
     private long SnapshotReserveBytes => Math.Max(SnapshotReserveBytesMin, 2L * _options.LogSegmentBytes);
 
-    private MemberStorage(MemberFiles store, RaftEntryLog entries, StateMachine.StateMachine machine, DiskSpaceGuard space, MemberOptions options, FileDisk? disk)
+    private MemberStorage(
+        MemberFiles store, RaftEntryLog entries, StateMachine.StateMachine machine, DiskSpaceGuard space,
+        MemberOptions options, IDisk disk)
     {
         _store = store;
         _disk = disk;
@@ -67,15 +69,6 @@ internal sealed class MemberStorage : IStateStore, IDisposable
     public RaftEntryLog Entries { get; }
 
     public FasterBackend Backend => _store.Backend;
-
-    /// <summary>
-    /// Called on any thread when a write to the store fails. It carries over to a store installed from a snapshot.
-    /// </summary>
-    public Action<DiskFailedException>? WriteFailed
-    {
-        get => Backend.WriteFailed;
-        set => Backend.WriteFailed = value;
-    }
 
     public Checkpointer Checkpointer => _store.Checkpointer;
 
@@ -142,7 +135,7 @@ internal sealed class MemberStorage : IStateStore, IDisposable
             {
                 ExtraStoreBytes = () => StorageSizing.V2ReserveBytes(machine.V2),
             };
-            var storage = new MemberStorage(store, entries, machine, space, options, disk as FileDisk)
+            var storage = new MemberStorage(store, entries, machine, space, options, disk)
             {
                 UnappliedBytes = replayed + entries.BytesAfter(machine.ConsistentIndex),
                 Tokens = disk is FileDisk ? OpenTokens(store, options, isNew, lastSign) : null,
@@ -252,7 +245,6 @@ internal sealed class MemberStorage : IStateStore, IDisposable
     /// <summary>Switches to a received snapshot whose checkpoint the WAL already refers to. Applier only.</summary>
     internal void Install(IncomingStore incoming, StateMachine.StateMachine machine)
     {
-        incoming.Backend.WriteFailed = WriteFailed;
         _store.CompleteInstall(incoming);
         _retired.Add(Machine.Adopt(machine));
     }
@@ -281,7 +273,7 @@ internal sealed class MemberStorage : IStateStore, IDisposable
     /// <param name="isInUse">True if a thread still reads the store, so that its memory must not be freed.</param>
     public void Abandon(bool isInUse)
     {
-        _disk?.Seal();
+        (_disk as FileDisk)?.Seal();
         try
         {
             if (!isInUse)
@@ -300,6 +292,7 @@ internal sealed class MemberStorage : IStateStore, IDisposable
 
     public void Dispose()
     {
+        _disk.OnFailure(null);
         foreach (SwappableBackend.Retired retired in _retired)
             ((FasterBackend)retired.Backend).Dispose();
         _store.Dispose();

@@ -28,8 +28,8 @@ internal sealed class ReceivedState(MemberStorage storage, IncomingStore incomin
     public void Install() => storage.Install(incoming, machine);
 
     /// <summary>
-    /// Discards the snapshot in the background, because deleting large files would delay the Raft loop's heartbeats. A
-    /// failed deletion marks the disk as failed, so the next write reports it.
+    /// Discards the snapshot in the background, because deleting large files would delay the Raft loop's heartbeats.
+    /// The disk reports a failed deletion.
     /// </summary>
     public void Abandon() => Task.Run(incoming.Abandon);
 

@@ -10,6 +10,7 @@ public abstract class FileDisk : IDisk
 {
     private readonly ConcurrentQueue<Action> _pendingUnlocks = new();
     private DiskFailedException? _failure;
+    private Action<DiskFailedException>? _report;
     private int _changes;
 
     private protected FileDisk()
@@ -18,6 +19,14 @@ public abstract class FileDisk : IDisk
 
     /// <summary>Creates the implementation for this operating system.</summary>
     public static FileDisk Create() => LinuxCalls.AreEnabled ? new LinuxDisk() : new PortableDisk();
+
+    /// <inheritdoc/>
+    public void OnFailure(Action<DiskFailedException>? report)
+    {
+        Interlocked.Exchange(ref _report, report);
+        if (Volatile.Read(ref _failure) is { } failure)
+            Report(failure);
+    }
 
     /// <inheritdoc/>
     public bool FileExists(string path) => File.Exists(path) || FalseUnlessDenied(path);
@@ -163,9 +172,12 @@ public abstract class FileDisk : IDisk
     internal DiskFailedException Fail(string operation, string path, string reason, Exception? inner = null)
     {
         var failure = new DiskFailedException(operation, path, reason, inner);
-        Interlocked.CompareExchange(ref _failure, failure, null);
+        if (Interlocked.CompareExchange(ref _failure, failure, null) is null)
+            Report(failure);
         return failure;
     }
+
+    private void Report(DiskFailedException failure) => Interlocked.Exchange(ref _report, null)?.Invoke(failure);
 
     /// <summary>The scope of a change that is in progress.</summary>
     internal readonly ref struct Change(FileDisk? disk) : IDisposable

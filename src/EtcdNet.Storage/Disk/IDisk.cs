@@ -12,6 +12,13 @@ namespace EtcdNet.Storage.Disk;
 /// </remarks>
 public interface IDisk
 {
+    /// <summary>
+    /// Sets the receiver of the failure that disables this disk, whether or not the failing caller passes it on. It is
+    /// called on the failing thread, which may hold any lock, or at once if the disk has failed already.
+    /// </summary>
+    /// <param name="report">Replaces the previous receiver; null for none.</param>
+    void OnFailure(Action<DiskFailedException>? report);
+
     /// <summary>Opens a file.</summary>
     /// <exception cref="FileNotFoundException">The file does not exist and the mode does not create it.</exception>
     IDiskFile Open(string path, DiskOpenMode mode);

@@ -58,16 +58,6 @@ public sealed partial class FasterBackend : IBackend, IRecordSource, IDisposable
         set => Interlocked.Exchange(ref _sizeInUse, value);
     }
 
-    /// <summary>
-    /// Called once, on any thread, when a file write fails. FASTER may flush a page on any thread, and the writer could
-    /// otherwise wait for that page indefinitely.
-    /// </summary>
-    public Action<DiskFailedException>? WriteFailed
-    {
-        get => _device.Failed;
-        set => _device.Failed = value;
-    }
-
     /// <summary>Bytes of dead records, which the store's garbage collection can reclaim. Writer thread only.</summary>
     public long ReclaimableBytes => SizeInBytes - SizeInUseInBytes - _totals.PaddingBytes;
 

@@ -72,12 +72,6 @@ internal sealed class StoreDevice : StorageDeviceBase
     /// </summary>
     internal Func<long> FinalUntil { get; set; } = static () => 0;
 
-    /// <summary>
-    /// Called once, on the failing thread, when a file write fails. The store's writer thread may be blocked waiting
-    /// for that write, and so cannot report the failure itself.
-    /// </summary>
-    internal Action<DiskFailedException>? Failed { get; set; }
-
     /// <summary>Whether a caller is waiting for a sync or removal, which disables throttling.</summary>
     internal bool IsUrgent
     {
@@ -320,11 +314,7 @@ internal sealed class StoreDevice : StorageDeviceBase
             file.Dispose();
     }
 
-    private void Fail(DiskFailedException failure)
-    {
-        if (Interlocked.CompareExchange(ref _failure, failure, null) is null)
-            Failed?.Invoke(failure);
-    }
+    private void Fail(DiskFailedException failure) => Interlocked.CompareExchange(ref _failure, failure, null);
 
     private void NoteDirty(int segment, long offset, long length)
     {

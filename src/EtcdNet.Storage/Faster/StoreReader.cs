@@ -116,7 +116,7 @@ internal sealed class StoreReader : IDisposable
             catch (DiskFailedException)
             {
                 // Leaving the epoch flushed a page and the flush failed, so the thread is still inside. Do not rethrow:
-                // the device has already reported the failure, and the data that was read is valid.
+                // the disk has already reported the failure, and the data that was read is valid.
                 _isInEpoch = true;
             }
         }

@@ -190,7 +190,7 @@ internal sealed class SummaryFiles
             }
             catch (DiskFailedException)
             {
-                // The disk now rejects all changes, so the member's next write reports this failure.
+                // The disk has reported the failure, and the caller must still report the corruption.
             }
         }
     }

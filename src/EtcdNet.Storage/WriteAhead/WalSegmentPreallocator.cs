@@ -86,8 +86,7 @@ internal sealed class WalSegmentPreallocator(IDisk disk, string directory, WalOp
         }
         catch (DiskFailedException)
         {
-            // Ignore the failure. The unused file held no data, and the next write to this disk will report the
-            // failure.
+            // The unused file held no data, and the WAL is closing.
         }
     }
 

@@ -91,8 +91,7 @@ internal sealed class WalSegmentRecycler(IDisk disk, string directory, WalOption
         }
         catch (DiskFailedException)
         {
-            // The failure has disabled the disk, so the next write reports it. The next startup removes what is left of
-            // the file.
+            // The disk has reported the failure. The next startup removes what is left of the file.
         }
     }
 

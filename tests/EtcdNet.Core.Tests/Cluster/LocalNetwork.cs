@@ -65,6 +65,26 @@ internal sealed class LocalNetwork
 
     public void Heal() => _cut.Clear();
 
+    /// <summary>Returns a snapshot as it is sent.</summary>
+    public (Message Message, byte[] State) Form(Message message, IOutgoingSnapshot state)
+    {
+        using var stream = new MemoryStream();
+        if (!SendsAsEtcd)
+        {
+            state.WriteTo(stream);
+            return (message, stream.ToArray());
+        }
+
+        using EtcdSnapshot etcd = state.ToEtcd(CancellationToken.None);
+        etcd.WriteTo(stream);
+        Snapshot snapshot = message.Snapshot! with { Data = etcd.V2Store };
+        var sent = new Message
+        {
+            Type = message.Type, To = message.To, From = message.From, Term = message.Term, Snapshot = snapshot,
+        };
+        return (sent, stream.ToArray());
+    }
+
     private RunningMember? FindMember(ulong from, ulong to) =>
         _cut.ContainsKey(from) || _cut.ContainsKey(to) ? null : _members.GetValueOrDefault(to);
 
@@ -85,7 +105,7 @@ internal sealed class LocalNetwork
             bool ok = false;
             using (state)
             {
-                (message, byte[] bytes) = Form(message, state);
+                (message, byte[] bytes) = network.Form(message, state);
                 Interlocked.Exchange(ref network._damageOnce, null)?.Invoke(bytes);
                 try
                 {
@@ -107,21 +127,6 @@ internal sealed class LocalNetwork
                 Interlocked.Increment(ref network._snapshots);
             self.ReportSnapshot(message.To, ok);
         });
-
-        private (Message Message, byte[] State) Form(Message message, IOutgoingSnapshot state)
-        {
-            using var stream = new MemoryStream();
-            if (!network.SendsAsEtcd)
-            {
-                state.WriteTo(stream);
-                return (message, stream.ToArray());
-            }
-
-            using EtcdSnapshot etcd = state.ToEtcd(CancellationToken.None);
-            etcd.WriteTo(stream);
-            Snapshot snapshot = message.Snapshot! with { Data = etcd.V2Store };
-            return (new Message { Type = message.Type, To = message.To, From = message.From, Term = message.Term, Snapshot = snapshot }, stream.ToArray());
-        }
 
         public void MembersChanged(IReadOnlyList<Member> members, IReadOnlyList<ulong> removed)
         {

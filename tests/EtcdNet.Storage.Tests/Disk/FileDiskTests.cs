@@ -78,6 +78,24 @@ public abstract class FileDiskTests(DiskKind kind) : IDisposable
         Assert.Equal(["inner"], _disk.List(At("to")));
     }
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void The_failure_that_disables_the_disk_is_reported_once(bool precedesReceiver)
+    {
+        var reported = new List<DiskFailedException>();
+        if (!precedesReceiver)
+            _disk.OnFailure(reported.Add);
+        Assert.Throws<FileNotFoundException>(() => _disk.Open(At("missing"), DiskOpenMode.Read));
+
+        var first = Assert.Throws<DiskFailedException>(() => _disk.CreateDirectory(At("unmounted/directory")));
+        Assert.Throws<DiskFailedException>(() => _disk.CreateDirectory(At("directory")));
+        if (precedesReceiver)
+            _disk.OnFailure(reported.Add);
+
+        Assert.Same(first, Assert.Single(reported));
+    }
+
     [Fact]
     [UnsupportedOSPlatform("windows")]
     public void New_entries_are_private_and_need_their_parent()

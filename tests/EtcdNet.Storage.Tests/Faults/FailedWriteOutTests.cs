@@ -77,7 +77,7 @@ public sealed class FailedWriteOutTests
         var disk = new SimDisk();
         var member = new ToyMember(disk, Data, ToyMember.SimOptions);
         DiskFailedException? told = null;
-        member.Store.Backend.WriteFailed = failure => told = failure;
+        disk.OnFailure(failure => told = failure);
         disk.FailsWriteOut = static _ => Task.CompletedTask;
         ulong known = 0;
         var failure = Assert.Throws<DiskFailedException>(() =>
