@@ -226,6 +226,7 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
         SoftHeapLimit = SoftHeapLimit,
         ProcessMemory = ProcessMemory ?? settings.ProcessMemory,
         ProposalDropped = serverLog.Limits.ReportDroppedProposal,
+        TokensDropped = serverLog.Limits.ReportDroppedTokens,
     };
 
     private (CollectorRegistry Registry, ServerMetrics Metrics) NewMetrics()

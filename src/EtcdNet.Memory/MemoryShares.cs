@@ -27,6 +27,7 @@ public static class MemoryShares
         public static readonly Share CatchUpEntries = new(1, 16);
         public static readonly Share ReplayedEntries = new(1, 32);
         public static readonly Share RecordList = new(1, 32);
+        public static readonly Share Tokens = new(1, 16);
         public static readonly Share V2Store = new(1, 64);
         public static readonly Share V2History = new(1, 128);
         public static readonly Share PooledArrays = new(1, 32);

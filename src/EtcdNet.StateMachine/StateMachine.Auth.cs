@@ -116,7 +116,7 @@ public sealed partial class StateMachine
         if (name == AuthStore.RootName)
             response.Perm.Add(AuthCodec.Write(new Permission(PermissionType.ReadWrite, default, new byte[] { 0 })));
         else
-            response.Perm.AddRange(role.Permissions.Select(AuthCodec.Write));
+            response.Perm.AddRange(role.Index.Entries().Select(static entry => entry.Message));
         return response;
     }
 }

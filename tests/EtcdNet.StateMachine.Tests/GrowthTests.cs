@@ -18,7 +18,7 @@ namespace EtcdNet.StateMachine.Tests;
 /// Runs each operation on a store and on one of ten times the size, and counts the accesses to index pages and the
 /// records read. The work must not grow faster than n log n.
 /// </summary>
-public sealed class GrowthTests(ITestOutputHelper output)
+public sealed partial class GrowthTests(ITestOutputHelper output)
 {
     // From this size on, a sorted range takes its largest number of scans.
     private const int SmallKeys = 9000;

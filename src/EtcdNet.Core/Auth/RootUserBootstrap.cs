@@ -82,8 +82,8 @@ internal sealed class RootUserBootstrap(
 
     /// <summary>The revision starts at 1, and counts every change except for enabling authentication.</summary>
     private static bool HasOnlyAdditions(AuthView auth) => auth.Revision <= 1
-        + (ulong)auth.Users.Sum(static user => 1 + user.Roles.Length)
-        + (ulong)auth.Roles.Sum(static role => 1 + role.Permissions.Length);
+        + (ulong)auth.Users.Sum(static user => 1 + user.Roles.Count)
+        + (ulong)auth.Roles.Sum(static role => 1 + role.Permissions.Count());
 
     /// <summary>
     /// Returns whether the recovered state, or else a WAL that still has all its entries, rules out <c>auth

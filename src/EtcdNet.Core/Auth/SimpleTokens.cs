@@ -1,16 +1,16 @@
-using System.Collections.Concurrent;
 using System.Globalization;
 using System.Security.Cryptography;
 using EtcdNet.Core.Consensus.Proposals;
 using EtcdNet.Memory;
 using EtcdNet.StateMachine.Auth;
+using Token = EtcdNet.Core.Auth.TokenTable.Token;
 
 namespace EtcdNet.Core.Auth;
 
 /// <summary>
 /// Implements etcd's simple tokens: 16 letters, a dot, and the index of the entry before the login entry. Each member
-/// keeps a token in memory until it has been unused on that member for its lifetime. With a
-/// <see cref="TokenPersistence"/>, tokens survive restarts.
+/// keeps a token in memory until it has been unused on that member for its lifetime, or until newer tokens need
+/// its memory. With a <see cref="TokenPersistence"/>, tokens survive restarts.
 /// </summary>
 /// <param name="lifetime">How long an unused token stays valid (<c>--auth-token-ttl</c>).</param>
 /// <param name="reads">Waits for this member to catch up if a token's entry is not applied yet.</param>
@@ -27,7 +27,7 @@ public sealed class SimpleTokens(
     private static readonly TimeSpan SweepInterval = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan SaveInterval = TimeSpan.FromSeconds(1);
 
-    private readonly ConcurrentDictionary<string, Token> _tokens = new(StringComparer.Ordinal);
+    private readonly TokenTable _tokens = new();
     private readonly Lock _timerGate = new();
 
     // Held while the file is written, which can be slow. The applier must never take it.
@@ -40,6 +40,12 @@ public sealed class SimpleTokens(
 
     /// <summary>The number of tokens in memory, including expired tokens that were not swept yet.</summary>
     public int Count => _tokens.Count;
+
+    /// <summary>Returns the memory that the tokens may take.</summary>
+    internal Func<long> BytesMax { get; init; } = static () => long.MaxValue;
+
+    /// <summary>Called when tokens were dropped for lack of memory.</summary>
+    internal Action? Dropped { get; init; }
 
     /// <summary>Restores the tokens that were saved before the restart. Call it before any entry is applied.</summary>
     internal void Remember(TokenPersistence memory)
@@ -86,20 +92,17 @@ public sealed class SimpleTokens(
                 Revive(token, user, lastUse);
             return;
         }
-        if (!_tokens.TryAdd(token, new Token(user, time.GetTimestamp())))
+        if (_tokens.Find(token) is not null)
             throw new InvalidOperationException("duplicate token");
         Sweep();
+        Add(token, user, time.GetTimestamp());
         SaveSoon();
     }
 
     /// <inheritdoc/>
     public void OnUserInvalidated(string user)
     {
-        foreach ((string text, Token token) in _tokens)
-        {
-            if (token.User == user)
-                _tokens.TryRemove(text, out _);
-        }
+        _tokens.RemoveAllOf(user);
         SaveSoon();
     }
 
@@ -134,7 +137,14 @@ public sealed class SimpleTokens(
         TimeSpan unused = WallClock.Between(lastUse, WallClock.Now(time));
         // If the clock was set back, the token's age is unknown, so drop it.
         if (unused >= TimeSpan.Zero && unused <= lifetime)
-            _tokens[text] = new Token(user, time.GetTimestamp() - (long)(unused.TotalSeconds * time.TimestampFrequency));
+            Add(text, user, time.GetTimestamp() - (long)(unused.TotalSeconds * time.TimestampFrequency));
+    }
+
+    private void Add(string text, string user, long lastUse)
+    {
+        _tokens.Add(text, user, lastUse);
+        if (_tokens.Trim(BytesMax()))
+            Dropped?.Invoke();
     }
 
     /// <summary>Schedules a save, at least <c>SaveInterval</c> after the previous one.</summary>
@@ -191,16 +201,17 @@ public sealed class SimpleTokens(
             _memory?.Save(index, WallClock.Now(time), Collect);
     }
 
-    private Dictionary<string, PersistedToken> Collect() => _tokens.Where(token => !HasEnded(token.Value))
-        .ToDictionary(static token => token.Key, token => new PersistedToken(token.Value.User, WallClock.Now(time) - time.GetElapsedTime(token.Value.LastUse)));
+    private Dictionary<string, PersistedToken> Collect() => _tokens.All.Where(token => !HasEnded(token)).ToDictionary(
+        static token => token.Text,
+        token => new PersistedToken(token.User, WallClock.Now(time) - time.GetElapsedTime(token.LastUse)));
 
     private Token? Find(string text)
     {
-        if (!_tokens.TryGetValue(text, out Token? token))
+        if (_tokens.Find(text) is not { } token)
             return null;
         if (HasEnded(token))
         {
-            _tokens.TryRemove(text, out _);
+            _tokens.Remove(token);
             return null;
         }
         token.Use(time.GetTimestamp());
@@ -217,21 +228,7 @@ public sealed class SimpleTokens(
         if (time.GetElapsedTime(_swept) < SweepInterval)
             return;
         _swept = time.GetTimestamp();
-        foreach ((string text, Token token) in _tokens)
-        {
-            if (HasEnded(token))
-                _tokens.TryRemove(text, out _);
-        }
-    }
-
-    private sealed class Token(string user, long now)
-    {
-        private long _lastUse = now;
-
-        public string User { get; } = user;
-
-        public long LastUse => Volatile.Read(ref _lastUse);
-
-        public void Use(long at) => Volatile.Write(ref _lastUse, at);
+        foreach (Token token in _tokens.All.Where(HasEnded))
+            _tokens.Remove(token);
     }
 }

@@ -1,5 +1,3 @@
-using EtcdNet.Core.Consensus.Proposals;
-
 namespace EtcdNet.Core.Auth;
 
 /// <summary>
@@ -46,7 +44,4 @@ public sealed record TokenOptions
             _ => throw new FormatException("unknown token type: it must be simple or jwt"),
         };
     }
-
-    internal ITokenProvider Make(IReadIndexGate reads, Func<ulong> appliedIndex, ulong replayedUpTo, TimeProvider time) =>
-        Jwt is { } jwt ? new JwtTokens(jwt, time) : new SimpleTokens(SimpleLifetime, reads, appliedIndex, replayedUpTo, time);
 }

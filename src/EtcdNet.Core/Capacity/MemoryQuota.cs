@@ -4,8 +4,8 @@ using Serilog;
 namespace EtcdNet.Core.Capacity;
 
 /// <summary>
-/// Limits the part of the state that is kept in memory: keys, the list of revisions, and leases. Values are on disk and
-/// do not count.
+/// Limits the part of the state that is kept in memory: keys, the list of revisions, leases, users and roles. Values
+/// are on disk and do not count.
 /// </summary>
 /// <remarks>
 /// The usage is derived from the index's pages rather than measured on the heap. A large response or a busy host
@@ -37,8 +37,14 @@ internal sealed class MemoryQuota(Func<StoreFootprint> footprint, Func<long> byt
     /// <summary>The limit in bytes; negative for no limit.</summary>
     public long Bytes => bytes();
 
+    /// <summary>Returns the estimated peak memory of users and roles.</summary>
+    public Func<long> AuthBytes { get; init; } = static () => 0;
+
     /// <summary>The estimated peak memory for the current state.</summary>
-    public long UsedBytes => Estimate(footprint());
+    public long UsedBytes => Estimate(footprint()) + AuthBytes();
+
+    /// <summary>The unused bytes of the quota; negative if it is exceeded.</summary>
+    public long FreeBytes => Bytes is >= 0 and var limit ? limit - UsedBytes : long.MaxValue;
 
     /// <summary>The used fraction of the quota, or 0 for an unlimited quota.</summary>
     public double UsedFraction => Bytes is >= 0 and var limit ? (double)UsedBytes / limit : 0;
@@ -63,6 +69,7 @@ internal sealed class MemoryQuota(Func<StoreFootprint> footprint, Func<long> byt
     {
         StoreFootprint state = footprint();
         return $"{state.Keys} keys, {state.Revisions} revisions and {state.Leases} leases need up to "
-            + $"{Estimate(state)} bytes of a memory quota of {Bytes}";
+            + $"{Estimate(state)} bytes of a memory quota of {Bytes}"
+            + (AuthBytes() is > 0 and var auth ? $", and users and roles need {auth} more" : "");
     }
 }

@@ -45,6 +45,9 @@ public sealed class LimitReporter(TimeProvider time, ILogger log)
     /// <summary>Records that a message with another member's proposals was dropped.</summary>
     public void ReportDroppedProposal() => Report(Limit.ProposalBacklog, "dropped proposals of another member");
 
+    /// <summary>Records that simple tokens were dropped before they expired.</summary>
+    public void ReportDroppedTokens() => Report(Limit.Tokens);
+
     // The caller may hold a lock, and the log of an embedded member runs the application's code.
     private void Warn(Limit limit, string? detail, long count) => _ = Task.Run(() =>
         (detail is null ? log : log.ForContext("detail", detail)).ForContext<LimitReporter>()

@@ -9,7 +9,7 @@ public sealed class MemoryMetrics(IMetricFactory factory)
     public Gauge QuotaBytes { get; } = factory.CreateGauge(
         "etcdnet_memory_quota_bytes", "Estimated memory at which the NOSPACE alarm is raised; 0 if there is no limit.");
 
-    /// <summary>The estimated memory for keys, revisions and leases, which is compared with the quota.</summary>
+    /// <summary>The estimated memory for the stored state, which is compared with the quota.</summary>
     public Gauge UsedBytes { get; } = factory.CreateGauge(
-        "etcdnet_memory_quota_used_bytes", "Estimated peak memory for the current keys, revisions and leases.");
+        "etcdnet_memory_quota_used_bytes", "Estimated peak memory for keys, revisions, leases, users and roles.");
 }

@@ -135,7 +135,7 @@ public sealed record MemberOptions
     public long QuotaBytes { get; init; }
 
     /// <summary>
-    /// Memory that keys, revisions and leases may need (<c>--etcdnet-memory-quota-bytes</c>). 0 derives the quota from
+    /// Memory that the stored state may need (<c>--etcdnet-memory-quota-bytes</c>). 0 derives the quota from
     /// <see cref="HeapLimit"/>, and a negative value means no limit.
     /// </summary>
     public long MemoryQuotaBytes { get; init; }
@@ -157,6 +157,9 @@ public sealed record MemberOptions
 
     /// <summary>Called when a limit drops the proposals of another member. It must not block.</summary>
     public Action? ProposalDropped { get; init; }
+
+    /// <summary>Called when simple tokens are dropped for lack of memory. It must not block.</summary>
+    public Action? TokensDropped { get; init; }
 
     /// <summary>
     /// Whether the leader periodically replicates remaining lease TTLs, so that a new leader does not reset them

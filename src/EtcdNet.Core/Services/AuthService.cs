@@ -30,12 +30,13 @@ public sealed class AuthService
     private readonly AuthGuard _guard;
     private readonly ITokenProvider _tokens;
     private readonly Passwords _passwords;
+    private readonly AuthQuota _quota;
     private readonly AuditLog _audit;
     private readonly ILogger _log;
 
     internal AuthService(
         StateMachine.StateMachine machine, IProposer proposer, IReadIndexGate reads, HeaderSource headers,
-        AuthGuard guard, ITokenProvider tokens, Passwords passwords, AuditLog audit, ILogger log)
+        AuthGuard guard, ITokenProvider tokens, Passwords passwords, AuthQuota quota, AuditLog audit, ILogger log)
     {
         _store = machine.Auth;
         _machine = machine;
@@ -45,6 +46,7 @@ public sealed class AuthService
         _guard = guard;
         _tokens = tokens;
         _passwords = passwords;
+        _quota = quota;
         _audit = audit;
         _log = log.ForContext<AuthService>();
     }
@@ -207,8 +209,7 @@ public sealed class AuthService
         ProposeAndAuditAsync<AuthRoleRevokePermissionResponse>(new InternalRaftRequest { AuthRoleRevokePermission = request }, call, static answer => answer.Header);
 
     private bool LeavesWiderAccess(AuthRoleGrantPermissionRequest request) =>
-        request.Perm is { } granted && _store.View.RoleOf(request.Name) is { } role
-        && AuthCodec.Read(granted).LeavesWiderAccess(role.Permissions);
+        request.Perm is { } granted && _store.View.LeavesWiderAccess(request.Name, AuthCodec.Read(granted));
 
     private async ValueTask<AuthenticateResponse> LogInAsync(AuthenticateRequest request, CallContext call)
     {
@@ -245,7 +246,30 @@ public sealed class AuthService
             // During a NOSPACE alarm, etcd 3.5 would apply the change without authorizing it.
             if (_machine.Alarms.HasNoSpace && RequestPermissions.ChangesAccess(request))
                 await _guard.RequireAdminForChangeAsync(call).ConfigureAwait(false);
-            return await _guard.ProposeAsync(_proposer, request, call, call.Cancellation).ConfigureAwait(false);
+            long reserved = await ReserveAsync(request, call).ConfigureAwait(false);
+            try
+            {
+                // A cancelled proposal may still be applied, so its reservation must outlive the call.
+                CancellationToken cancellation = reserved > 0 ? CancellationToken.None : call.Cancellation;
+                return await _guard.ProposeAsync(_proposer, request, call, cancellation).ConfigureAwait(false);
+            }
+            finally
+            {
+                _quota.Release(reserved);
+            }
+        }
+    }
+
+    private async ValueTask<long> ReserveAsync(InternalRaftRequest request, CallContext call)
+    {
+        try
+        {
+            return _quota.Reserve(request);
+        }
+        catch (EtcdException)
+        {
+            await _guard.RequireAdminAsync(call).ConfigureAwait(false);
+            throw;
         }
     }
 

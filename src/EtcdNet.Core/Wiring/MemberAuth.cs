@@ -3,6 +3,7 @@ using EtcdNet.Core.Consensus;
 using EtcdNet.Core.Options;
 using EtcdNet.Core.Persistence;
 using EtcdNet.Core.Serving;
+using EtcdNet.Memory;
 using EtcdNet.StateMachine.Auth;
 using Serilog;
 
@@ -15,7 +16,15 @@ internal sealed class MemberAuth
     {
         (MemberOptions options, MemberStorage storage, MemberCore core, TimeProvider time, ILogger log, _) = context;
         StateMachine.StateMachine machine = context.Machine;
-        Tokens = options.AuthToken.Make(core.Reads, () => core.State.AppliedIndex, storage.Entries.LastIndex, time);
+        Tokens = options.AuthToken.Jwt is { } jwt
+            ? new JwtTokens(jwt, time)
+            : new SimpleTokens(
+                options.AuthToken.SimpleLifetime, core.Reads, () => core.State.AppliedIndex, storage.Entries.LastIndex,
+                time)
+            {
+                BytesMax = () => MemoryShares.Heap.Tokens.Of(options.HeapLimit()),
+                Dropped = options.TokensDropped,
+            };
         if (Tokens is SimpleTokens simple && storage.Tokens is { } kept)
             simple.Remember(new TokenPersistence(kept, machine.ConsistentIndex, () => machine.Auth.View.Revision));
         machine.Auth.Observer = Tokens as IAuthObserver;

@@ -27,7 +27,10 @@ internal sealed class MemberCapacity : IDisposable
         // Segments stay if a feature, such as a log archive, places a hold on them before the threads start.
         core.Writer.ReleaseBefore(storage.Checkpointer.LowestNeededIndex);
 
-        var memory = new MemoryQuota(() => machine.Store.Footprint, () => MemorySizing.QuotaOf(options), log);
+        var memory = new MemoryQuota(() => machine.Store.Footprint, () => MemorySizing.QuotaOf(options), log)
+        {
+            AuthBytes = () => machine.Auth.View.MemoryBytes,
+        };
         memory.WarnWhenNearlyFull();
         _budget = new BudgetSizer(
             options, () => memory.UsedBytes + V2Sizing.MemoryOf(machine.V2), core.Loop.Incoming,

@@ -54,8 +54,8 @@ public sealed record MemberServices(
             FindStall = () => core.Progress.Stall,
         };
         var auth = new AuthService(
-            machine, core.Proposer, core.Reads, headers, guard, parts.Auth.Tokens, parts.Auth.Passwords, audit,
-            context.Log);
+            machine, core.Proposer, core.Reads, headers, guard, parts.Auth.Tokens, parts.Auth.Passwords,
+            new AuthQuota(machine, () => capacity.Quota.Memory.FreeBytes), audit, context.Log);
         var queue = new LockQueue(kv, watch, lease, guard);
         return new MemberServices(
             kv, watch, lease, cluster, maintenance, auth, new LockService(kv, headers, queue),

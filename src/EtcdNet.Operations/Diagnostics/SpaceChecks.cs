@@ -110,7 +110,7 @@ internal static class SpaceChecks
                 + "--quota-backend-bytes. Compacting frees enough only after you have deleted keys; 'etcdnet usage' "
                 + "shows the largest.", disarm.Length > 0 ? disarm : usage),
             _ => Finding.Problem("space-memory", severity,
-                $"{measured} The cause is the memory that its keys and leases need.", why,
+                $"{measured} The cause is the memory that its keys, leases, users and roles need.", why,
                 $"Restart {member.Name()} with more memory, and raise --etcdnet-memory-quota-bytes if it is set.",
                 disarm.Length > 0 ? disarm : usage),
         };

@@ -29,11 +29,11 @@ public static class AuthCodec
         return message;
     }
 
-    /// <summary>Converts a role to its protobuf message.</summary>
+    /// <summary>Converts a role to its protobuf message, whose permissions must not be modified.</summary>
     public static Protocol.Authpb.Role Write(Role role)
     {
         var message = new Protocol.Authpb.Role { Name = ByteString.CopyFromUtf8(role.Name) };
-        message.KeyPermission.AddRange(role.Permissions.Select(Write));
+        message.KeyPermission.AddRange(role.Index.Entries().Select(static entry => entry.Message));
         return message;
     }
 
@@ -52,11 +52,22 @@ public static class AuthCodec
     /// <summary>Reads a stored auth state.</summary>
     public static AuthView Read(AuthState state)
     {
-        AuthView empty = AuthView.Initial;
+        // Of several names that are read as the same text, the last one counts.
+        var tables = new AuthTables();
         foreach (Protocol.Authpb.Role role in state.Roles)
-            empty = empty.WithRole(new Role(role.Name.ToStringUtf8(), [.. role.KeyPermission.Select(Read)]));
+        {
+            string name = role.Name.ToStringUtf8();
+            tables = tables.RemoveRole(name).AddRole(name);
+            foreach (Protocol.Authpb.Permission permission in role.KeyPermission)
+                tables = tables.AddPermission(name, Read(permission));
+        }
         foreach (Protocol.Authpb.User user in state.Users)
-            empty = empty.WithUser(new User(user.Name.ToStringUtf8(), user.Password.Memory, [.. user.Roles], user.Options?.NoPassword ?? false));
-        return empty.With(enabled: state.Enabled, revision: state.Revision);
+        {
+            string name = user.Name.ToStringUtf8();
+            tables = tables.RemoveUser(name).AddUser(name, user.Password.Memory, user.Options?.NoPassword ?? false);
+            foreach (string role in user.Roles.Distinct())
+                tables = tables.GrantRole(name, role);
+        }
+        return new AuthView(state.Enabled, state.Revision, tables);
     }
 }

@@ -1,4 +1,3 @@
-using System.Collections.Immutable;
 using System.Text;
 using EtcdNet.Protocol;
 using EtcdNet.Protocol.Etcdserverpb;
@@ -61,14 +60,14 @@ public sealed class AuthStore
         User root = _view.UserOf(RootName) ?? throw EtcdError.RootUserNotExist.ToException();
         if (!root.IsRoot)
             throw EtcdError.RootRoleNotExist.ToException();
-        Publish(_view.With(enabled: true));
+        Publish(new AuthView(true, _view.Revision, _view.Tables));
     }
 
     internal void Disable()
     {
         if (!_view.Enabled)
             return;
-        Reset(_view.With(enabled: false, revision: _view.Revision + 1));
+        Reset(new AuthView(false, _view.Revision + 1, _view.Tables));
     }
 
     /// <summary>
@@ -98,7 +97,7 @@ public sealed class AuthStore
             throw EtcdError.UserAlreadyExist.ToException();
         bool noPassword = request.Options?.NoPassword ?? false;
         ReadOnlyMemory<byte> hash = noPassword ? default : HashOf(request.Password, request.HashedPassword);
-        Publish(_view.WithUser(new User(request.Name, hash, [], noPassword)));
+        Publish(_view.Tables.AddUser(request.Name, hash, noPassword));
     }
 
     /// <exception cref="EtcdException">InvalidAuthMgmt, UserNotFound.</exception>
@@ -108,7 +107,7 @@ public sealed class AuthStore
             throw EtcdError.InvalidAuthMgmt.ToException();
         RequireUser(name);
         Observer?.OnUserInvalidated(name);
-        Publish(_view.WithoutUser(name));
+        Publish(_view.Tables.RemoveUser(name));
     }
 
     /// <exception cref="EtcdException">UserNotFound, or the password hash is invalid.</exception>
@@ -117,7 +116,7 @@ public sealed class AuthStore
         User user = RequireUser(request.Name);
         ReadOnlyMemory<byte> hash = user.NoPassword ? default : HashOf(request.Password, request.HashedPassword);
         Observer?.OnUserInvalidated(request.Name);
-        Publish(_view.WithUser(user with { PasswordHash = hash }));
+        Publish(_view.Tables.SetPassword(user, hash));
     }
 
     /// <summary>
@@ -130,7 +129,7 @@ public sealed class AuthStore
         if (role != RootName)
             RequireRole(role);
         if (!user.Roles.Contains(role))
-            Publish(_view.WithUser(user with { Roles = user.Roles.Add(role).Sort(Utf8Order.Instance) }));
+            Publish(_view.Tables.GrantRole(name, role));
     }
 
     /// <exception cref="EtcdException">InvalidAuthMgmt, UserNotFound, RoleNotGranted.</exception>
@@ -141,7 +140,7 @@ public sealed class AuthStore
         User user = RequireUser(name);
         if (!user.Roles.Contains(role))
             throw EtcdError.RoleNotGranted.ToException();
-        Publish(_view.WithUser(user with { Roles = user.Roles.Remove(role) }));
+        Publish(_view.Tables.RevokeRole(name, role));
     }
 
     /// <exception cref="EtcdException">RoleEmpty, RoleAlreadyExist.</exception>
@@ -151,7 +150,7 @@ public sealed class AuthStore
             throw EtcdError.RoleEmpty.ToException();
         if (_view.RoleOf(name) is not null)
             throw EtcdError.RoleAlreadyExist.ToException();
-        Publish(_view.WithRole(new Role(name, [])));
+        Publish(_view.Tables.AddRole(name));
     }
 
     /// <summary>Deletes a role and revokes it from all users.</summary>
@@ -161,7 +160,7 @@ public sealed class AuthStore
         if (_view.Enabled && name == RootName)
             throw EtcdError.InvalidAuthMgmt.ToException();
         RequireRole(name);
-        Publish(_view.WithoutRole(name));
+        Publish(_view.Tables.RemoveRole(name));
     }
 
     /// <summary>
@@ -176,29 +175,20 @@ public sealed class AuthStore
             throw EtcdError.PermissionNotGiven.ToException();
         if (!Permission.IsRange(granted.Key.Span, granted.RangeEnd.Span))
             throw EtcdError.InvalidAuthMgmt.ToException();
-        ImmutableArray<Permission> permissions = RequireRole(name).Permissions;
-        int first = 0;
-        while (first < permissions.Length && permissions[first].Key.Span.SequenceCompareTo(granted.Key.Span) < 0)
-            first++;
-        if (first < permissions.Length && permissions[first].IsFor(granted.Key.Span, granted.RangeEnd.Span))
-        {
-            Publish(_view.WithRole(new Role(name, permissions.SetItem(first, granted))));
-            return;
-        }
-        int after = first;
-        while (after < permissions.Length && permissions[after].Key.Span.SequenceEqual(granted.Key.Span))
-            after++;
-        Publish(_view.WithRole(new Role(name, permissions.Insert(after, granted))));
+        Publish(RequireRole(name).ReplacedBy(granted) is { } old
+            ? _view.Tables.ReplacePermission(old, granted)
+            : _view.Tables.AddPermission(name, granted));
     }
 
     /// <exception cref="EtcdException">RoleNotFound, PermissionNotGranted.</exception>
     internal void RevokePermission(AuthRoleRevokePermissionRequest request)
     {
-        ImmutableArray<Permission> permissions = RequireRole(request.Role).Permissions;
-        ImmutableArray<Permission> left = permissions.RemoveAll(permission => permission.IsFor(request.Key.Span, request.RangeEnd.Span));
-        if (left.Length == permissions.Length)
+        RequireRole(request.Role);
+        PermissionEntry[] revoked =
+            [.. _view.Tables.EntriesFor(request.Role, request.Key.Memory, request.RangeEnd.Memory)];
+        if (revoked.Length == 0)
             throw EtcdError.PermissionNotGranted.ToException();
-        Publish(_view.WithRole(new Role(request.Role, left)));
+        Publish(_view.Tables.RemovePermissions(revoked));
     }
 
     /// <exception cref="EtcdException">UserNotFound.</exception>
@@ -227,6 +217,8 @@ public sealed class AuthStore
         Publish(view);
     }
 
+    private void Publish(AuthTables tables) => Publish(new AuthView(_view.Enabled, _view.Revision + 1, tables));
+
     private void Publish(AuthView view)
     {
         Changing?.Invoke();
@@ -246,7 +238,7 @@ public sealed class AuthStore
         byte[] bytes = new byte[Encoding.UTF8.GetMaxByteCount(hash.Length)];
         // .NET's Base64 decoder skips spaces and tabs, but Go's rejects them.
         return hash.AsSpan().IndexOfAny(' ', '\t') < 0 && Convert.TryFromBase64String(hash, bytes, out int length)
-            ? bytes.AsMemory(0, length)
+            ? bytes[..length]
             : throw new EtcdException(GrpcStatus.Unknown, "auth: authentication failed, password was given for no password user");
     }
 }

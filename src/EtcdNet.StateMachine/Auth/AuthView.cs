@@ -1,5 +1,3 @@
-using System.Collections.Concurrent;
-using System.Collections.Immutable;
 using EtcdNet.StateMachine.Errors;
 
 namespace EtcdNet.StateMachine.Auth;
@@ -10,21 +8,13 @@ namespace EtcdNet.StateMachine.Auth;
 /// </summary>
 public sealed class AuthView
 {
-    private readonly ConcurrentDictionary<string, UserPermissions> _rights = new(StringComparer.Ordinal);
-    private readonly ImmutableDictionary<string, User> _users;
-    private readonly ImmutableDictionary<string, Role> _roles;
+    private EmptyRanges? _emptyRanges;
 
-    internal AuthView(bool enabled, ulong revision, ImmutableDictionary<string, User> users, ImmutableDictionary<string, Role> roles)
-    {
-        Enabled = enabled;
-        Revision = revision;
-        _users = users;
-        _roles = roles;
-    }
+    internal AuthView(bool enabled, ulong revision, AuthTables tables) =>
+        (Enabled, Revision, Tables) = (enabled, revision, tables);
 
     /// <summary>The empty state, with no users or roles. As in etcd, its revision is 1.</summary>
-    public static AuthView Initial { get; } = new(
-        false, 1, ImmutableDictionary.Create<string, User>(StringComparer.Ordinal), ImmutableDictionary.Create<string, Role>(StringComparer.Ordinal));
+    public static AuthView Initial { get; } = new(false, 1, new AuthTables());
 
     /// <summary>True if authentication is enabled.</summary>
     public bool Enabled { get; }
@@ -34,41 +24,56 @@ public sealed class AuthView
     /// </summary>
     public ulong Revision { get; }
 
+    /// <summary>The estimated peak memory of the users and roles.</summary>
+    public long MemoryBytes => Tables.MemoryBytes;
+
+    internal AuthTables Tables { get; }
+
     /// <summary>
     /// The view that authorizes log entries. In it, void permissions (see <see cref="HasVoidPermissions"/>) do allow
     /// access, because an entry must have the same result in every release. Proposers deny such writes beforehand.
     /// </summary>
-    internal AuthView ForEntries => field ??= new(Enabled, Revision, _users, _roles) { KeepsVoid = true };
+    internal AuthView ForEntries => field ??= new(Enabled, Revision, Tables) { KeepsVoid = true };
 
     private bool KeepsVoid { get; init; }
 
     /// <summary>All users, sorted by the UTF-8 bytes of their names.</summary>
-    public IEnumerable<User> Users => _users.Values.OrderBy(static user => user.Name, Utf8Order.Instance);
+    public IEnumerable<User> Users => Tables.Users.Values.OrderBy(static user => user.Name, Utf8Order.Instance);
 
     /// <summary>All roles, sorted by the UTF-8 bytes of their names.</summary>
-    public IEnumerable<Role> Roles => _roles.Values.OrderBy(static role => role.Name, Utf8Order.Instance);
+    public IEnumerable<Role> Roles => Tables.Roles.Values.OrderBy(static role => role.Name, Utf8Order.Instance);
 
     /// <summary>Returns the user with the given name, or null.</summary>
-    public User? UserOf(string name) => _users.GetValueOrDefault(name);
+    public User? UserOf(string name) => Tables.Users.TryGetValue(name, out User? user) ? user : null;
 
     /// <summary>Returns the role with the given name, or null.</summary>
-    public Role? RoleOf(string name) => _roles.GetValueOrDefault(name);
+    public Role? RoleOf(string name) => Tables.Roles.GetValueOrDefault(name);
 
     /// <summary>
     /// Returns true if a user and its roles are identical in both views, so earlier authorizations remain valid.
     /// </summary>
     public bool IsSameFor(string name, AuthView other) =>
-        Enabled == other.Enabled && _users.TryGetValue(name, out User? user) && ReferenceEquals(user, other.UserOf(name))
-        && user.Roles.All(role => ReferenceEquals(RoleOf(role), other.RoleOf(role)));
+        Enabled == other.Enabled && UserOf(name) is { } user && ReferenceEquals(user, other.UserOf(name))
+        && (ReferenceEquals(Tables.Roles, other.Tables.Roles)
+            || user.Roles.All(role => ReferenceEquals(RoleOf(role), other.RoleOf(role))));
 
     /// <summary>
     /// Returns true if a user without the root role has permissions that allow nothing although they cover keys: one
     /// with an empty start key, as in etcd, or those of a role with U+FFFD in its name, which may stand for several.
     /// </summary>
-    public bool HasVoidPermissions(string name) => PermissionsOf(name) is { HasVoid: true };
+    public bool HasVoidPermissions(string name) =>
+        !Tables.VoidRoles.IsEmpty && UserOf(name) is { IsRoot: false } user && user.Roles.Overlaps(Tables.VoidRoles);
+
+    /// <summary>Applies <see cref="Permission.LeavesWiderAccess"/> to the permissions of a role.</summary>
+    public bool LeavesWiderAccess(string role, Permission granted)
+    {
+        PermissionEntry? replaced = RoleOf(role)?.ReplacedBy(granted);
+        return granted.Type != PermissionType.ReadWrite && Tables.EntriesFor(role, granted.Key, granted.RangeEnd)
+            .Any(entry => entry != replaced && granted.IsWidenedBy(entry.Permission));
+    }
 
     /// <summary>True when the caller may administer the cluster, or authentication is off.</summary>
-    public bool IsAdmin(Caller caller) => !Enabled || _users.GetValueOrDefault(caller.Name) is { IsRoot: true };
+    public bool IsAdmin(Caller caller) => !Enabled || UserOf(caller.Name) is { IsRoot: true };
 
     /// <summary>
     /// Requires the caller to have the root role. As in etcd, the caller's auth revision is not checked.
@@ -80,7 +85,7 @@ public sealed class AuthView
             return;
         if (caller.Name.Length == 0)
             throw EtcdError.UserEmpty.ToException();
-        User user = _users.GetValueOrDefault(caller.Name) ?? throw EtcdError.UserNotFound.ToException();
+        User user = UserOf(caller.Name) ?? throw EtcdError.UserNotFound.ToException();
         if (!user.IsRoot)
             throw EtcdError.PermissionDenied.ToException();
     }
@@ -91,7 +96,7 @@ public sealed class AuthView
     /// <exception cref="EtcdException">UserEmpty, AuthOldRevision, PermissionDenied.</exception>
     public void CheckRead(Caller caller, ReadOnlySpan<byte> key, ReadOnlySpan<byte> rangeEnd)
     {
-        if (Enabled && !PermissionsOf(caller).MayRead(key, rangeEnd))
+        if (Enabled && !Allows(UserOf(caller), PermissionType.Read, key, rangeEnd))
             throw EtcdError.PermissionDenied.ToException();
     }
 
@@ -99,53 +104,35 @@ public sealed class AuthView
     /// <exception cref="EtcdException">UserEmpty, AuthOldRevision, PermissionDenied.</exception>
     public void CheckWrite(Caller caller, ReadOnlySpan<byte> key, ReadOnlySpan<byte> rangeEnd)
     {
-        if (Enabled && !PermissionsOf(caller).MayWrite(key, rangeEnd))
+        if (Enabled && !Allows(UserOf(caller), PermissionType.Write, key, rangeEnd))
             throw EtcdError.PermissionDenied.ToException();
     }
 
     /// <summary>Returns the sorted intervals of keys that a caller may read. A null end means no upper bound.</summary>
     /// <exception cref="EtcdException">UserEmpty, AuthOldRevision, PermissionDenied.</exception>
-    internal ReadOnlySpan<(ReadOnlyMemory<byte> Begin, ReadOnlyMemory<byte>? End)> ReadableBy(Caller caller)
-    {
-        if (Enabled && PermissionsOf(caller) is { IsRoot: false } permissions)
-            return permissions.Readable.Intervals;
-        (ReadOnlyMemory<byte> Begin, ReadOnlyMemory<byte>? End)[] all = [(ReadOnlyMemory<byte>.Empty, null)];
-        return all;
-    }
+    internal List<(byte[] Begin, byte[]? End)> ReadableBy(Caller caller) =>
+        Enabled && UserOf(caller) is { IsRoot: false } user
+            ? new UserPermissions(Tables, user, KeepsVoid).MergeReadable()
+            : [([], null)];
 
-    internal AuthView With(bool? enabled = null, ulong? revision = null, ImmutableDictionary<string, User>? users = null, ImmutableDictionary<string, Role>? roles = null) =>
-        new(enabled ?? Enabled, revision ?? Revision, users ?? _users, roles ?? _roles);
-
-    internal AuthView WithUser(User user) => With(revision: Revision + 1, users: _users.SetItem(user.Name, user));
-
-    internal AuthView WithoutUser(string name) => With(revision: Revision + 1, users: _users.Remove(name));
-
-    internal AuthView WithRole(Role role) => With(revision: Revision + 1, roles: _roles.SetItem(role.Name, role));
-
-    internal AuthView WithoutRole(string name)
-    {
-        ImmutableDictionary<string, User> users = _users;
-        foreach (User user in _users.Values)
-        {
-            if (user.Roles.Contains(name))
-                users = users.SetItem(user.Name, user with { Roles = user.Roles.Remove(name) });
-        }
-        return With(revision: Revision + 1, users: users, roles: _roles.Remove(name));
-    }
-
-    private UserPermissions PermissionsOf(Caller caller)
+    private User UserOf(Caller caller)
     {
         if (caller.Revision == 0)
             throw EtcdError.UserEmpty.ToException();
         if (caller.Revision < Revision)
             throw EtcdError.AuthOldRevision.ToException();
-        return PermissionsOf(caller.Name) ?? throw EtcdError.PermissionDenied.ToException();
+        return UserOf(caller.Name) ?? throw EtcdError.PermissionDenied.ToException();
     }
 
-    private UserPermissions? PermissionsOf(string name)
+    private bool Allows(User user, PermissionType access, ReadOnlySpan<byte> key, ReadOnlySpan<byte> rangeEnd)
     {
-        if (_rights.TryGetValue(name, out UserPermissions? known))
-            return known;
-        return UserOf(name) is { } user ? _rights.GetOrAdd(name, new UserPermissions(user, _roles, KeepsVoid)) : null;
+        if (user.IsRoot)
+            return true;
+        var permissions = new UserPermissions(Tables, user, KeepsVoid);
+        if (!permissions.Covers(access, key, rangeEnd))
+            return false;
+        bool isEmpty = !rangeEnd.IsEmpty && !Permission.IsOpenEnd(rangeEnd) && rangeEnd.SequenceCompareTo(key) <= 0;
+        return !isEmpty || LazyInitializer.EnsureInitialized(ref _emptyRanges, static () => new EmptyRanges())
+            .Allows(user, permissions, access, key, rangeEnd);
     }
 }

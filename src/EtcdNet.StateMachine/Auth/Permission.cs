@@ -26,15 +26,23 @@ public sealed record Permission(PermissionType Type, ReadOnlyMemory<byte> Key, R
     /// granted only for such ranges.
     /// </summary>
     public static bool IsRange(ReadOnlySpan<byte> key, ReadOnlySpan<byte> rangeEnd) =>
-        !key.IsEmpty && (rangeEnd.IsEmpty || KeyIntervals.IsOpenEnd(rangeEnd) || key.SequenceCompareTo(rangeEnd) < 0);
+        !key.IsEmpty && (rangeEnd.IsEmpty || IsOpenEnd(rangeEnd) || key.SequenceCompareTo(rangeEnd) < 0);
+
+    /// <summary>
+    /// Returns true if the range end is a single zero byte, which means that the range has no upper bound.
+    /// </summary>
+    public static bool IsOpenEnd(ReadOnlySpan<byte> rangeEnd) => rangeEnd is [0];
 
     /// <summary>
     /// Returns true if granting this permission would leave a role with other access to the same range. A grant
     /// replaces only the role's first permission with the same start key.
     /// </summary>
     public bool LeavesWiderAccess(IEnumerable<Permission> existing) =>
-        Type != PermissionType.ReadWrite && existing.Where(old => old.Key.Span.SequenceEqual(Key.Span)).Skip(1)
-            .Any(old => old.IsFor(Key.Span, RangeEnd.Span) && old.Type != Type && Enum.IsDefined(old.Type));
+        existing.Where(old => old.Key.Span.SequenceEqual(Key.Span)).Skip(1).Any(IsWidenedBy);
+
+    /// <summary>Returns true if another permission is for the same range, and allows more than this one.</summary>
+    internal bool IsWidenedBy(Permission other) => Type != PermissionType.ReadWrite
+        && other.IsFor(Key.Span, RangeEnd.Span) && other.Type != Type && Enum.IsDefined(other.Type);
 
     /// <summary>Returns true if this permission is for exactly the given range.</summary>
     public bool IsFor(ReadOnlySpan<byte> key, ReadOnlySpan<byte> rangeEnd) =>

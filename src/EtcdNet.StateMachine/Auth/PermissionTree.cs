@@ -12,11 +12,11 @@ internal sealed class PermissionTree
 
     private Node? _root;
 
-    /// <summary>Builds the tree from intervals in etcd's insertion order. A null end means no upper bound.</summary>
-    public PermissionTree(IEnumerable<(ReadOnlyMemory<byte> Begin, ReadOnlyMemory<byte>? End)> intervals)
+    /// <summary>Builds the tree from permissions in etcd's insertion order.</summary>
+    public PermissionTree(IEnumerable<PermissionEntry> entries)
     {
-        foreach ((ReadOnlyMemory<byte> begin, ReadOnlyMemory<byte>? end) in intervals)
-            Insert(new Node(begin, end));
+        foreach (PermissionEntry entry in entries)
+            Insert(new Node(entry.Key, entry.End));
         SetGreatestEnds(_root);
     }
 
@@ -27,16 +27,16 @@ internal sealed class PermissionTree
     {
         if (node is null)
             return false;
-        if (key.SequenceCompareTo(node.Begin.Span) < 0)
+        if (key.SequenceCompareTo(node.Begin) < 0)
             return Allows(node.Children[Left], key, rangeEnd);
         if (IsAfter(node.End, key))
             return true;
         // A subtree may contain the key, but etcd descends only if the range ends after this node's start.
-        return node.Begin.Span.SequenceCompareTo(rangeEnd) < 0 && IsAfter(node.GreatestEnd, key)
+        return node.Begin.SequenceCompareTo(rangeEnd) < 0 && IsAfter(node.GreatestEnd, key)
             && (Allows(node.Children[Left], key, rangeEnd) || Allows(node.Children[Right], key, rangeEnd));
     }
 
-    private static bool IsAfter(ReadOnlyMemory<byte>? end, ReadOnlySpan<byte> key) => end is not { } limit || limit.Span.SequenceCompareTo(key) > 0;
+    private static bool IsAfter(byte[]? end, ReadOnlySpan<byte> key) => end is null || key.SequenceCompareTo(end) < 0;
 
     private void Insert(Node node)
     {
@@ -44,7 +44,7 @@ internal sealed class PermissionTree
         for (Node? at = _root; at is not null; at = at.Children[side])
         {
             node.Parent = at;
-            side = node.Begin.Span.SequenceCompareTo(at.Begin.Span) < 0 ? Left : Right;
+            side = node.Begin.SequenceCompareTo(at.Begin) < 0 ? Left : Right;
         }
         if (node.Parent is { } parent)
             parent.Children[side] = node;
@@ -101,19 +101,19 @@ internal sealed class PermissionTree
         foreach (Node? child in node.Children)
         {
             SetGreatestEnds(child);
-            if (child is not null && node.GreatestEnd is { } end && IsAfter(child.GreatestEnd, end.Span))
+            if (child is not null && node.GreatestEnd is { } end && IsAfter(child.GreatestEnd, end))
                 node.GreatestEnd = child.GreatestEnd;
         }
     }
 
-    private sealed class Node(ReadOnlyMemory<byte> begin, ReadOnlyMemory<byte>? end)
+    private sealed class Node(byte[] begin, byte[]? end)
     {
-        public ReadOnlyMemory<byte> Begin => begin;
+        public byte[] Begin => begin;
 
-        public ReadOnlyMemory<byte>? End { get; } = end;
+        public byte[]? End { get; } = end;
 
         /// <summary>The largest interval end in this node's subtree.</summary>
-        public ReadOnlyMemory<byte>? GreatestEnd { get; set; } = end;
+        public byte[]? GreatestEnd { get; set; } = end;
 
         public bool IsRed { get; set; } = true;
 

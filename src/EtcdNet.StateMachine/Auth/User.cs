@@ -9,7 +9,8 @@ namespace EtcdNet.StateMachine.Auth;
 /// The role names in byte order. A missing role grants nothing; <c>root</c> grants everything.
 /// </param>
 /// <param name="NoPassword">True if the user can authenticate only with a client certificate.</param>
-public sealed record User(string Name, ReadOnlyMemory<byte> PasswordHash, ImmutableArray<string> Roles, bool NoPassword)
+public sealed record User(
+    string Name, ReadOnlyMemory<byte> PasswordHash, ImmutableSortedSet<string> Roles, bool NoPassword)
 {
     /// <summary>True if the user has the root role.</summary>
     public bool IsRoot => Roles.Contains(AuthStore.RootName);

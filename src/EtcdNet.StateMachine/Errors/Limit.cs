@@ -23,6 +23,10 @@ public sealed record Limit(string Name, string Remedy)
         new("memory-budget", $"reduce the concurrent requests and connections, or {MoreBudget}");
     public static readonly Limit PasswordQueue =
         new("password-queue", "let clients reuse their tokens, lower --bcrypt-cost, or add CPUs");
+    public static readonly Limit Tokens = new(
+        "tokens", "let clients reuse their tokens, lower --auth-token-ttl, or give the member more memory");
+    public static readonly Limit AuthMemory =
+        new("auth-memory", "delete users, roles or permissions, or give the member more memory");
     public static readonly Limit ProposalBacklog =
         new("proposal-backlog", "reduce the write rate, and check the disks and the followers");
     public static readonly Limit SpaceReclaim = new("space-reclaim", "compact more often, or add disk space or quota");
@@ -42,6 +46,7 @@ public sealed record Limit(string Name, string Remedy)
     [
         ClientConnections, PeerConnections, MetricsConnections, Http2, MemoryWait, MemoryBudget, PasswordQueue,
         ProposalBacklog, SpaceReclaim, RequestSize, TxnOperations, ResponseSize, UsageScans, V2Watchers, TelemetryQueue,
+        Tokens, AuthMemory,
     ];
 
     /// <summary>Returns a limit of the policy file, for the client entry or prefix that has reached it.</summary>

@@ -21,9 +21,9 @@ public sealed class KeySelection
         // Exclude the empty key, which "snapshot restore --bump-revision" writes and which no client can read.
         byte[] first = prefix.IsEmpty ? [0] : prefix.ToArray();
         var whole = new Interval(first, EndOf(prefix.Span));
-        foreach ((ReadOnlyMemory<byte> begin, ReadOnlyMemory<byte>? end) in auth.ReadableBy(caller))
+        foreach ((byte[] begin, byte[]? end) in auth.ReadableBy(caller))
         {
-            if (whole.Intersect(begin.ToArray(), end?.ToArray()) is { } part)
+            if (whole.Intersect(begin, end) is { } part)
                 selection.Intervals.Add(part);
         }
         return selection;

@@ -24,7 +24,7 @@ public sealed class AuthStatusTests
         var service = new AuthService(
             machine, new DenyingProposer(), reads, new HeaderSource(new ConsensusState(1, 7)),
             new AuthGuard(machine.Auth, machine.Leases, tokens, serving: null!), tokens, passwords,
-            new AuditLog(Logger.None), Logger.None);
+            new AuthQuota(machine, static () => 0), new AuditLog(Logger.None), Logger.None);
         Assert.False((await service.AuthStatusAsync(new AuthStatusRequest(), new CallContext())).Enabled);
 
         reads.OnWait = () =>

@@ -34,7 +34,7 @@ public sealed class ExactAccessTests : IAsyncLifetime, IAsyncDisposable
         await ClusterWorld.RetryAsync(async () => await _world[1].Serving.CatchUpAsync(CancellationToken.None));
         _service = new AuthService(
             _machine, _proposer, _reads, new HeaderSource(new ConsensusState(1, 7)), Guard(null), tokens: null!,
-            new Passwords(4), new AuditLog(Logger.None), Logger.None);
+            new Passwords(4), new AuthQuota(_machine, static () => 0), new AuditLog(Logger.None), Logger.None);
         _proposer.Apply(new() { AuthRoleAdd = new() { Name = "r" } });
         Apply(Grant(Access.Read, ""));
     }
@@ -79,7 +79,7 @@ public sealed class ExactAccessTests : IAsyncLifetime, IAsyncDisposable
             return ValueTask.CompletedTask;
         };
         Assert.Equal(EtcdError.WiderAccessRemains.Message, await ErrorAsync(Grant(Access.Read, "b")));
-        Assert.Equal(2, _machine.Auth.View.RoleOf("r")!.Permissions.Length);
+        Assert.Equal(2, _machine.Auth.View.RoleOf("r")!.Permissions.Count());
     }
 
     [Fact]

@@ -43,6 +43,31 @@ public sealed class SimpleTokensTests : IDisposable
     }
 
     [Fact]
+    public void Without_memory_the_user_with_the_most_tokens_loses_its_least_recently_used()
+    {
+        int drops = 0;
+        using var tokens = new SimpleTokens(TimeSpan.FromDays(1), _consensus, () => _applied, replayedUpTo: 0, _time)
+        {
+            BytesMax = static () => 20_000,
+            Dropped = () => drops++,
+        };
+        tokens.OnAuthenticated(1, "idle", "idle.1");
+        tokens.OnAuthenticated(2, "bob", "used.2");
+        for (ulong index = 3; index < 1000; index++)
+        {
+            _time.Advance(TimeSpan.FromSeconds(1));
+            tokens.OnAuthenticated(index, "bob", $"t.{index}");
+            Assert.NotNull(tokens.FindKnown($"t.{index}", 1));
+            Assert.NotNull(tokens.FindKnown("used.2", 1));
+        }
+
+        Assert.InRange(tokens.Count, 15, 25);
+        Assert.InRange(drops, 1, 500);
+        Assert.NotNull(tokens.FindKnown("idle.1", 1));
+        Assert.Null(tokens.FindKnown("t.3", 1));
+    }
+
+    [Fact]
     public async Task Tokens_end_with_the_password_and_with_authentication()
     {
         _tokens.OnAuthenticated(7, "bob", "t.7");

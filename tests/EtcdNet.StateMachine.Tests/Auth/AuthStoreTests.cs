@@ -36,7 +36,7 @@ public sealed class AuthStoreTests
         Assert.Equal(before, machine.Auth.View.Revision);
         machine.Grant("b", Protocol.Authpb.Permission.Types.Type.Read, "b", "c"); // changes the permission's type
         Assert.Equal(before + 1, machine.Auth.View.Revision);
-        Assert.Equal(2, machine.Auth.View.RoleOf("b")!.Permissions.Length);
+        Assert.Equal(2, machine.Auth.View.RoleOf("b")!.Permissions.Count());
         Assert.Equal(EtcdError.PermissionDenied.Message, machine.As("bob", Put("b1")));
         Assert.Null(machine.As("root", new InternalRaftRequest { AuthDisable = new AuthDisableRequest() }));
         Assert.Equal((before + 2, false), (machine.Auth.View.Revision, machine.Auth.View.Enabled));

@@ -82,14 +82,15 @@ public sealed class KeyBrowserTests(ITestOutputHelper output)
     {
         AuthView auth = store.Auth.View;
         var caller = new Caller(user, auth.Revision);
-        var permissions = new UserPermissions(
-            auth.UserOf(user)!, auth.Roles.ToDictionary(static role => role.Name), keepsVoid: false);
+        User account = auth.UserOf(user)!;
+        var permissions = new UserPermissions(auth.Tables, account, keepsVoid: false);
         var expected = new List<BrowseEntry>();
         var matches = new List<BrowseEntry>();
         foreach (Protocol.Mvccpb.KeyValue pair in store.Machine.Range("\0", "\0").Kvs)
         {
             string key = pair.Key.ToString(Encoding.Latin1);
-            if (!key.StartsWith(prefix, StringComparison.Ordinal) || !permissions.MayRead(pair.Key.Span, default))
+            if (!key.StartsWith(prefix, StringComparison.Ordinal)
+                || !(account.IsRoot || permissions.Covers(PermissionType.Read, pair.Key.Span, default)))
                 continue;
             if (key.Contains('a', StringComparison.Ordinal))
                 matches.Add(new BrowseEntry { Name = pair.Key, ModRevision = pair.ModRevision });
