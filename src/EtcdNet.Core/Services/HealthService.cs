@@ -14,13 +14,20 @@ namespace EtcdNet.Core.Services;
 /// while the member is not working. Thread-safe.
 /// </summary>
 /// <param name="stopsForDefragmentation">Whether to report NOT_SERVING during defragmentation.</param>
-/// <param name="isWorking">Returns false while the member is stalled or impaired, or must not serve.</param>
+/// <param name="isWorking">Returns false while the member rejects or delays ordinary calls.</param>
+/// <param name="time">The clock.</param>
 /// <param name="log">The process log.</param>
-public sealed class HealthService(bool stopsForDefragmentation, Func<bool> isWorking, ILogger log)
+public sealed class HealthService(bool stopsForDefragmentation, Func<bool> isWorking, TimeProvider time, ILogger log)
 {
+    // Not every change is announced, and a stuck Raft loop cannot announce itself. All streams share one timer.
+    private static readonly TimeSpan s_pollInterval = TimeSpan.FromMilliseconds(100);
+
     private readonly ILogger _log = log.ForContext<HealthService>();
     private readonly Lock _gate = new();
     private int _defragmentations;
+    private int _streams;
+    private ITimer? _poll;
+    private ServingStatus _status;
     private TaskCompletionSource _changed = New();
 
     /// <summary>Returns the server's status.</summary>
@@ -50,15 +57,22 @@ public sealed class HealthService(bool stopsForDefragmentation, Func<bool> isWor
                 call.Cancellation).ConfigureAwait(false);
             await Task.Delay(Timeout.Infinite, call.Cancellation).ConfigureAwait(false);
         }
-        ServingStatus? told = null;
-        while (true)
+        CountStreams(1);
+        try
         {
-            (ServingStatus status, Task changed) = Now();
-            if (status != told)
-                await responses.WriteAsync(new HealthCheckResponse { Status = status }, call.Cancellation)
-                    .ConfigureAwait(false);
-            told = status;
-            await changed.WaitAsync(call.Cancellation).ConfigureAwait(false);
+            for (ServingStatus? told = null; ;)
+            {
+                (ServingStatus status, Task changed) = Now();
+                if (status != told)
+                    await responses.WriteAsync(new HealthCheckResponse { Status = status }, call.Cancellation)
+                        .ConfigureAwait(false);
+                told = status;
+                await changed.WaitAsync(call.Cancellation).ConfigureAwait(false);
+            }
+        }
+        finally
+        {
+            CountStreams(-1);
         }
     }
 
@@ -70,14 +84,8 @@ public sealed class HealthService(bool stopsForDefragmentation, Func<bool> isWor
     /// <summary>Reports that a defragmentation has finished or failed.</summary>
     internal void DefragmentationEnds() => Change(-1);
 
-    /// <summary>Notifies the streams that <c>isWorking</c> may have changed.</summary>
-    internal void Refresh()
-    {
-        TaskCompletionSource before;
-        lock (_gate)
-            (before, _changed) = (_changed, New());
-        before.SetResult();
-    }
+    /// <summary>Notifies the streams if the status has changed.</summary>
+    internal void Refresh() => Now();
 
     private bool IsServing => _defragmentations == 0 && isWorking();
 
@@ -86,7 +94,30 @@ public sealed class HealthService(bool stopsForDefragmentation, Func<bool> isWor
     private (ServingStatus Status, Task Changed) Now()
     {
         lock (_gate)
-            return (IsServing ? ServingStatus.Serving : ServingStatus.NotServing, _changed.Task);
+        {
+            ServingStatus status = IsServing ? ServingStatus.Serving : ServingStatus.NotServing;
+            if (status != _status)
+            {
+                _changed.SetResult();
+                (_status, _changed) = (status, New());
+            }
+            return (status, _changed.Task);
+        }
+    }
+
+    private void CountStreams(int by)
+    {
+        lock (_gate)
+        {
+            _streams += by;
+            if (_streams > 0)
+            {
+                _poll ??= time.CreateTimer(_ => Refresh(), null, s_pollInterval, s_pollInterval);
+                return;
+            }
+            _poll?.Dispose();
+            _poll = null;
+        }
     }
 
     private void Change(int by)
@@ -94,7 +125,6 @@ public sealed class HealthService(bool stopsForDefragmentation, Func<bool> isWor
         if (!stopsForDefragmentation)
             return;
         bool serves;
-        TaskCompletionSource before;
         lock (_gate)
         {
             bool served = IsServing;
@@ -102,10 +132,8 @@ public sealed class HealthService(bool stopsForDefragmentation, Func<bool> isWor
             serves = IsServing;
             if (serves == served)
                 return;
-            before = _changed;
-            _changed = New();
         }
-        before.SetResult();
+        Refresh();
         _log.ForContext("service", "").ForContext("status", serves ? "SERVING" : "NOT_SERVING")
             .ForContext("reason", serves ? "" : "defrag is active")
             .Write(serves ? LogEventLevel.Information : LogEventLevel.Warning, "grpc service status changed");

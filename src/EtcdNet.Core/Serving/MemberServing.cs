@@ -62,6 +62,9 @@ public sealed class MemberServing
         }
     }
 
+    /// <summary>Whether a load balancer should send ordinary calls to the member.</summary>
+    public bool TakesCalls => (State & (ServingState.Learner | ServingState.Joining)) == 0 && Problem is null;
+
     /// <summary>
     /// Whether the member may have missed entries, such as an auth change: it is impaired, or
     /// <see cref="CatchUpAsync"/> has not completed since it started or last lost its leader.

@@ -65,7 +65,7 @@ public sealed record MemberServices(
     private static HealthService CreateHealth(MemberContext context, MemberComponents parts)
     {
         var health = new HealthService(
-            context.Options.StopServingOnDefragmentation, () => parts.Serving.Problem is null, context.Log);
+            context.Options.StopServingOnDefragmentation, () => parts.Serving.TakesCalls, context.Time, context.Log);
         context.Core.State.Divergence.Found.Register(health.Refresh);
         context.Core.Progress.Changed = health.Refresh;
         return health;
