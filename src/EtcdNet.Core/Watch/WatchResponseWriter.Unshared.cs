@@ -49,7 +49,7 @@ internal sealed partial class WatchResponseWriter
     {
         StreamMemory stream = watcher.Stream.Memory;
         using var memory = new MemoryReservation(stream.Account);
-        var sizes = new List<long>();
+        MessagePlan plan = NewPlan(watcher);
         await FlushAsync(cancellation);
         stream.SetDelayed(true);
         try
@@ -58,7 +58,7 @@ internal sealed partial class WatchResponseWriter
             {
                 memory.Release(memory.Bytes);
                 await hub.Memory.WaitAsync(stream, memory, needed, cancellation);
-                needed = await MeasureAsync(watcher, source, sourceBytes, memory, sizes, cancellation);
+                needed = await MeasureAsync(watcher, source, sourceBytes, memory, plan, cancellation);
             }
         }
         finally
@@ -69,7 +69,7 @@ internal sealed partial class WatchResponseWriter
         try
         {
             IEnumerable<WatchEvent> events = EventsFor(watcher, source(static _ => true));
-            await WriteMessagesAsync(watcher, events, sizes, revision, cancellation);
+            await WriteMessagesAsync(watcher, events, plan, revision, cancellation);
         }
         catch (EtcdException error) when (error.Code == GrpcStatus.OutOfRange)
         {
@@ -80,18 +80,18 @@ internal sealed partial class WatchResponseWriter
     /// <summary>Computes the sizes of the messages, and grows the reservation to fit the largest event.</summary>
     /// <returns>0 on success, or the memory to wait for before another attempt.</returns>
     private async ValueTask<long> MeasureAsync(
-        HubWatcher watcher, EventSource source, long sourceBytes, MemoryReservation memory, List<long> sizes,
+        HubWatcher watcher, EventSource source, long sourceBytes, MemoryReservation memory, MessagePlan plan,
         CancellationToken cancellation)
     {
         await LongWork.Medium.EnterAsync(cancellation);
-        sizes.Clear();
+        plan.Clear();
         long sinceYield = 0, awaited = 0;
         foreach (WatchEvent one in EventsFor(watcher, source(TryReserve)))
         {
             if (!TryReserve(one.SizeMax(watcher.PreviousPair)))
                 break;
             int size = one.NewMessage(PreviousFrom(watcher)).CalculateSize();
-            AddSize(sizes, watcher, NestedField.PrefixSize(size) + size);
+            plan.Add(one.Revision, NestedField.PrefixSize(size) + size);
             if ((sinceYield += size) < hub.Options.CatchUpBytesMax)
                 continue;
             sinceYield = 0;

@@ -96,14 +96,14 @@ internal sealed partial class WatchResponseWriter(
         }
     }
 
-    /// <summary>Writes events as one response, or in fragments if the watcher requested them.</summary>
+    /// <summary>Writes events in as many messages as their <see cref="MessagePlan"/> needs.</summary>
     public ValueTask WriteEventsAsync(
         HubWatcher watcher, IEnumerable<WatchEvent> events, long revision, CancellationToken cancellation)
     {
-        var sizes = new List<long>(1);
+        MessagePlan plan = NewPlan(watcher);
         foreach (WatchEvent one in events)
-            AddSize(sizes, watcher, one.Encode(PreviousFrom(watcher)).Length);
-        return WriteMessagesAsync(watcher, events, sizes, revision, cancellation);
+            plan.Add(one.Revision, one.Encode(PreviousFrom(watcher)).Length);
+        return WriteMessagesAsync(watcher, events, plan, revision, cancellation);
     }
 
     /// <summary>Sends what was written.</summary>
@@ -123,34 +123,25 @@ internal sealed partial class WatchResponseWriter(
         hub.CountEvents(events);
     }
 
-    /// <summary>Adds an event to the size of the last message, or starts another fragment with it.</summary>
-    private void AddSize(List<long> sizes, HubWatcher watcher, int size)
-    {
-        if (sizes.Count == 0 || (watcher.Fragment && sizes[^1] + size >= hub.Options.FragmentBytes))
-            sizes.Add(size);
-        else
-            sizes[^1] += size;
-    }
+    private MessagePlan NewPlan(HubWatcher watcher) => new(watcher.Fragment ? hub.Options.FragmentBytes : null);
 
     /// <summary>Writes messages of known sizes one event at a time, so that no message is copied as a whole.</summary>
     private async ValueTask WriteMessagesAsync(
-        HubWatcher watcher, IEnumerable<WatchEvent> events, List<long> sizes, long revision,
+        HubWatcher watcher, IEnumerable<WatchEvent> events, MessagePlan plan, long revision,
         CancellationToken cancellation)
     {
         using IEnumerator<WatchEvent> source = events.GetEnumerator();
-        for (int i = 0; i < sizes.Count; i++)
+        foreach ((int count, long size, bool more) in plan.Messages)
         {
-            bool more = i < sizes.Count - 1;
             WatchResponse? response = null;
             if (_raw is null)
                 response = new() { Header = headers.Header(revision), WatchId = watcher.Id, Fragment = more };
             else
-                await _raw.BeginRawAsync(HeadOf(watcher.Id, revision, more), sizes[i], cancellation);
-            int count = 0;
-            for (long left = sizes[i]; left > 0; count++)
+                await _raw.BeginRawAsync(HeadOf(watcher.Id, revision, more), size, cancellation);
+            for (long left = size, written = 1; written <= count; written++)
             {
                 ReadOnlyMemory<byte> bytes = source.MoveNext() ? source.Current.Encode(PreviousFrom(watcher)) : default;
-                if (bytes.IsEmpty || bytes.Length > left)
+                if (bytes.IsEmpty || bytes.Length > left || (bytes.Length == left) != (written == count))
                     throw Overtaken();
                 left -= bytes.Length;
                 watcher.LastRevision = source.Current.Revision;
