@@ -6,6 +6,7 @@ using EtcdNet.StateMachine.Mvcc;
 using EtcdNet.StateMachine.Mvcc.Index;
 using EtcdNet.StateMachine.Slabs;
 using EtcdNet.StateMachine.Tests.Support;
+using EtcdNet.StateMachine.Txn;
 using EtcdNet.StateMachine.Usage;
 using Xunit.Abstractions;
 using SortOrder = EtcdNet.Protocol.Etcdserverpb.RangeRequest.Types.SortOrder;
@@ -29,6 +30,11 @@ public sealed partial class GrowthTests(ITestOutputHelper output)
     // take more bytes, which changes the entries per page by a few percent.
     private const double GrowthMax = 10 * 1.5 * 1.05;
 
+    // A lock's search looks at the children of each inner page at the two ends of its queue. The third level of the
+    // tree turns one such page into three, which are also fuller. A scan of the queue would grow 100 times.
+    private const double LockGrowthMax = 10 * 4;
+    private const string ForLock = "for a lock";
+
     [Theory]
     [InlineData("ascending")]
     [InlineData("descending")]
@@ -40,7 +46,10 @@ public sealed partial class GrowthTests(ITestOutputHelper output)
         Dictionary<string, long> large = new Run(10 * SmallKeys, writeOrder).Measure();
         foreach ((string operation, long work) in small)
             output.WriteLine($"{operation}: {work} to {large[operation]}, {(double)large[operation] / work:F1} times");
-        Assert.All(small, row => Assert.InRange(large[row.Key], 1, GrowthMax * row.Value));
+        Assert.All(small, row => Assert.InRange(large[row.Key], 1, GrowthMaxOf(row.Key) * row.Value));
+
+        static double GrowthMaxOf(string operation) =>
+            operation.EndsWith(ForLock, StringComparison.Ordinal) ? LockGrowthMax : GrowthMax;
     }
 
     private sealed class Run(int keys, string writeOrder) : IImageWriter
@@ -67,6 +76,7 @@ public sealed partial class GrowthTests(ITestOutputHelper output)
                 4 * keys, Watch(1, Store.CurrentRevision, Store.CursorBytesWanted)));
             Inspect();
             Maintain(old);
+            Lock();
             return _work;
         }
 
@@ -112,6 +122,15 @@ public sealed partial class GrowthTests(ITestOutputHelper output)
             TxnRequest txn = Op.Txn(when:
                 [Op.When("k", Target.Value, "=", value: "v", end: "l"), Op.When("k", Target.Mod, ">", end: "l")]);
             Count("compare", () => Assert.True(_machine.State.Txns.Read(txn).Succeeded));
+            TxnRequest failing = Op.Txn(when: [Op.When("k", Target.Value, "!=", value: "v", end: "l")]);
+            Count("fail comparisons at the first key", () =>
+            {
+                for (int i = 0; i < keys / PageKeys; i++)
+                {
+                    Assert.Equal(1 << 20, TxnSizes.OfComparedRecord(failing, Store.View, assumedBytes: 1 << 20));
+                    Assert.False(_machine.State.Txns.Read(failing).Succeeded);
+                }
+            });
             Count("usage", () => UsageScan.Run(Store, all, new UsageRequest(), default));
             Count("prefix usage", () => PrefixUsage.Start(Store, new PrefixSet([[]]), static () => { }).Count(default));
             Count("search", () => Assert.Equal(keys, KeySearch.Run(Store, all, new SearchRequest(), default).Total));
@@ -152,15 +171,57 @@ public sealed partial class GrowthTests(ITestOutputHelper output)
             });
         }
 
-        private void PutAll()
+        // These are the requests of the Lock and Election services, and of etcd's concurrency package.
+        private void Lock()
+        {
+            int[] waiters = Order();
+            long start = Store.CurrentRevision;
+            RequestOp oldest = Op.Get("k", "l");
+            (oldest.RequestRange.SortTarget, oldest.RequestRange.Limit) = (SortTarget.Create, 1);
+            int measured = keys / PageKeys;
+            _machine.State.BeginBatch();
+            Array.ForEach(waiters[..^measured], number => _machine.Put(Key(number)));
+            _machine.State.EndBatch();
+            Assert.Null(Predecessor(0));
+            Count($"queue {ForLock}", () =>
+            {
+                for (int i = keys - measured; i < keys; i++)
+                {
+                    TxnRequest join = Op.Txn(then: [Op.Put(Key(waiters[i])), oldest]);
+                    Assert.NotNull(TxnSizes.Of(join, Store.View).SmallBytes);
+                    Assert.Equal(start + 1, _machine.Txn(join).Responses[1].ResponseRange.Kvs[0].CreateRevision);
+                    Assert.Equal(start + i, Predecessor(i));
+                }
+            });
+            Count($"take turns {ForLock}", () =>
+            {
+                for (int i = 1; i <= measured; i++)
+                {
+                    _machine.Delete(Key(waiters[i - 1]));
+                    Assert.Null(Predecessor(i));
+                }
+            });
+
+            long? Predecessor(int position) => Store.Range(new RangeRequest(oldest.RequestRange)
+            {
+                SortOrder = SortOrder.Descend, MaxCreateRevision = start + position,
+            }).Kvs.SingleOrDefault()?.CreateRevision;
+        }
+
+        private int[] Order()
         {
             int[] order = [.. Enumerable.Range(0, keys)];
             if (writeOrder == "descending")
                 Array.Reverse(order);
             else if (writeOrder == "random")
                 _random.Shuffle(order);
+            return order;
+        }
+
+        private void PutAll()
+        {
             _machine.State.BeginBatch();
-            Array.ForEach(order, number => _machine.Put(Key(number), "v", Lease));
+            Array.ForEach(Order(), number => _machine.Put(Key(number), "v", Lease));
             _machine.State.EndBatch();
         }
 

@@ -1,3 +1,5 @@
+using EtcdNet.StateMachine.Slabs;
+
 namespace EtcdNet.StateMachine.Mvcc;
 
 /// <summary>
@@ -43,6 +45,11 @@ public readonly struct KeyRange
 
     /// <summary>Returns the keys from another start until before the start of this range.</summary>
     internal KeyRange GapFrom(ReadOnlyMemory<byte> start) => new(start, Start, isSingle: false, isOpen: false);
+
+    /// <summary>Returns the slots that overlap a multi-key range, given which ends the page may hold.</summary>
+    internal (int First, int End) SlotsIn(in Page page, bool hasStart, bool hasEnd) => (
+        !hasStart ? 0 : page.IsLeaf ? page.LowerBound(Start.Span, out _) : page.ChildOf(Start.Span),
+        hasEnd ? page.LowerBound(End.Span, out _) : page.Count);
 
     /// <summary>Creates a range from the key and range_end fields of a request.</summary>
     public static KeyRange Of(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> rangeEnd)

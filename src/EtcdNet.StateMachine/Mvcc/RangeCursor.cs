@@ -35,6 +35,13 @@ internal sealed class RangeCursor
         (_index, _revision) = (index, revision);
         _range = KeyRange.Of(request.Key.Memory, request.RangeEnd.Memory);
         Matches = Count = index.Count(_range, revision);
+        if (!ignoresLimit && CreateOrderSearch.Answers(index, request, revision))
+        {
+            var search = new CreateOrderSearch(index, request, revision, Batch);
+            search.TryRun();
+            (Matches, Selected) = (search.Matches, Batch.Count);
+            return;
+        }
         if (!IsInKeyOrder(request))
             Matches = Rank(request, _ranks = new int[Count]);
         bool isLimited = !ignoresLimit && request.Limit > 0 && request.SortTarget != SortTarget.Value;

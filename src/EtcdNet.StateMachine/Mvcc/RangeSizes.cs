@@ -19,7 +19,14 @@ public static class RangeSizes
             return 0;
         bool readsValues = !request.KeysOnly || request.SortTarget == RangeRequest.Types.SortTarget.Value;
         long limit = request.Limit > 0 && RangeCursor.IsInKeyOrder(request) ? request.Limit : long.MaxValue;
-        return OfSmall(RangeOf(request), view, RevisionOf(request, view), limit, readsValues);
+        long revision = RevisionOf(request, view);
+        int? bytes = OfSmall(RangeOf(request), view, revision, limit, readsValues);
+        if (bytes is not null || !CreateOrderSearch.Answers(view.Index, request, revision))
+            return bytes;
+        var first = new KeyBatch();
+        return !new CreateOrderSearch(view.Index, request, revision, first).TryRun(stepsPerPass: 1) ? null
+            : first.Count == 0 ? 0
+            : OfSmall(KeyRange.Of(first.Key(0), default), view, revision, limit, readsValues);
     }
 
     /// <summary>Like <see cref="OfSmall(RangeRequest, ReadView)"/>, for the previous values of a write.</summary>

@@ -58,8 +58,7 @@ internal sealed class ResponseSizeEstimator(ReadView view, ResponseBudget budget
         // Sorting by value requires reading every pair in the range.
         bool isKeysOnly = request.KeysOnly && request.SortTarget != SortTarget.Value;
         long limit = request.Limit > 0 && request.SortTarget != SortTarget.Value ? request.Limit : long.MaxValue;
-        // Keys that the transaction has changed are skipped, so others can move up into the limit.
-        var keys = new RangeCursor(view.Index, request, revision, ignoresLimit: true);
+        RangeCursor keys = Candidates(request, revision);
         for (long left = limit; left > 0 && keys.MoveNext();)
         {
             for (int i = 0; i < keys.Batch.Count && left > 0; i++)
@@ -71,6 +70,16 @@ internal sealed class ResponseSizeEstimator(ReadView view, ResponseBudget budget
         }
         if (!isPast)
             AddOwn(range, isKeysOnly, RangeCursor.IsInKeyOrder(request) ? limit : long.MaxValue);
+    }
+
+    // Keys that the transaction has changed are skipped, so others can move up into the limit.
+    private RangeCursor Candidates(RangeRequest request, long revision)
+    {
+        if (CreateOrderSearch.Answers(view.Index, request, revision)
+            && new RangeCursor(view.Index, request, revision) is var first
+            && (first.Selected == 0 || !_changed.Contains(first.Batch.Key(0))))
+            return first;
+        return new RangeCursor(view.Index, request, revision, ignoresLimit: true);
     }
 
     private void AddPut(PutRequest request)

@@ -31,8 +31,9 @@ public sealed class LockQueueTests : IAsyncLifetime, IAsyncDisposable
     public async Task A_waiter_keeps_its_position_during_a_memory_shortage()
     {
         await GrantAsync(1, 2);
-        await Task.WhenAll(Enumerable.Range(0, 100).Select(async i => await Services.Kv.PutAsync(
-            new PutRequest { Key = ByteString.CopyFromUtf8($"l/x{i}"), Lease = 1 }, new CallContext())));
+        // Joining reads only the holder's short key. The predecessor's long key needs a reservation.
+        foreach (string key in (string[])["l/holder", "l/" + new string('x', 10_000)])
+            await Services.Kv.PutAsync(new() { Key = ByteString.CopyFromUtf8(key), Lease = 1 }, new CallContext());
         var time = new ManualTimeProvider();
         var budget = new MemoryBudget(1 << 20, () => false, time);
         using var first = new MemoryReservation(budget.Internal);

@@ -14,6 +14,9 @@ internal sealed class IndexReader(KeyIndex index, bool isWriter)
     // The writer also counts at revisions that are not complete yet.
     private readonly RecentCounts? _counts = isWriter ? null : new();
 
+    /// <inheritdoc cref="KeyIndex.Bounds"/>
+    public CreateBoundsCache Bounds => index.Bounds;
+
     /// <summary>Returns the keys in a range, including deleted keys.</summary>
     /// <param name="range">The range.</param>
     /// <param name="liveAt">If positive, keys that do not exist at this revision may be left out.</param>
@@ -95,6 +98,9 @@ internal sealed class IndexReader(KeyIndex index, bool isWriter)
     }
 
     public bool IsOutdated(IndexEpoch epoch) => !isWriter && epoch != index.Published;
+
+    /// <summary>Returns whether the writer can no longer modify a page of an epoch.</summary>
+    public bool IsPublished(IndexEpoch epoch, in Page page) => !isWriter || page.Birth < epoch.Number;
 
     /// <summary>Whether <see cref="KeyHistory.ExistsAt"/> is exact at a revision.</summary>
     public bool CreatesFit(long revision) => revision >= index.CreatesFitFrom;

@@ -44,9 +44,7 @@ internal struct KeyCounter(IndexReader index, KeyRange range, long revision)
         if (isUnchanged && !hasStart && !hasEnd)
             return subtree.Live;
         Page page = epoch[subtree.Page];
-        int end = hasEnd ? page.LowerBound(range.End.Span, out _) : page.Count;
-        int first = !hasStart ? 0
-            : page.IsLeaf ? page.LowerBound(range.Start.Span, out _) : page.ChildOf(range.Start.Span);
+        (int first, int end) = range.SlotsIn(page, hasStart, hasEnd);
         if (page.IsLeaf && isUnchanged && subtree.Live == page.Count)
             return end - first;
         _leavesLeft -= page.IsLeaf ? 1 : 0;

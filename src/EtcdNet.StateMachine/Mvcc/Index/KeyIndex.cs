@@ -43,6 +43,9 @@ internal sealed partial class KeyIndex
     /// <summary>Reads all changes, on the writer's thread.</summary>
     public IndexReader WorkingReader { get; }
 
+    /// <summary>The create revisions below the pages that searches have visited.</summary>
+    public CreateBoundsCache Bounds { get; } = new();
+
     /// <summary>The backend that the addresses refer to; see <see cref="RecordLocation.Generation"/>.</summary>
     public int Generation { get; set; }
 
