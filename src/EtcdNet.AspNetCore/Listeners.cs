@@ -105,7 +105,8 @@ internal sealed class Listeners : IAsyncDisposable
         _peers = new PeerNetwork(
             options, tls.ForPeer, member, http.PeerVersionJson, registry, _v2?.PeerObserver, reporter.ReportAsync, log);
         var slow = new SlowCalls(
-            options.Member.SlowApply, options.WarningUnaryRequestDuration, metrics.Consensus.SlowReads, log);
+            options.Member.SlowApply, options.WarningUnaryRequestDuration, metrics.Consensus.SlowReads,
+            FailureScope.Clock, log);
         var observer = new CallObserver(
             methods, registry, metrics, options.ExtensiveMetrics, slow, clients, tracing, limits, log);
         GrpcServerOptions client = ClientOptions(options, connections - (connections / 4), observer, serverLog);

@@ -1,6 +1,7 @@
 using System.Text;
 using EtcdNet.AspNetCore.Logging;
 using EtcdNet.Core.Consensus;
+using EtcdNet.Core.Logging;
 using EtcdNet.Core.Metrics;
 using EtcdNet.Core.Serving;
 using Microsoft.AspNetCore.Http;
@@ -16,6 +17,8 @@ internal sealed class HealthChecks
     private readonly IHealthProbe probe;
     private readonly ServerMetrics metrics;
     private readonly ILogger log;
+    private readonly LogThrottle failures = new(TimeProvider.System);
+    private readonly LogThrottle exclusions = new(TimeProvider.System);
     private readonly Dictionary<string, Check[]> checks;
 
     public HealthChecks(IHealthProbe probe, ServerMetrics metrics, ILogger log)
@@ -56,7 +59,10 @@ internal sealed class HealthChecks
         var (healthy, report) = await RunAsync(context, parts[0], wanted);
         if (!healthy)
         {
-            log.With(("path", path), ("reason", report.TrimEnd('\n').Replace("\n", "; ", StringComparison.Ordinal)), ("status-code", StatusCodes.Status503ServiceUnavailable)).Error("Health check error");
+            string reason = report.TrimEnd('\n').Replace("\n", "; ", StringComparison.Ordinal);
+            failures.Admit(log, reason)
+                ?.With(("path", path), ("reason", reason), ("status-code", StatusCodes.Status503ServiceUnavailable))
+                .Error("Health check error");
             HttpResponseWriter.Text(context, StatusCodes.Status503ServiceUnavailable, report + "\n");
         }
         else
@@ -76,7 +82,8 @@ internal sealed class HealthChecks
     {
         var excluded = context.Request.Query["exclude"].ToHashSet(StringComparer.Ordinal);
         var unknown = excluded.Where(name => wanted.All(check => check.Name != name)).ToArray();
-        if (unknown.Length > 0) log.With(("exclude", unknown)).Warning("some health checks cannot be excluded");
+        if (unknown.Length > 0)
+            exclusions.Admit(log)?.With(("exclude", unknown)).Warning("some health checks cannot be excluded");
         var healthy = true;
         var report = new StringBuilder();
         foreach (var check in wanted)

@@ -1,5 +1,6 @@
 using EtcdNet.AspNetCore.Common;
 using EtcdNet.AspNetCore.Logging;
+using EtcdNet.Core.Logging;
 using EtcdNet.Core.Metrics;
 using EtcdNet.Core.Serving;
 using Microsoft.AspNetCore.Http;
@@ -11,6 +12,7 @@ namespace EtcdNet.AspNetCore.Http;
 internal sealed class LegacyHealth(IHealthProbe probe, ServerMetrics metrics, ILogger log)
 {
     private readonly ILogger log = log.ForContext<LegacyHealth>();
+    private readonly LogThrottle failures = new(TimeProvider.System);
 
     public async ValueTask HandleAsync(HttpContext context)
     {
@@ -23,7 +25,7 @@ internal sealed class LegacyHealth(IHealthProbe probe, ServerMetrics metrics, IL
             return;
         }
         metrics.Health.HealthFailures.Inc();
-        log.With(("reason", reason)).Warning("serving /health false");
+        failures.Admit(log, reason)?.With(("reason", reason)).Warning("serving /health false");
         HttpResponseWriter.Text(context, StatusCodes.Status503ServiceUnavailable, $$"""{"health":"false","reason":{{JsonText.Quote(reason)}}}""" + "\n");
     }
 

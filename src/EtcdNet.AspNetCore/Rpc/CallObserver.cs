@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using EtcdNet.AspNetCore.Observability;
+using EtcdNet.Core.Logging;
 using EtcdNet.Core.Metrics;
 using EtcdNet.Grpc;
 using EtcdNet.Protocol;
@@ -19,6 +20,7 @@ internal sealed class CallObserver : IGrpcObserver
     private readonly CallTracing? _tracing;
     private readonly LimitReporter _limits;
     private readonly ILogger _log;
+    private readonly LogThrottle _failures = new(TimeProvider.System);
 
     public CallObserver(
         IReadOnlyList<GrpcMethod> methods, CollectorRegistry registry, ServerMetrics metrics, bool extensive,
@@ -127,7 +129,7 @@ internal sealed class CallObserver : IGrpcObserver
     }
 
     public void HandlerFailed(GrpcMethod method, Exception error) =>
-        _log.ForContext("method", method.Path).Error(error, "handler failed");
+        _failures.Admit(_log, method.Path)?.ForContext("method", method.Path).Error(error, "handler failed");
 
     private static GrpcMethodMetrics Of(GrpcMethod method) => ((MethodSeries)method.Tag!).Common;
 

@@ -16,7 +16,11 @@ namespace EtcdNet.AspNetCore.Rpc;
 /// </summary>
 internal static class RequestTrace
 {
-    /// <summary>Logs the trace of a range, transaction, write or compaction. Other requests are ignored.</summary>
+    /// <summary>Whether this type of request has a trace.</summary>
+    public static bool Covers(IMessage? request) =>
+        request is RangeRequest or PutRequest or DeleteRangeRequest or TxnRequest or CompactionRequest;
+
+    /// <summary>Logs the trace of a request that <see cref="Covers"/> accepts.</summary>
     /// <param name="log">The logger.</param>
     /// <param name="request">The request.</param>
     /// <param name="answer">The response, or null.</param>
@@ -26,8 +30,6 @@ internal static class RequestTrace
     public static void Write(ILogger log, IMessage request, object? answer, CallContext call, TimeSpan took, TimeSpan threshold)
     {
         (string name, string detail) = Describe(request, answer);
-        if (name.Length == 0)
-            return;
         string id = $"trace[{Random.Shared.Next()}]";
         List<(string Text, TimeSpan Took)> all = Steps(request, call, took);
         TimeSpan least = threshold / (all.Count + 1);
@@ -52,7 +54,7 @@ internal static class RequestTrace
             response is TxnResponse done ? $"number_of_response:{done.Responses.Count}" : null, Revision((response as TxnResponse)?.Header))),
         (CompactionRequest compaction, var response) => ("compact", Fields(
             $"revision:{compaction.Revision}", Revision((response as CompactionResponse)?.Header))),
-        _ => ("", ""),
+        _ => throw new UnreachableException(),
     };
 
     private static string? Revision(ResponseHeader? header) => header is null ? null : $"response_revision:{header.Revision}";

@@ -1,5 +1,6 @@
 using EtcdNet.AspNetCore.Logging;
 using EtcdNet.Core.Calls;
+using EtcdNet.Core.Logging;
 using EtcdNet.Grpc;
 using EtcdNet.Memory;
 using EtcdNet.Protocol;
@@ -16,7 +17,8 @@ namespace EtcdNet.AspNetCore.Rpc;
 
 /// <summary>
 /// Logs slow unary calls with etcd's messages and fields: <c>apply request took too long</c> for reads, a trace for
-/// reads and writes, and <c>request stats</c> for all calls. The applier logs slow applies of writes.
+/// reads and writes, and <c>request stats</c> for all calls. The applier logs slow applies of writes. An overload
+/// makes every call slow, so each kind of line is throttled by method, except at debug level.
 /// </summary>
 /// <param name="read">
 /// The threshold for slow reads and traces (<c>--warning-apply-duration</c>). etcd uses a fixed 100 ms for traces,
@@ -24,14 +26,25 @@ namespace EtcdNet.AspNetCore.Rpc;
 /// </param>
 /// <param name="unary">The threshold for any call (<c>--warning-unary-request-duration</c>).</param>
 /// <param name="slowReads">Counts slow reads.</param>
+/// <param name="time">The clock.</param>
 /// <param name="log">The logger.</param>
-internal sealed class SlowCalls(TimeSpan read, TimeSpan unary, Counter slowReads, ILogger log)
+internal sealed class SlowCalls(TimeSpan read, TimeSpan unary, Counter slowReads, TimeProvider time, ILogger log)
 {
+    private const string SlowRead = "apply request took too long";
+    private const string Stats = "request stats";
+    private const int ListedPerSecond = 100;
+
     private readonly ILogger _log = log.ForContext<SlowCalls>();
-    private readonly LogSampler _reads = new(TimeProvider.System), _others = new(TimeProvider.System);
+    private readonly LogThrottle _readLines = Throttle(SlowRead, LogEventLevel.Warning, time, log);
+    private readonly LogThrottle _traceLines = Throttle("trace", LogEventLevel.Information, time, log);
+    private readonly LogThrottle _statsLines = Throttle(Stats, LogEventLevel.Warning, time, log);
+
+    // Reads are sampled apart, because the one that caused a stall would otherwise be lost among the writes.
+    private readonly LogThrottle _listedReads = new(time, ListedPerSecond, TimeSpan.FromSeconds(1));
+    private readonly LogThrottle _listedOthers = new(time, ListedPerSecond, TimeSpan.FromSeconds(1));
 
     /// <summary>Logs a completed call if it was slow. A fast call costs only a few comparisons.</summary>
-    /// <returns>Whether the call was slow and sampled. At debug level, every slow call is sampled.</returns>
+    /// <returns>Whether the call was slow and is sampled for the list of slow requests.</returns>
     public bool Note(GrpcCall call, GrpcStatus code, string message, TimeSpan took)
     {
         bool every = _log.IsEnabled(LogEventLevel.Debug);
@@ -40,21 +53,25 @@ internal sealed class SlowCalls(TimeSpan read, TimeSpan unary, Counter slowReads
         var context = call.State as GrpcCallContext;
         string? readKind = took >= read ? ReadKind(context?.Request) : null;
         if (readKind is not null)
-            slowReads.Inc();
-        bool isSlow = IsSlow(call, took);
-        // Reads are sampled apart, because the one that caused a stall would otherwise be lost among the writes.
-        if (!every && isSlow && !(readKind is null ? _others : _reads).ShouldLog())
-            return false;
-        if (took >= read && context?.Request is { } request)
         {
-            if (readKind is not null)
-                NoteRead(call, code, message, took, context, readKind);
-            RequestTrace.Write(_log, request, call.Answer, context, took, read);
+            slowReads.Inc();
+            if (Admit(_readLines) is { } line)
+                NoteRead(line, call, code, message, took, context!, readKind);
         }
-        if (took >= unary || every)
-            NoteAny(call, took, context);
-        return isSlow;
+        if (took >= read && RequestTrace.Covers(context?.Request) && Admit(_traceLines) is { } trace)
+            RequestTrace.Write(trace, context!.Request!, call.Answer, context, took, read);
+        if ((took >= unary || every) && Admit(_statsLines) is { } stats)
+            NoteAny(stats, call, took, context);
+        return IsSlow(call, took) && (readKind is null ? _listedOthers : _listedReads).TryAdmit(null, out _);
+
+        ILogger? Admit(LogThrottle throttle) => every ? _log : throttle.Admit(_log, call.Method.Path);
     }
+
+    private static LogThrottle Throttle(string kind, LogEventLevel level, TimeProvider time, ILogger log) => new(time)
+    {
+        Summary = omitted => log.ForContext<SlowCalls>().With(("kind", kind), ("omitted", omitted))
+            .Write(level, "omitted log lines about slow requests"),
+    };
 
     /// <summary>Whether a unary call has reached a threshold that applies to its type of request.</summary>
     private bool IsSlow(GrpcCall call, TimeSpan took) =>
@@ -82,14 +99,15 @@ internal sealed class SlowCalls(TimeSpan read, TimeSpan unary, Counter slowReads
     };
 
     private void NoteRead(
-        GrpcCall call, GrpcStatus code, string message, TimeSpan took, GrpcCallContext context, string kind)
+        ILogger line, GrpcCall call, GrpcStatus code, string message, TimeSpan took, GrpcCallContext context,
+        string kind)
     {
-        ILogger line = _log.With(
+        line = line.With(
             ("took", took), ("expected-duration", read), ("prefix", kind), ("request", ContentOf(context.Request)),
             ("response", ResponseOf(call)));
         if (code != GrpcStatus.OK)
             line = line.ForContext("error", message);
-        line.Warning("apply request took too long");
+        line.Warning(SlowRead);
     }
 
     private static string ResponseOf(GrpcCall call) => call.Answer switch
@@ -101,7 +119,7 @@ internal sealed class SlowCalls(TimeSpan read, TimeSpan unary, Counter slowReads
         _ => call.ResponseBytes > 0 ? $"size:{call.ResponseBytes}" : "",
     };
 
-    private void NoteAny(GrpcCall call, TimeSpan took, GrpcCallContext? context)
+    private void NoteAny(ILogger line, GrpcCall call, TimeSpan took, GrpcCallContext? context)
     {
         (long requestCount, long requestSize, long responseCount, long responseSize) =
             (context?.Request, call.Answer) switch
@@ -115,13 +133,13 @@ internal sealed class SlowCalls(TimeSpan read, TimeSpan unary, Counter slowReads
                     Sizes(done.Succeeded ? txn.Success : txn.Failure, call.ResponseBytes),
                 _ => (-1L, -1L, -1L, -1L),
             };
-        _log.With(
+        line.With(
             ("start time", ZapFormatter.Timestamp(WallClock.Now() - took)), ("time spent", took),
             ("remote", context?.Remote ?? ""),
             ("response type", call.Method.Path), ("request count", requestCount), ("request size", requestSize),
             ("response count", responseCount),
             ("response size", responseSize), ("request content", ContentOf(context?.Request) ?? ""))
-            .Write(took >= unary ? LogEventLevel.Warning : LogEventLevel.Debug, "request stats");
+            .Write(took >= unary ? LogEventLevel.Warning : LogEventLevel.Debug, Stats);
     }
 
     /// <summary>

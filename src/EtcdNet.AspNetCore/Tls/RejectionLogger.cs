@@ -1,32 +1,20 @@
 using System.Net;
 using EtcdNet.AspNetCore.Logging;
+using EtcdNet.Core.Logging;
 using Serilog;
 
 namespace EtcdNet.AspNetCore.Tls;
 
 /// <summary>
-/// Logs rejected connections with the certificate and the reason. Any client can trigger these lines, so there are at
-/// most <see cref="LinesMax"/> per <see cref="Window"/>, each of a few kilobytes at most. An address that was logged
-/// for the same reason in the previous window gets only one line in the current one. Each line reports how many were
-/// omitted since the previous line.
+/// Logs rejected connections with the certificate and the reason. Any client can trigger these lines, so they are
+/// throttled by address and reason, and each has a few kilobytes at most.
 /// </summary>
 /// <param name="message">The log message, which is etcd's if it has one.</param>
 /// <param name="time">The clock.</param>
 /// <param name="log">The destination log.</param>
 internal sealed class RejectionLogger(string message, TimeProvider time, ILogger log)
 {
-    /// <summary>The maximum number of lines per window.</summary>
-    public const int LinesMax = 20;
-
-    /// <summary>The length of a rate-limiting window.</summary>
-    public static readonly TimeSpan Window = TimeSpan.FromSeconds(10);
-
-    private readonly Lock _gate = new();
-    private long _windowStart = time.GetTimestamp();
-    private int _lines;
-    private long _omitted;
-    private HashSet<(string Remote, string Reason)> _before = [];
-    private HashSet<(string Remote, string Reason)> _now = [];
+    private readonly LogThrottle _throttle = new(time);
 
     /// <summary>Logs a rejected connection with its SNI server name, unless the rate limit is reached.</summary>
     public void Write(EndPoint? remote, string? serverName, Refusal refusal)
@@ -46,32 +34,7 @@ internal sealed class RejectionLogger(string message, TimeProvider time, ILogger
     public void Write(EndPoint? remote, string reason) =>
         BeginLine(remote, reason)?.With(("error", reason)).Warning(message);
 
-    private ILogger? BeginLine(EndPoint? remote, string reason)
-    {
-        if (!MayWrite(((remote as IPEndPoint)?.Address.ToString() ?? "", reason), out long omitted))
-            return null;
-        ILogger line = log.With(("remote-addr", remote?.ToString() ?? ""));
-        return omitted > 0 ? line.With(("omitted", omitted)) : line;
-    }
-
-    private bool MayWrite((string Remote, string Reason) cause, out long omitted)
-    {
-        lock (_gate)
-        {
-            long now = time.GetTimestamp();
-            TimeSpan elapsed = time.GetElapsedTime(_windowStart, now);
-            if (elapsed >= Window)
-                (_windowStart, _lines, _before, _now) = (now, 0, elapsed < 2 * Window ? _now : [], []);
-            omitted = _omitted;
-            if (_lines >= LinesMax || (_before.Contains(cause) && _now.Contains(cause)))
-            {
-                _omitted++;
-                return false;
-            }
-            _lines++;
-            _now.Add(cause);
-            _omitted = 0;
-            return true;
-        }
-    }
+    private ILogger? BeginLine(EndPoint? remote, string reason) =>
+        _throttle.Admit(log, $"{(remote as IPEndPoint)?.Address} {reason}")
+            ?.With(("remote-addr", remote?.ToString() ?? ""));
 }

@@ -1,9 +1,11 @@
 using EtcdNet.Core.Calls;
 using EtcdNet.Core.Consensus.Apply;
+using EtcdNet.Core.Logging;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.StateMachine;
 using Prometheus;
 using Serilog;
+using Serilog.Events;
 
 namespace EtcdNet.Core.Metrics;
 
@@ -11,6 +13,7 @@ namespace EtcdNet.Core.Metrics;
 internal sealed class ApplyMetrics(ServerMetrics metrics, TimeSpan slow, ILogger log) : IApplyObserver
 {
     private readonly ILogger _log = log.ForContext<ApplyMetrics>();
+    private readonly LogThrottle _warnings = new(TimeProvider.System);
     // Only the applier uses this cache, so it needs no lock.
     private readonly Dictionary<(string Operation, bool Success), Histogram.Child> _series = [];
     private ((string Operation, bool Success) Key, Histogram.Child Series) _last;
@@ -45,7 +48,12 @@ internal sealed class ApplyMetrics(ServerMetrics metrics, TimeSpan slow, ILogger
     private void Warn(InternalRaftRequest request, in ApplyResult result, TimeSpan took)
     {
         Interlocked.Increment(ref _slowTotal);
-        ILogger line = _log.ForContext("took", took).ForContext("expected-duration", slow).ForContext("prefix", "")
+        ILogger? line = _log.IsEnabled(LogEventLevel.Debug)
+            ? _log
+            : _warnings.Admit(_log, RequestFormatter.Operation(request));
+        if (line is null)
+            return;
+        line = line.ForContext("took", took).ForContext("expected-duration", slow).ForContext("prefix", "")
             .ForContext("request", RequestFormatter.Of(request)).ForContext("response", result.Response is { } response ? $"size:{response.CalculateSize()}" : "");
         if (result.Error is { } error)
             line = line.ForContext("error", error.Message);

@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using EtcdNet.Core.Logging;
 using EtcdNet.Memory;
 using EtcdNet.StateMachine.Errors;
 using Prometheus;
@@ -9,8 +10,6 @@ namespace EtcdNet.Core.Metrics;
 /// <summary>Counts the limits that are reached, and warns about each at most once a minute. Thread-safe.</summary>
 public sealed class LimitReporter(TimeProvider time, ILogger log)
 {
-    private const int WarningIntervalSeconds = 60;
-
     private readonly ConcurrentDictionary<string, Tally> _tallies = new(StringComparer.Ordinal);
 
     /// <summary>Exports the counts, and subscribes to the shortages of a memory budget.</summary>
@@ -34,11 +33,9 @@ public sealed class LimitReporter(TimeProvider time, ILogger log)
     {
         if (limit is null)
             return;
-        Tally tally = _tallies.GetOrAdd(limit.Name, static _ => new Tally());
+        Tally tally = _tallies.GetOrAdd(limit.Name, static (_, clock) => new Tally(clock), time);
         long count = Interlocked.Increment(ref tally.Count);
-        (long now, long due) = (time.GetTimestamp(), Volatile.Read(ref tally.NextWarning));
-        long next = now + (WarningIntervalSeconds * time.TimestampFrequency);
-        if (now >= due && Interlocked.CompareExchange(ref tally.NextWarning, next, due) == due)
+        if (tally.Warnings.TryAdmit(null, out _))
             Warn(limit, detail, count);
     }
 
@@ -54,9 +51,10 @@ public sealed class LimitReporter(TimeProvider time, ILogger log)
             .ForContext("limit", limit.Name).ForContext("total", count).ForContext("remedy", limit.Remedy)
             .Warning("a limit was reached"));
 
-    private sealed class Tally
+    private sealed class Tally(TimeProvider clock)
     {
         public long Count;
-        public long NextWarning = long.MinValue;
+
+        public LogThrottle Warnings { get; } = new(clock, linesMax: 1, TimeSpan.FromMinutes(1));
     }
 }

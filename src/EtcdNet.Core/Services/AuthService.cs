@@ -2,6 +2,7 @@ using System.Text;
 using EtcdNet.Core.Auth;
 using EtcdNet.Core.Calls;
 using EtcdNet.Core.Consensus.Proposals;
+using EtcdNet.Core.Logging;
 using EtcdNet.Core.Versioning;
 using EtcdNet.Protocol;
 using EtcdNet.Protocol.Etcdserverpb;
@@ -33,6 +34,7 @@ public sealed class AuthService
     private readonly AuthQuota _quota;
     private readonly AuditLog _audit;
     private readonly ILogger _log;
+    private readonly LogThrottle _failedLogins = new(TimeProvider.System);
 
     internal AuthService(
         StateMachine.StateMachine machine, IProposer proposer, IReadIndexGate reads, HeaderSource headers,
@@ -299,7 +301,9 @@ public sealed class AuthService
             if (matches)
                 return auth.Revision;
         }
-        _log.Warning("invalid authentication was requested; user {User}, client {Remote}", request.Name[..Math.Min(request.Name.Length, LoggedNameMax)], call.Remote);
+        string name = request.Name[..Math.Min(request.Name.Length, LoggedNameMax)];
+        _failedLogins.Admit(_log, Passwords.ClientOf(name, call.Remote))
+            ?.Warning("invalid authentication was requested; user {User}, client {Remote}", name, call.Remote);
         throw EtcdError.AuthFailed.ToException();
     }
 }

@@ -1,5 +1,6 @@
 using EtcdNet.Core.Consensus;
 using EtcdNet.Core.Consensus.Proposals;
+using EtcdNet.Core.Logging;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.StateMachine.Alarms;
 using EtcdNet.StateMachine.Errors;
@@ -15,11 +16,10 @@ internal sealed class NoSpaceAlarm(
     ConsensusState state, AlarmStore alarms, IProposer proposer, TimeProvider time, ILogger log,
     CancellationToken stopping)
 {
-    private static readonly TimeSpan s_warningInterval = TimeSpan.FromMinutes(1);
-
     private readonly ILogger _log = log.ForContext<NoSpaceAlarm>();
+    private readonly LogThrottle _replicaWarnings = new(time, linesMax: 1, TimeSpan.FromMinutes(1));
+    private readonly LogThrottle _failures = new(time);
     private int _asked;
-    private long _warnedAt;
 
     /// <summary>Proposes the alarm in the background. Thread-safe.</summary>
     public void Raise(string reason)
@@ -36,11 +36,7 @@ internal sealed class NoSpaceAlarm(
 
     private void Warn(string reason)
     {
-        long last = Volatile.Read(ref _warnedAt);
-        if ((last != 0 && time.GetElapsedTime(last) < s_warningInterval)
-            || Interlocked.CompareExchange(ref _warnedAt, time.GetTimestamp(), last) != last)
-            return;
-        _log.Warning(
+        _replicaWarnings.Admit(_log)?.Warning(
             "this replica is out of space: {Reason:l}. It rejects the writes of its own clients, but must still store "
             + "those of other members, and exits if it cannot; give it the same resources as the voters", reason);
     }
@@ -60,7 +56,8 @@ internal sealed class NoSpaceAlarm(
         }
         catch (Exception error) when (error is EtcdException or OperationCanceledException)
         {
-            _log.Warning(error, "alarm NOSPACE could not be raised; the next rejected write tries again");
+            _failures.Admit(_log)?.Warning(
+                error, "alarm NOSPACE could not be raised; the next rejected write tries again");
         }
         finally
         {

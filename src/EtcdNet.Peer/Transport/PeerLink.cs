@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Net.Sockets;
 using EtcdNet.Core.Consensus.Peers;
+using EtcdNet.Core.Logging;
 using Prometheus;
 using Serilog;
 
@@ -24,10 +25,10 @@ internal sealed class PeerLink
     private readonly Lock _gate = new();
     private volatile UrlPicker _urls;
     private readonly long _created;
+    private readonly LogThrottle _notes;
     private int _connected;
     private long? _firstActive;
     private long _activeSince;
-    private long _lastNoted;
     private long? _lastRefused;
     private string? _dialResult;
 
@@ -36,6 +37,7 @@ internal sealed class PeerLink
         (Id, Name, _urls, Options, Receiver, _metrics, Http, Streams) = (id, PeerHeaders.Hex(id), new UrlPicker(urls), options, receiver, metrics, http, streams);
         Log = log.ForContext("RemotePeerId", Name);
         _created = options.Time.GetTimestamp();
+        _notes = new LogThrottle(options.Time, linesMax: 1);
         _active = metrics.ActivePeers.WithLabels(PeerHeaders.Hex(options.MemberId), Name);
         SentBytes = metrics.SentBytes.WithLabels(Name);
         ReceivedBytes = metrics.ReceivedBytes.WithLabels(Name);
@@ -179,12 +181,8 @@ internal sealed class PeerLink
     /// <summary>Writes a recurring log message, at most once every ten seconds.</summary>
     public void Note(Action<ILogger> write)
     {
-        var now = Options.Time.GetTimestamp();
-        var last = Interlocked.Read(ref _lastNoted);
-        if (last != 0 && Options.Time.GetElapsedTime(last, now) < TimeSpan.FromSeconds(10))
-            return;
-        if (Interlocked.CompareExchange(ref _lastNoted, now, last) == last)
-            write(Log);
+        if (_notes.Admit(Log) is { } line)
+            write(line);
     }
 
     public static string Root(Exception error) => (error.InnerException ?? error).Message;

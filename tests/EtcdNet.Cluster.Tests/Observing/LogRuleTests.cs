@@ -18,7 +18,7 @@ public sealed partial class LogRuleTests
     private static readonly string[] s_slowness =
     [
         "apply request took too long", "member lacks CPU time", "raft loop stalled", "request stats",
-        "timed out waiting for the ready notification",
+        "omitted log lines about slow requests", "timed out waiting for the ready notification",
     ];
 
     /// <summary>The only field names allowed for member IDs.</summary>

@@ -61,7 +61,7 @@ public sealed class ConnectedClientsTests
     }
 
     [Fact]
-    public async Task A_burst_of_slow_requests_is_listed_with_the_same_sample_as_in_the_log()
+    public async Task A_burst_of_slow_requests_is_listed_more_fully_than_it_is_logged()
     {
         await using var server = await ServerProcess.StartAsync(
             ServerTarget.EtcdNet, null, "--warning-unary-request-duration=1us", "--bcrypt-cost=4");
@@ -75,8 +75,10 @@ public sealed class ConnectedClientsTests
         ClientsResponse seen = await UntilAsync(client, token, static response => response.SlowRequests.Count == 100);
         string[] keys = [.. seen.SlowRequests.Where(static slow => slow.Method == "/etcdserverpb.KV/Put")
             .Select(static slow => slow.Request.Split('"')[1])];
-        Assert.NotEmpty(keys);
-        await Deadline.UntilAsync(() => Task.FromResult(keys.All(server.Log.Contains)), TimeSpan.FromSeconds(30));
+        Assert.Distinct(keys);
+        // The log is complete once the member has exited.
+        await server.TerminateAsync();
+        Assert.Contains(keys, key => !server.Log.Contains(key, StringComparison.Ordinal));
     }
 
     private static Dictionary<string, string> Headers(string token, string userAgent) =>

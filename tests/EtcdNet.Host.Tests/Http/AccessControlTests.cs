@@ -2,6 +2,7 @@ using System.Text;
 using EtcdNet.AspNetCore.Http;
 using EtcdNet.AspNetCore.Observability;
 using EtcdNet.AspNetCore.Tls;
+using EtcdNet.Core.Logging;
 using EtcdNet.Testing;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
@@ -126,7 +127,7 @@ public sealed class AccessControlTests
         for (int i = 0; i < 500; i++)
             Assert.NotNull(Rejection(access.TryRespond, "POST /", $"{Chrome}|{Page}{i}{new string('x', 5000)}"));
         string[] lines = log.ToString().Split('\n', StringSplitOptions.RemoveEmptyEntries);
-        Assert.InRange(lines.Length, 1, 2 * RejectionLogger.LinesMax);
+        Assert.InRange(lines.Length, 1, 2 * LogThrottle.DefaultLines);
         Assert.All(lines, static line => Assert.Matches("^.{0,400}page.test.{0,400}--cors", line));
     }
 

@@ -3,6 +3,7 @@ using EtcdNet.AspNetCore.Common;
 using EtcdNet.AspNetCore.Observability;
 using EtcdNet.AspNetCore.Tls;
 using EtcdNet.Core.Auth;
+using EtcdNet.Core.Logging;
 using EtcdNet.Testing;
 using EtcdNet.Testing.Certificates;
 using EtcdNet.Testing.Processes;
@@ -114,11 +115,12 @@ public sealed class ReloadedFilesTests : IDisposable
         var certificate = PemFile.ReadCertificates(_certificates.Issue("alice\nforged").Certificate)[0];
         for (int i = 0; i < 1000; i++)
             refusals.Write(new IPEndPoint(IPAddress.Loopback, i + 1), new string('x', 100_000), new Refusal("because", certificate));
-        Assert.Equal(RejectionLogger.LinesMax, Count("rejected connection"));
-        Assert.True(_lines.ToString().Length < RejectionLogger.LinesMax * 2000, "lines are short");
-        time.Advance(RejectionLogger.Window);
+        Assert.Equal(LogThrottle.DefaultLines, Count("rejected connection"));
+        Assert.True(_lines.ToString().Length < LogThrottle.DefaultLines * 2000, "lines are short");
+        time.Advance(LogThrottle.DefaultWindow);
         refusals.Write(null, null, new Refusal("because", null));
-        Assert.Contains($"\"omitted\":{1000 - RejectionLogger.LinesMax}", _lines.ToString(), StringComparison.Ordinal);
+        Assert.Contains(
+            $"\"omitted\":{1000 - LogThrottle.DefaultLines}", _lines.ToString(), StringComparison.Ordinal);
     }
 
     [Fact]

@@ -2,6 +2,7 @@ using System.Buffers;
 using System.Globalization;
 using System.Text;
 using EtcdNet.AspNetCore.Logging;
+using EtcdNet.Core.Logging;
 using EtcdNet.Grpc;
 using EtcdNet.Memory;
 using EtcdNet.Protocol;
@@ -20,7 +21,8 @@ namespace EtcdNet.AspNetCore.Http.Gateway;
 /// <param name="exchange">The client.</param>
 /// <param name="memory">Counts the JSON buffer.</param>
 /// <param name="log">Receives the cause of an abort, which an HTTP client cannot be given.</param>
-internal sealed class GatewayResponse(GatewayExchange exchange, MemoryReservation memory, ILogger log)
+internal sealed class GatewayResponse(
+    GatewayExchange exchange, MemoryReservation memory, LogThrottle aborts, ILogger log)
 {
     /// <summary>How much JSON is buffered before a part is sent. Smaller responses have a Content-Length.</summary>
     private const int PartBytes = 200 << 10;
@@ -82,7 +84,7 @@ internal sealed class GatewayResponse(GatewayExchange exchange, MemoryReservatio
         if (_isInsideMessage)
         {
             if (!exchange.Aborted.IsCancellationRequested)
-                log.With(("error", message)).Warning("aborted a partially sent gateway response");
+                aborts.Admit(log)?.With(("error", message)).Warning("aborted a partially sent gateway response");
             await exchange.AbortAsync(message).ConfigureAwait(false);
             return;
         }

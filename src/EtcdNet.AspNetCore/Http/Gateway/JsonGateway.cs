@@ -1,5 +1,6 @@
 using System.Collections.Frozen;
 using EtcdNet.AspNetCore.Logging;
+using EtcdNet.Core.Logging;
 using EtcdNet.Core.Metrics;
 using EtcdNet.Grpc;
 using EtcdNet.Memory;
@@ -25,6 +26,8 @@ internal sealed class JsonGateway(FrozenDictionary<string, GrpcMethod> routes, I
     private const string OldRoot = "/v3beta/";
 
     private readonly ILogger _log = log.ForContext<JsonGateway>();
+    private readonly LogThrottle _failures = new(TimeProvider.System);
+    private readonly LogThrottle _aborts = new(TimeProvider.System);
 
     /// <summary>Serves the methods at their <see cref="GrpcMethod.HttpPaths"/>.</summary>
     public JsonGateway(IEnumerable<GrpcMethod> methods, ILogger log)
@@ -73,7 +76,7 @@ internal sealed class JsonGateway(FrozenDictionary<string, GrpcMethod> routes, I
 
     private async Task RunAsync(HttpContext context, GatewayExchange exchange, string path, string verb)
     {
-        var response = new GatewayResponse(exchange, context.Memory(), _log);
+        var response = new GatewayResponse(exchange, context.Memory(), _aborts, _log);
         try
         {
             if (await TryCallAsync(context, exchange, response, path, verb).ConfigureAwait(false) is var (code, text))
@@ -118,7 +121,7 @@ internal sealed class JsonGateway(FrozenDictionary<string, GrpcMethod> routes, I
         }
         catch (Exception error) when (!IsClientGone(error))
         {
-            _log.With(("path", path)).Error(error, "failed to serve a gateway request");
+            _failures.Admit(_log, path)?.With(("path", path)).Error(error, "failed to serve a gateway request");
             return error is OutOfMemoryException
                 ? (GrpcStatus.ResourceExhausted, "the server does not have enough memory for this request")
                 : (GrpcStatus.Internal, error.Message);

@@ -3,6 +3,7 @@ using EtcdNet.AspNetCore.Http.V2.Auth;
 using EtcdNet.AspNetCore.Logging;
 using EtcdNet.Core;
 using EtcdNet.Core.Calls;
+using EtcdNet.Core.Logging;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.StateMachine.Errors;
 using Microsoft.AspNetCore.Http;
@@ -18,6 +19,8 @@ namespace EtcdNet.AspNetCore.Http.V2;
 internal sealed class MembersEndpoint(
     RunningMember member, V2Authorizer authorizer, AdminCredentials credentials, ILogger log)
 {
+    private readonly LogThrottle _failures = new(TimeProvider.System);
+
     public void HandleMachines(HttpContext context)
     {
         if (!V2Responses.Allow(context, "GET", "HEAD"))
@@ -135,7 +138,8 @@ internal sealed class MembersEndpoint(
                 ? (StatusCodes.Status410Gone, $"Member permanently removed: {id:x}")
                 : (StatusCodes.Status404NotFound, $"No such member: {id:x}");
         }
-        log.With(("method", method), ("error", error.Message)).Warning("failed to change a member through the v2 API");
+        _failures.Admit(log)?.With(("method", method), ("error", error.Message))
+            .Warning("failed to change a member through the v2 API");
         return (StatusCodes.Status500InternalServerError, "Internal Server Error");
     }
 }

@@ -2,6 +2,7 @@ using EtcdNet.Core.Consensus.Entries;
 using EtcdNet.Core.Consensus.Loop;
 using EtcdNet.Core.Consensus.Proposals;
 using EtcdNet.Core.Consensus.Snapshots;
+using EtcdNet.Core.Logging;
 using EtcdNet.Core.Threading;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Raft;
@@ -26,6 +27,8 @@ internal sealed class Applier
     private readonly IApplierOutput _output;
     private readonly TimeProvider _time;
     private readonly ILogger _log;
+    private readonly LogThrottle _slowBatches;
+    private readonly LogThrottle _rejectedChanges;
     // A batch up to this size is acknowledged without waking the Raft loop. The loop hands out at most 1 MiB of entries
     // before it waits for an acknowledgement. Those entries are applied in at most two batches, so if the loop is
     // waiting, one batch exceeds this size and wakes it.
@@ -60,6 +63,7 @@ internal sealed class Applier
         _catchUpTo = committedAtStart;
         _configuration = state.Configuration;
         _time = time;
+        (_slowBatches, _rejectedChanges) = (new LogThrottle(time), new LogThrottle(time));
         _log = log.ForContext<Applier>();
     }
 
@@ -269,7 +273,10 @@ internal sealed class Applier
         _membersChanged = true;
         MembershipEntry change = MembershipEntry.Read(entry, _machine.Members, _configuration);
         if (change.Refusal is { } refusal)
-            _log.Warning("rejected the configuration change at index {Index}: {Reason}", entry.Index, refusal.Message);
+        {
+            _rejectedChanges.Admit(_log, refusal.Message)?.Warning(
+                "rejected the configuration change at index {Index}: {Reason}", entry.Index, refusal.Message);
+        }
         // Entries of etcd and older members contain no learner limit, so a replay with other flags might accept this.
         if (change.Refusal == EtcdError.TooManyLearners)
             _output.Housekeeping.RequestCheckpoint();
@@ -325,7 +332,11 @@ internal sealed class Applier
         SlowApplies++;
         // No client waits for entries that were committed before startup.
         if (_state.AppliedIndex > _catchUpTo)
-            _log.Warning("apply request took too long; took {Took} for {Count} entries, expected {Expected} each", took, count, SlowApply);
+        {
+            _slowBatches.Admit(_log)?.Warning(
+                "apply request took too long; took {Took} for {Count} entries, expected {Expected} each",
+                took, count, SlowApply);
+        }
     }
 
     private readonly record struct ApplierWork(Message? Message, Action? Action, IReceivedState? State);

@@ -2,6 +2,7 @@ using System.Buffers.Binary;
 using EtcdNet.Core.Consensus.Apply;
 using EtcdNet.Core.Consensus.Proposals;
 using EtcdNet.Core.Consensus.Snapshots;
+using EtcdNet.Core.Logging;
 using EtcdNet.Core.Threading;
 using EtcdNet.Raft;
 using Serilog;
@@ -21,6 +22,7 @@ public sealed class RaftLoop
     private readonly ConsensusState _state;
     private readonly TimeProvider _time;
     private readonly ILogger _log;
+    private readonly LogThrottle _stalls;
     private readonly TimeSpan _tickInterval;
     private const int ReadContextBytes = 3 * sizeof(ulong);
 
@@ -54,6 +56,7 @@ public sealed class RaftLoop
         _tickInterval = tickInterval;
         _time = time;
         _log = log.ForContext<RaftLoop>();
+        _stalls = new LogThrottle(time);
         _lastTick = time.GetTimestamp();
         Predicate<RaftInput> isRoutine = IsRoutine;
         _isRoutine = waiting => waiting.TrueForAll(isRoutine);
@@ -276,7 +279,7 @@ public sealed class RaftLoop
             LateHeartbeats++;
         // A delay before the first tick is only startup time.
         if (elapsed > _tickInterval * 5 && _hasTicked)
-            _log.Warning("raft loop stalled for {Elapsed} (overloaded CPU?)", elapsed);
+            _stalls.Admit(_log)?.Warning("raft loop stalled for {Elapsed} (overloaded CPU?)", elapsed);
         _hasTicked = true;
         if (Admitted.IsCompleted && !DefersElection())
             _node.Tick();

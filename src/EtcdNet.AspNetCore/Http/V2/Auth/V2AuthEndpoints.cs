@@ -2,6 +2,7 @@ using System.Buffers;
 using System.Text;
 using System.Text.Unicode;
 using System.Web;
+using EtcdNet.Core.Logging;
 using EtcdNet.Core.Metrics;
 using EtcdNet.Core.V2;
 using EtcdNet.Memory;
@@ -24,6 +25,7 @@ internal sealed class V2AuthEndpoints
 
     private readonly V2Service _service;
     private readonly V2Authorizer _authorizer;
+    private readonly LogThrottle _failures = new(TimeProvider.System);
     private readonly Func<ulong> _clusterId;
     private readonly TimeProvider _time;
     private readonly V2AuthRecords _records;
@@ -67,7 +69,7 @@ internal sealed class V2AuthEndpoints
         }
         catch (EtcdException error)
         {
-            _authorizer.Log.Warning("v2 auth request failed: {Reason}", error.Message);
+            _failures.Admit(_authorizer.Log)?.Warning("v2 auth request failed: {Reason}", error.Message);
             reply = new Reply(
                 StatusCodes.Status500InternalServerError, V2AuthJsonWriter.Error("Internal Server Error"));
         }

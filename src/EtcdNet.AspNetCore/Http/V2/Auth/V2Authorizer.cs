@@ -1,4 +1,5 @@
 using EtcdNet.AspNetCore.Tls;
+using EtcdNet.Core.Logging;
 using EtcdNet.Core.V2;
 using EtcdNet.StateMachine.Errors;
 using Microsoft.AspNetCore.Http;
@@ -16,6 +17,7 @@ namespace EtcdNet.AspNetCore.Http.V2.Auth;
 internal sealed class V2Authorizer(V2Service service, bool clientCertAuth, int bcryptCost, ILogger log)
 {
     private readonly V2AuthRecords _records = new(service);
+    private readonly LogThrottle _failedLogins = new(TimeProvider.System);
     private bool _hasLoggedInvalidRecord;
 
     /// <summary>Hashes and verifies passwords.</summary>
@@ -149,7 +151,7 @@ internal sealed class V2Authorizer(V2Service service, bool clientCertAuth, int b
         {
             if (!await Passwords.VerifyAsync(client, password, user.Password, cancellation).ConfigureAwait(false))
             {
-                Log.Warning("incorrect password for v2 user {UserName}", name);
+                _failedLogins.Admit(Log, client)?.Warning("incorrect password for v2 user {UserName}", name);
                 return null;
             }
         }
