@@ -193,13 +193,14 @@ internal sealed class Applier
         Observer?.Committed(_time.GetElapsedTime(started));
         _state.PublishApplied(index, term);
         _isBatchPublished = true;
+        // Raft drops a client's next membership change unless it has learned that this one is applied.
+        if (_membersChanged)
+            Respond();
         Settle();
         _output.OnApplied();
-        foreach (Message message in _messages)
-            Respond(message);
+        Respond();
         if (bytes > QuietBytesMax)
             _loop.Wake();
-        _messages.Clear();
         ReportMembers();
         ReportCaughtUp();
         WarnWhenSlow(started, count);
@@ -305,11 +306,15 @@ internal sealed class Applier
         _settled.Clear();
     }
 
-    private void Respond(Message message)
+    private void Respond()
     {
-        IReadOnlyList<Message> responses = message.Responses;
-        for (int i = 0; i < responses.Count; i++)
-            _loop.StepLazily(responses[i]);
+        foreach (Message message in _messages)
+        {
+            IReadOnlyList<Message> responses = message.Responses;
+            for (int i = 0; i < responses.Count; i++)
+                _loop.StepLazily(responses[i]);
+        }
+        _messages.Clear();
     }
 
     private void ReportCaughtUp()
