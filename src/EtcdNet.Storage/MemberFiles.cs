@@ -416,6 +416,7 @@ public sealed class MemberFiles : IDisposable
             AppliedIndex = appliedIndex,
             AppliedBytesMax = _options.CatchUpBytes,
             UnappliedBytesMax = _options.UnappliedBytesMax,
+            RewritesUnsynced = !_options.Wal.UnsafeNoSync,
             Progress = _options.Progress,
         };
         _contents = reader.ReadAll();

@@ -37,6 +37,9 @@ internal sealed class WalReader(IDisk disk, string directory, ulong fromIndex)
     /// </summary>
     internal long UnappliedBytesMax { get; init; } = long.MaxValue;
 
+    /// <summary>Whether to rewrite unsynced frames. Without fsync, that would hold a whole segment in memory.</summary>
+    internal bool RewritesUnsynced { get; init; } = true;
+
     /// <summary>Receives the progress of <see cref="ReadAll"/>; may be null.</summary>
     internal ProgressMeter? Progress { get; init; }
 
@@ -190,7 +193,7 @@ internal sealed class WalReader(IDisk disk, string directory, ulong fromIndex)
             crc = WalFrame.Crc(frame);
             lastType = WalFrame.Type(frame);
             Accept(name, offset, lastType, WalFrame.Payload(frame));
-            if (next is null)
+            if (next is null && RewritesUnsynced)
                 _unsyncedTail.Add(offset, frame);
             offset += frame.Length;
             Progress?.Add(frame.Length);
