@@ -9,7 +9,7 @@ public sealed partial class LeaseExpirer
 {
     /// <summary>
     /// Leases ordered by the time of their next lease checkpoint. As in <see cref="LeaseTimers"/>, outdated items stay
-    /// in the queue until they come due.
+    /// in the queue until they come due or it is rebuilt.
     /// </summary>
     private readonly PriorityQueue<TimedLease, long> _checkpoints = new();
 
@@ -127,6 +127,15 @@ public sealed partial class LeaseExpirer
             _checkpoints.Enqueue(lease, lease.NextCheckpoint);
         }
         return due;
+    }
+
+    private void TidyCheckpointsUnderLock()
+    {
+        if (!LeaseTimers.IsMostlyStale(_checkpoints.Count, _leases.Count))
+            return;
+        (TimedLease, long)[] alive = [.. _checkpoints.UnorderedItems.Where(static item => item.Element.Alive)];
+        _checkpoints.Clear();
+        _checkpoints.EnqueueRange(alive);
     }
 
     private async Task CheckpointAllAsync(List<TimedLease> due, TaskCompletionSource done, CancellationToken leading)

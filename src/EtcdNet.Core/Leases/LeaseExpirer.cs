@@ -249,6 +249,7 @@ public sealed partial class LeaseExpirer : ILeaseObserver, IDisposable
             EndUnderLock(lease);
             RevokedTotal++;
             _timers.Tidy(_leases);
+            TidyCheckpointsUnderLock();
         }
     }
 

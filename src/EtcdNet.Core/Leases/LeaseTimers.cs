@@ -16,6 +16,9 @@ internal sealed class LeaseTimers
     /// <summary>The number of heap items, including stale ones.</summary>
     public int Count => _heap.Count;
 
+    /// <summary>Whether a heap has so many items of revoked leases that it must be rebuilt.</summary>
+    public static bool IsMostlyStale(int items, int leases) => items > (2 * leases) + StaleMax;
+
     /// <summary>Sets the expiry of a live lease and schedules a check no later than that.</summary>
     public void Set(TimedLease lease, long expiry)
     {
@@ -47,7 +50,7 @@ internal sealed class LeaseTimers
     /// <summary>Rebuilds the heap if most of its items belong to revoked leases.</summary>
     public void Tidy(Dictionary<long, TimedLease> alive)
     {
-        if (_heap.Count <= (2 * alive.Count) + StaleMax)
+        if (!IsMostlyStale(_heap.Count, alive.Count))
             return;
         _heap.Clear();
         foreach (TimedLease lease in alive.Values)

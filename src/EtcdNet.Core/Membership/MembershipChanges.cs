@@ -1,8 +1,10 @@
+using System.Text;
 using EtcdNet.Core.Consensus;
 using EtcdNet.Core.Consensus.Entries;
 using EtcdNet.Core.Consensus.Peers;
 using EtcdNet.Core.Consensus.Proposals;
 using EtcdNet.Memory;
+using EtcdNet.Protocol;
 using EtcdNet.Raft;
 using EtcdNet.StateMachine.Cluster;
 using EtcdNet.StateMachine.Errors;
@@ -17,13 +19,20 @@ namespace EtcdNet.Core.Membership;
 /// <param name="versions">Provides the learner limit.</param>
 /// <param name="catchUp">Waits until this member has applied all acknowledged changes.</param>
 /// <param name="limits">Provides the timeout of a forwarded promotion.</param>
+/// <param name="heapLimit">Returns the heap limit in bytes.</param>
 /// <param name="time">The clock, on which new member IDs depend.</param>
 internal sealed class MembershipChanges(
     MemberCore core, MembershipStore members, ReconfigurationCheck? check, Func<IPeerClient?> client,
-    PeerVersions versions, Func<CancellationToken, ValueTask> catchUp, ProposerLimits limits, TimeProvider time)
+    PeerVersions versions, Func<CancellationToken, ValueTask> catchUp, ProposerLimits limits, Func<long> heapLimit,
+    TimeProvider time)
 {
     /// <summary>As in etcd, a learner can be promoted when it has this fraction of the leader's log.</summary>
     private const double ReadyShare = 0.9;
+
+    private const int UrlBytesMax = 4096;
+
+    // The ID of a removed member is kept forever. With its copies in a snapshot for etcd, it takes about 1/16 of this.
+    private const int HeapBytesPerRemovedMember = 8 << 10;
 
     private static readonly TimeSpan LeaderPoll = TimeSpan.FromMilliseconds(50);
 
@@ -39,6 +48,11 @@ internal sealed class MembershipChanges(
     {
         string[] urls = Parse(peerUrls);
         check?.ThrowUnlessAddable(asLearner);
+        if (members.Removed.Count >= heapLimit() / HeapBytesPerRemovedMember)
+        {
+            throw new EtcdException(
+                GrpcStatus.ResourceExhausted, "etcdserver: too many members have been removed; raise the memory limit");
+        }
         // The timestamp ensures that the ID differs from that of a removed member with the same URLs.
         var member = new Member
         {
@@ -78,7 +92,7 @@ internal sealed class MembershipChanges(
     {
         // If the member is unknown and the URLs are also invalid, report MemberNotFound. etcd does the same, because it
         // does not validate the URLs here.
-        if (EtcdUrl.TryParseList(peerUrls, out _) is not null && members.Find(id) is null)
+        if (members.Find(id) is null && EtcdUrl.TryParseList(peerUrls, out _) is not null)
             throw EtcdError.MemberNotFound.ToException();
         var member = new Member { Id = id, PeerUrls = Parse(peerUrls) };
         return ProposeAsync(ConfChangeType.UpdateNode, id, MemberJson.WriteContext(member), cancellation);
@@ -156,10 +170,15 @@ internal sealed class MembershipChanges(
     /// <exception cref="EtcdException">MemberBadURLs.</exception>
     public static void ThrowUnlessUrls(IReadOnlyCollection<string> peerUrls) => Parse(peerUrls);
 
-    private static string[] Parse(IReadOnlyCollection<string> peerUrls) =>
-        EtcdUrl.TryParseList(peerUrls, out IReadOnlyList<EtcdUrl> urls) is null
+    private static string[] Parse(IReadOnlyCollection<string> peerUrls)
+    {
+        EtcdError invalid = EtcdError.MemberBadURLs;
+        if (peerUrls.Sum(static url => (long)Encoding.UTF8.GetByteCount(url)) > UrlBytesMax)
+            throw new EtcdException(invalid.Code, $"{invalid.Message}: together they exceed {UrlBytesMax} bytes");
+        return EtcdUrl.TryParseList(peerUrls, out IReadOnlyList<EtcdUrl> urls) is null
             ? [.. urls.Select(static url => url.Text)]
-            : throw EtcdError.MemberBadURLs.ToException();
+            : throw invalid.ToException();
+    }
 
     private async ValueTask ThrowUnlessReadyAsync(ulong id, CancellationToken cancellation)
     {

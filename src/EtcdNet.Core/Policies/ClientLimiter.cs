@@ -14,6 +14,9 @@ public sealed class ClientLimiter
     /// <summary>The number of budgets above which further clients without a policy entry share one.</summary>
     internal const int BudgetsMax = 16_384;
 
+    // Two copies of this many characters take as much memory as a budget, so they count as another one.
+    private const int CharactersPerBudget = 256;
+
     private static readonly TimeSpan s_sweepInterval = TimeSpan.FromSeconds(10);
 
     private readonly Lock _gate = new();
@@ -31,6 +34,7 @@ public sealed class ClientLimiter
     private readonly ClientBudget _failedLogins;
     private Policy _policy = new();
     private long _sweptAt;
+    private int _weight;
 
     internal ClientLimiter(
         StateMachine.StateMachine machine, ITokenProvider tokens, Action<string, string> rejected,
@@ -140,8 +144,9 @@ public sealed class ClientLimiter
                 return budget.Enter();
             if (Time.GetElapsedTime(_sweptAt) >= s_sweepInterval)
                 DropIdleBudgets();
-            if (_budgets.Count >= BudgetsMax && !_policy.Clients.ContainsKey(name))
+            if (_weight >= BudgetsMax && !_policy.Clients.ContainsKey(name))
                 return _overflow.Enter();
+            _weight += WeightOf(name);
             _budgets[name] = budget = new ClientBudget(this, $"client \"{name}\"");
             Configure(name, budget);
             return budget.Enter();
@@ -153,10 +158,12 @@ public sealed class ClientLimiter
         _sweptAt = Time.GetTimestamp();
         foreach ((string name, ClientBudget budget) in _budgets)
         {
-            if (budget.IsIdle)
-                _budgets.Remove(name);
+            if (budget.IsIdle && _budgets.Remove(name))
+                _weight -= WeightOf(name);
         }
     }
+
+    private static int WeightOf(string name) => 1 + (name.Length / CharactersPerBudget);
 
     private void Configure(string name, ClientBudget budget)
     {

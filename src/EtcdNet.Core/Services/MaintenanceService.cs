@@ -7,6 +7,7 @@ using EtcdNet.Core.Consensus.Stalls;
 using EtcdNet.Core.Membership;
 using EtcdNet.Core.Versioning;
 using EtcdNet.Memory;
+using EtcdNet.Protocol;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.StateMachine;
 using EtcdNet.StateMachine.Errors;
@@ -23,6 +24,9 @@ public sealed class MaintenanceService
     // The size to report for an empty store. JSON output omits a size of zero, and tools then treat it as missing.
     // etcd's empty database is not zero bytes either.
     private const long EmptyDatabaseBytes = 4096;
+
+    // Clients can raise alarms for any member ID. The alarms that members raise themselves are never rejected.
+    private const int AlarmsMax = 256;
 
     private readonly StateMachine.StateMachine _machine;
     private readonly ConsensusState _state;
@@ -111,6 +115,8 @@ public sealed class MaintenanceService
             await _guard.RequireUserAsync(call).ConfigureAwait(false);
         else
             await _guard.RequireAdminForChangeAsync(call).ConfigureAwait(false);
+        if (request.Action == AlarmRequest.Types.AlarmAction.Activate)
+            ThrowIfTooManyAlarms(request);
         var proposal = new InternalRaftRequest { Alarm = request };
         var response = (AlarmResponse)await _audit.WatchAsync(
             _guard.ProposeAsync(_proposer, proposal, call, call.Cancellation), proposal, call).ConfigureAwait(false);
@@ -239,6 +245,14 @@ public sealed class MaintenanceService
         await _guard.RequireAdminAsync(call).ConfigureAwait(false);
         await _leadership.MoveAsync(request.TargetID, call.Cancellation).ConfigureAwait(false);
         return new MoveLeaderResponse();
+    }
+
+    private void ThrowIfTooManyAlarms(AlarmRequest wanted)
+    {
+        AlarmMember[] active = _machine.Alarms.Get(AlarmType.None);
+        if (active.Length >= AlarmsMax
+            && !active.Any(alarm => alarm.MemberID == wanted.MemberID && alarm.Alarm == wanted.Alarm))
+            throw new EtcdException(GrpcStatus.ResourceExhausted, "etcdserver: too many alarms; disarm some first");
     }
 
     private static string AlarmName(AlarmType alarm) => alarm switch

@@ -233,6 +233,8 @@ public sealed partial class WatchHub : IWatchSink
                 RetireUnderLock(watcher);
             else if (!stream.Ended.Remove(id))
                 return false;
+            stream.Watchers.ShrinkIfSparse();
+            stream.Ended.ShrinkIfSparse();
             stream.RemoveSessionLater(StreamMemory.IdBytes);
             stream.Enqueue(answer(Math.Max(_history.CurrentRevision, _revision)));
             return true;

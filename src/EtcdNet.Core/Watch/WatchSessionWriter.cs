@@ -190,6 +190,7 @@ internal sealed class WatchSessionWriter(WatchHub hub, WatchStream stream, IHead
             await WriteGatheredAsync(cancellation);
         }
         _jobs.Dequeue();
+        _jobs.ShrinkIfSparse();
         if (outcome == CatchUpOutcome.Behind)
             _jobs.Enqueue(job);
         else

@@ -1,3 +1,5 @@
+using EtcdNet.Memory;
+
 namespace EtcdNet.Core.Watch;
 
 /// <summary>
@@ -83,6 +85,7 @@ public sealed class WatcherBucket<T>(WatchFilters filters)
             _first = null;
         else
             _others!.RemoveAt(Count - 1);
+        _others?.ShrinkIfSparse();
         last.Slot = slot;
         watcher.Slot = -1;
     }

@@ -24,7 +24,8 @@ internal sealed class MemberCluster
             V2 = context.Machine.V2,
         };
         Changes = new MembershipChanges(
-            core, members, check, () => core.Client, Versions.Releases, serving.CatchUpAsync, options.Proposals, time);
+            core, members, check, () => core.Client, Versions.Releases, serving.CatchUpAsync, options.Proposals,
+            options.HeapLimit, time);
     }
 
     public MembershipChanges Changes { get; }

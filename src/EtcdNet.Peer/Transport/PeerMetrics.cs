@@ -14,7 +14,7 @@ public sealed class PeerMetrics(IMetricFactory factory)
     /// The maximum number of distinct sender labels. It is limited because any host that reaches the peer port can
     /// claim any sender ID.
     /// </summary>
-    private const int SendersMax = 10_000;
+    private const int SendersMax = 256;
 
     private static readonly HistogramConfiguration RoundTripBuckets = Buckets.Exponential(0.0001, 2, 16);
     private static readonly HistogramConfiguration SnapshotBuckets = Buckets.Exponential(0.1, 2, 10);
@@ -95,5 +95,26 @@ public sealed class PeerMetrics(IMetricFactory factory)
         if (_senders.TryGetValue(sender, out string? known))
             return known;
         return _senders.Count < SendersMax ? _senders.GetOrAdd(sender, PeerHeaders.Hex) : "unknown";
+    }
+
+    /// <summary>Removes all series of a former peer.</summary>
+    public void Forget(ulong self, ulong peer)
+    {
+        (string local, string remote) = (PeerHeaders.Hex(self), PeerHeaders.Hex(peer));
+        _senders.TryRemove(peer, out _);
+        ActivePeers.RemoveLabelled(local, remote);
+        DisconnectedPeers.RemoveLabelled(local, remote);
+        KnownPeers.RemoveLabelled(local, remote);
+        SnapshotSendsInFlight.RemoveLabelled(remote);
+        SnapshotReceivesInFlight.RemoveLabelled(remote);
+        foreach (Histogram histogram in (Histogram[])[RoundTrip, SnapshotSendDuration, SnapshotReceiveDuration])
+            histogram.RemoveLabelled(remote);
+        Counter[] counters =
+        [
+            SentBytes, ReceivedBytes, SendFailures, ReceiveFailures, SnapshotSends, SnapshotSendFailures,
+            SnapshotReceives, SnapshotReceiveFailures,
+        ];
+        foreach (Counter counter in counters)
+            counter.RemoveLabelled(remote);
     }
 }

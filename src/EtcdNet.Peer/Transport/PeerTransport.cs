@@ -18,6 +18,9 @@ public sealed class PeerTransport : IPeerTransport, IAsyncDisposable
     /// <summary>The size limit for buffered responses. It does not apply to streams.</summary>
     private const int ResponseBytesMax = 4 << 20;
 
+    /// <summary>How many ended peers keep their metrics, which their last connections may still update.</summary>
+    private const int EndedPeersMax = 16;
+
     private readonly IPeerReceiver _receiver;
     private readonly ILogger _log;
     private readonly HttpClient _http;
@@ -25,6 +28,7 @@ public sealed class PeerTransport : IPeerTransport, IAsyncDisposable
     private readonly HttpClient _unpooled;
     private readonly Lock _gate = new();
     private readonly List<Task> _ending = [];
+    private readonly Queue<ulong> _ended = new();
     private volatile Dictionary<ulong, RemotePeer> _peers = [];
     private bool _isDisposed;
 
@@ -209,6 +213,12 @@ public sealed class PeerTransport : IPeerTransport, IAsyncDisposable
             foreach (RemotePeer peer in added)
                 peer.Start();
             _ending.RemoveAll(t => t.IsCompleted);
+            while (_ended.Count > EndedPeersMax)
+            {
+                // A remote also ends when it becomes a member.
+                if (_ended.Dequeue() is var id && !peers.ContainsKey(id))
+                    Metrics.Forget(Options.MemberId, id);
+            }
         }
     }
 
@@ -229,6 +239,7 @@ public sealed class PeerTransport : IPeerTransport, IAsyncDisposable
     {
         peers.Remove(peer.Id);
         Metrics.KnownPeers.WithLabels(PeerHeaders.Hex(Options.MemberId), PeerHeaders.Hex(peer.Id)).Set(0);
+        _ended.Enqueue(peer.Id);
         _ending.Add(peer.DisposeAsync().AsTask());
         if (!peer.IsRemote)
             _log.Information("closed connections to peer {RemotePeerId:x}", peer.Id);

@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using EtcdNet.Memory;
 using EtcdNet.StateMachine.Slabs;
 
 namespace EtcdNet.StateMachine.Leases;
@@ -45,6 +46,7 @@ internal sealed class LeasedKeys
             ? lease.LongKeys?.Remove(key) ?? false
             : _tree.Remove(EntryKey(lease, key.Span, stackalloc byte[IdBytes + key.Length]));
         Count(lease, key.Length, isRemoved ? -1 : 0);
+        lease.LongKeys?.ShrinkIfSparse();
         _tree.EvacuateNext();
     }
 

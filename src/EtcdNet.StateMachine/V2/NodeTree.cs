@@ -1,3 +1,5 @@
+using EtcdNet.Memory;
+
 namespace EtcdNet.StateMachine.V2;
 
 /// <summary>The nodes of the v2 store, with their total size and their order of expiry.</summary>
@@ -99,6 +101,7 @@ internal sealed class NodeTree
             SizeInBytes -= JsonSize.Of(removed[i]);
         }
         node.Parent!.Children!.Remove(node.Name);
+        node.Parent.Children.ShrinkIfSparse();
         return removed;
     }
 }

@@ -1,3 +1,4 @@
+using EtcdNet.Memory;
 using EtcdNet.Protocol.Etcdnetpb;
 
 namespace EtcdNet.StateMachine.V2;
@@ -37,15 +38,7 @@ internal sealed class WatchRegistry
     }
 
     /// <summary>Completes a watch and unregisters it if it is registered.</summary>
-    public void Close(V2Watch watch)
-    {
-        watch.Complete();
-        if (_replayed.Remove(watch) || !_byPath.TryGetValue(watch.Path, out var watches) || !watches.Remove(watch))
-            return;
-        Count--;
-        if (watches.Count == 0)
-            _byPath.Remove(watch.Path);
-    }
+    public void Close(V2Watch watch) => Remove(watch)?.ShrinkIfSparse();
 
     public void CloseAll()
     {
@@ -85,7 +78,20 @@ internal sealed class WatchRegistry
         {
             bool matches = (watch.IsRecursive || !onlyRecursive) && change.Node.ModifiedIndex >= watch.SinceIndex;
             if (matches && !watch.Deliver(change))
-                Close(watch);
+                Remove(watch);
         }
+        watches.ShrinkIfSparse();
+    }
+
+    // Returns the set from which the watch was removed, if any.
+    private HashSet<V2Watch>? Remove(V2Watch watch)
+    {
+        watch.Complete();
+        if (_replayed.Remove(watch) || !_byPath.TryGetValue(watch.Path, out var watches) || !watches.Remove(watch))
+            return null;
+        Count--;
+        if (watches.Count == 0)
+            _byPath.Remove(watch.Path);
+        return watches;
     }
 }

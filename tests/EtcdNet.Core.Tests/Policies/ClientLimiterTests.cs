@@ -157,6 +157,16 @@ public sealed class ClientLimiterTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Long_names_get_fewer_budgets_until_they_are_dropped()
+    {
+        for (int i = 0; i < 200; i++)
+            (await EnterAsync($"{i}".PadRight(32_768))).Leave();
+        Assert.InRange(_enforcer.Clients.BudgetCount, 100, 128);
+        _time.Advance(TimeSpan.FromMinutes(1));
+        Assert.NotSame(await EnterAsync("alice"), await EnterAsync("bob"));
+    }
+
+    [Fact]
     public async Task Only_repeated_rejections_are_delayed()
     {
         ClientBudget budget = await EnterAsync("alice");

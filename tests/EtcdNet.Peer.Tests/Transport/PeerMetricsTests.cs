@@ -11,7 +11,7 @@ public sealed class PeerMetricsTests
     {
         var metrics = new PeerMetrics(new CollectorRegistry().Factory());
         HashSet<string> labels = [.. Enumerable.Range(1, 20_000).Select(id => metrics.LabelOf((ulong)id))];
-        Assert.Equal(10_001, labels.Count);
+        Assert.Equal(257, labels.Count);
         Assert.Equal("a", metrics.LabelOf(10));
         Assert.Equal("unknown", metrics.LabelOf(ulong.MaxValue));
     }

@@ -130,7 +130,7 @@ internal sealed class MembersEndpoint(
             return (StatusCodes.Status409Conflict, "membership: ID exists");
         if (error.Message == EtcdError.PeerURLExist.Message)
             return (StatusCodes.Status409Conflict, "membership: peerURL exists");
-        if (error.Message == EtcdError.MemberBadURLs.Message)
+        if (error.Message.StartsWith(EtcdError.MemberBadURLs.Message, StringComparison.Ordinal))
             return (StatusCodes.Status400BadRequest, error.Message);
         if (error.Message == EtcdError.MemberNotFound.Message)
         {

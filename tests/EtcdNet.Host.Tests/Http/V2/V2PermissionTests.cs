@@ -89,6 +89,19 @@ public sealed class V2PermissionTests(ITestOutputHelper output)
         Assert.False(await passwords.VerifyAsync("client", Password(0xf6), hash, CancellationToken.None));
     }
 
+    [Fact]
+    public async Task The_cache_holds_fewer_clients_with_long_names()
+    {
+        var passwords = new V2Passwords(4);
+        string hash = await passwords.HashAsync("secret", CancellationToken.None);
+        string[] clients = [.. Enumerable.Range(0, 50).Select(static number => $"{number}".PadRight(100_000))];
+        foreach (string client in clients)
+            Assert.True(await passwords.VerifyAsync(client, "secret", hash, CancellationToken.None));
+
+        Assert.InRange(clients.Count(client => passwords.IsVerified(client, "secret", hash)), 1, 20);
+        Assert.True(passwords.IsVerified(clients[^1], "secret", hash));
+    }
+
     private Random Seeded(int seed)
     {
         output.WriteLine($"seed {seed}");

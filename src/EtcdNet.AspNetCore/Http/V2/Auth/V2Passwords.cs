@@ -12,7 +12,8 @@ namespace EtcdNet.AspNetCore.Http.V2.Auth;
 /// </summary>
 internal sealed class V2Passwords(int cost)
 {
-    private const int CachedMax = 16_384;
+    // About 16,000 entries, or fewer with long user names.
+    private const int CachedCharactersMax = 1_300_000;
 
     // One hasher per bcrypt cost. Static, so that all listeners of the process share its limit on concurrent hashing.
     private static readonly ConcurrentDictionary<int, Passwords> s_workers = new();
@@ -22,6 +23,7 @@ internal sealed class V2Passwords(int cost)
     // Maps a client and a stored hash to the HMAC of the password. A new password has a new hash, so entries never
     // become stale.
     private readonly ConcurrentDictionary<string, byte[]> _verified = new();
+    private int _addedCharacters;
 
     private Passwords Workers => s_workers.GetOrAdd(cost, static value => new Passwords(value));
 
@@ -52,9 +54,13 @@ internal sealed class V2Passwords(int cost)
         if (!await Workers.VerifyAsync(client, password, bytes, cancellation, () => IsVerified(client, password, hash))
             .ConfigureAwait(false))
             return false;
-        if (_verified.Count >= CachedMax)
+        string entry = EntryOf(client, hash);
+        if (!_verified.ContainsKey(entry) && Interlocked.Add(ref _addedCharacters, entry.Length) > CachedCharactersMax)
+        {
+            Volatile.Write(ref _addedCharacters, entry.Length);
             _verified.Clear();
-        _verified[EntryOf(client, hash)] = Mac(password);
+        }
+        _verified[entry] = Mac(password);
         return true;
     }
 
