@@ -125,12 +125,13 @@ public sealed class AuthService
         // so the error is UserNotFound.
         if (request.Name.Length == 0 && (await _guard.IdentifyAsync(call).ConfigureAwait(false)).IsAnonymous)
             throw EtcdError.UserNotFound.ToException();
-        return await ProposeAndAuditAsync<AuthUserGetResponse>(new InternalRaftRequest { AuthUserGet = request }, call, static answer => answer.Header).ConfigureAwait(false);
+        return await ListAsync<AuthUserGetResponse>(
+            new() { AuthUserGet = request }, call, static answer => answer.Header).ConfigureAwait(false);
     }
 
     /// <summary>Lists all users.</summary>
     public ValueTask<AuthUserListResponse> UserListAsync(AuthUserListRequest request, CallContext call) =>
-        ProposeAndAuditAsync<AuthUserListResponse>(new InternalRaftRequest { AuthUserList = request }, call, static answer => answer.Header);
+        ListAsync<AuthUserListResponse>(new() { AuthUserList = request }, call, static answer => answer.Header);
 
     /// <summary>Deletes a user and invalidates its tokens.</summary>
     /// <exception cref="EtcdException">UserNotFound, InvalidAuthMgmt.</exception>
@@ -172,11 +173,11 @@ public sealed class AuthService
     /// <summary>Returns the permissions of a role.</summary>
     /// <exception cref="EtcdException">RoleNotFound.</exception>
     public ValueTask<AuthRoleGetResponse> RoleGetAsync(AuthRoleGetRequest request, CallContext call) =>
-        ProposeAndAuditAsync<AuthRoleGetResponse>(new InternalRaftRequest { AuthRoleGet = request }, call, static answer => answer.Header);
+        ListAsync<AuthRoleGetResponse>(new() { AuthRoleGet = request }, call, static answer => answer.Header);
 
     /// <summary>Lists all roles.</summary>
     public ValueTask<AuthRoleListResponse> RoleListAsync(AuthRoleListRequest request, CallContext call) =>
-        ProposeAndAuditAsync<AuthRoleListResponse>(new InternalRaftRequest { AuthRoleList = request }, call, static answer => answer.Header);
+        ListAsync<AuthRoleListResponse>(new() { AuthRoleList = request }, call, static answer => answer.Header);
 
     /// <summary>Deletes a role and revokes it from all users.</summary>
     /// <exception cref="EtcdException">RoleNotFound, InvalidAuthMgmt.</exception>
@@ -232,6 +233,22 @@ public sealed class AuthService
             _headers.Complete(answer.Header);
             return answer;
         }
+    }
+
+    /// <summary>Proposes a read after reserving the memory of its response.</summary>
+    private async ValueTask<T> ListAsync<T>(
+        InternalRaftRequest request, CallContext call, Func<T, ResponseHeader> headerOf)
+        where T : IMessage
+    {
+        AuthNames.Check(request);
+        (AuthView auth, Caller caller) = await _guard.AdmitAsync(call).ConfigureAwait(false);
+        // An anonymous request is not proposed.
+        if (!auth.Enabled || !caller.IsAnonymous)
+        {
+            long bytes = AuthMemory.ResponseBytesOf(request, auth);
+            await ResponseMemory.ReserveMessageAsync(call, bytes).ConfigureAwait(false);
+        }
+        return await ProposeAndAuditAsync(request, call, headerOf).ConfigureAwait(false);
     }
 
     private async ValueTask<T> ProposeAndAuditAsync<T>(InternalRaftRequest request, CallContext call, Func<T, ResponseHeader> headerOf)

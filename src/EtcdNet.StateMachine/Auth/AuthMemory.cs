@@ -18,6 +18,9 @@ public static class AuthMemory
     private const int GrantBytes = 300;
     private const int PermissionBytes = 1000;
 
+    // The items of a response are shared, so each needs only its place in a growing list, and its framing.
+    private const int ListItemBytes = 24;
+
     /// <summary>
     /// Returns the most that a request adds to <see cref="AuthView.MemoryBytes"/>, or 0 if it adds nothing.
     /// </summary>
@@ -35,6 +38,17 @@ public static class AuthMemory
         _ => 0,
     };
 
+    /// <summary>Estimates the size of the response to a request that lists names or permissions; otherwise 0.</summary>
+    public static long ResponseBytesOf(InternalRaftRequest request, AuthView auth) => request switch
+    {
+        { AuthUserList: not null } => OfList(auth.Tables.Users.Keys),
+        { AuthRoleList: not null } => OfList(auth.Tables.Roles.Keys),
+        { AuthUserGet: { } get } when auth.UserOf(get.Name) is { } user => OfList(user.Roles),
+        { AuthRoleGet: { } get } when auth.RoleOf(get.Role) is { } role =>
+            role.Index.Entries().Sum(static entry => (long)ListItemBytes + entry.Message.CalculateSize()),
+        _ => 0,
+    };
+
     internal static long OfBytes(long stored) => Copies * stored;
 
     internal static long OfUser(string name, int hashLength) => UserBytes + OfText(name) + OfBytes(hashLength);
@@ -45,6 +59,9 @@ public static class AuthMemory
 
     internal static long OfPermission(Permission permission) =>
         PermissionBytes + OfBytes(permission.Key.Length + permission.RangeEnd.Length);
+
+    private static long OfList(IEnumerable<string> names) =>
+        names.Sum(static name => (long)ListItemBytes + Encoding.UTF8.GetByteCount(name));
 
     private static long OfText(string text) => OfBytes(Encoding.UTF8.GetByteCount(text));
 

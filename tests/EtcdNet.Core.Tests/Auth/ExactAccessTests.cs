@@ -156,6 +156,29 @@ public sealed class ExactAccessTests : IAsyncLifetime, IAsyncDisposable
         Assert.IsType<PutResponse>(_proposer.Apply(put));
     }
 
+    [Fact]
+    public async Task Lists_reserve_the_memory_of_their_responses()
+    {
+        string name = new('x', 10_000);
+        _proposer.Apply(new() { AuthRoleAdd = new() { Name = name } });
+        AddUser(name, name);
+        Apply(Grant(Access.Read, name));
+        Func<CallContext, Task<IMessage>>[] lists =
+        [
+            async call => await _service.UserListAsync(new(), call),
+            async call => await _service.RoleListAsync(new(), call),
+            async call => await _service.UserGetAsync(new() { Name = name }, call),
+            async call => await _service.RoleGetAsync(new() { Role = "r" }, call),
+        ];
+        foreach (Func<CallContext, Task<IMessage>> list in lists)
+        {
+            var call = new CallContext();
+            int size = (await list(call)).CalculateSize();
+            using var memory = call.Memory;
+            Assert.InRange(memory.Bytes, size, 3 * size);
+        }
+    }
+
     private static async Task FailsAsync(EtcdError error, Func<Task> send) =>
         Assert.Equal(error.Message, (await Assert.ThrowsAsync<EtcdException>(send)).Message);
 
