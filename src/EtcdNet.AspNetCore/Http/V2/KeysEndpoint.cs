@@ -106,7 +106,9 @@ internal sealed class KeysEndpoint(
         HttpContext context, string key, Request request, V2KeyAccess access, V2User? user, V2Admission admission)
     {
         // Read before reserving memory, because only the result shows how much is needed.
-        V2Result? result = await service.DoAsync(request, context.RequestAborted).ConfigureAwait(false);
+        ValueTask<V2Result> reading = service.DoAsync(request, context.RequestAborted);
+        bool isQueued = !reading.IsCompleted;
+        V2Result? result = await reading.ConfigureAwait(false);
         long bytes = EventWriter.MemoryFor(result.Event);
         bool waits = !context.Memory().TryGrowTo(bytes);
         if (waits)
@@ -116,8 +118,8 @@ internal sealed class KeysEndpoint(
             await context.Memory().GrowToAsync(bytes, context.RequestAborted).ConfigureAwait(false);
         }
         result ??= await service.DoAsync(request, context.RequestAborted).ConfigureAwait(false);
-        // Check the permissions again. They may have changed during a quorum read or the wait for memory.
-        if (request.Quorum || waits)
+        // Check the permissions again. They may have changed during a quorum read, or a wait for a lane or memory.
+        if (request.Quorum || isQueued || waits)
             (access, _) = await authorizer.KeyAccessAsync(context, key, request.Recursive, user).ConfigureAwait(false);
         if (Permits(access, request, result.Event))
             await RespondAsync(context, result, omitsNodes: false, admission).ConfigureAwait(false);
