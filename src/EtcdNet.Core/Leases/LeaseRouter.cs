@@ -79,7 +79,8 @@ public sealed class LeaseRouter(
         await LongWork.EnterAsync(bytes / LongWork.BytesPerItem, cancellation);
         foreach (ReadOnlyMemory<byte> key in expirer.Store.KeysOf(request.ID))
             answer.Keys.Add(Google.Protobuf.ByteString.CopyFrom(key.Span));
-        return answer;
+        // A lease that was revoked during the wait must not appear to be alive without keys.
+        return expirer.Store.TryGet(request.ID, out _) ? answer : null;
     }
 
     /// <summary>Confirms that this member is the leader and has applied all acknowledged entries.</summary>

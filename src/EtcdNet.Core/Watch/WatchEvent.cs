@@ -27,6 +27,9 @@ internal sealed class WatchEvent(StoreEvent source, EventBatch? batch = null)
     /// <summary>Main revision of the event.</summary>
     public long Revision => Source.Revision.Main;
 
+    /// <summary>Whether the event's prev_kv has yet to be read from the store.</summary>
+    public bool LacksPrevious => Source.Previous is not null && Volatile.Read(ref _withPrevious) is null;
+
     /// <summary>Returns whether a watcher with these filters receives the event.</summary>
     public bool Passes(WatchFilters filters) =>
         (filters & (Source.Type == Event.Types.EventType.Put ? WatchFilters.NoPut : WatchFilters.NoDelete)) == 0;
@@ -36,7 +39,7 @@ internal sealed class WatchEvent(StoreEvent source, EventBatch? batch = null)
     /// </summary>
     public bool TryLoadPrevious(IHistory history)
     {
-        if (batch is null || Source.Previous is null || Volatile.Read(ref _withPrevious) is not null)
+        if (batch is null || !LacksPrevious)
             return true;
         int size = SizeMax(withPrevious: true);
         if (!HasRoomFor(size))

@@ -1,4 +1,5 @@
 using EtcdNet.Core.Auth;
+using EtcdNet.Core.Calls;
 using EtcdNet.Memory;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.StateMachine.Errors;
@@ -105,6 +106,9 @@ public sealed partial class WatchHub : IWatchSink
     internal long CompactRevision => _history.CompactRevision;
 
     internal WatchDispatcher Dispatcher { get; }
+
+    /// <summary>Chooses the threads that read the previous values of live events.</summary>
+    internal ReadLanes Lanes { get; } = new();
 
     internal WatchMemory Memory { get; }
 

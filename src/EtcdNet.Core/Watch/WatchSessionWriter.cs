@@ -115,13 +115,7 @@ internal sealed class WatchSessionWriter(WatchHub hub, WatchStream stream, IHead
         if (queued.Slice is { } slice)
         {
             var watcher = (HubWatcher)queued.Target;
-            if (_gaps?.Contains(watcher.Id) == true)
-                return ValueTask.CompletedTask;
-            if (output.TryEncodePooled(watcher, slice, out byte[] bytes, out int length))
-                return output.WritePooledAsync(watcher, slice.Batch, bytes, length, cancellation);
-            if (watcher.PreviousPair && !output.TryLoadPrevious(slice.Events))
-                return WriteUnsharedAsync(watcher, slice, cancellation);
-            return output.WriteEventsAsync(watcher, slice, cancellation);
+            return _gaps?.Contains(watcher.Id) == true ? default : WriteLiveAsync(watcher, slice, cancellation);
         }
         var response = (WatchResponse)queued.Target;
         if (response is { Canceled: true, Created: false } && _gaps?.Remove(response.WatchId) == true)
@@ -133,6 +127,35 @@ internal sealed class WatchSessionWriter(WatchHub hub, WatchStream stream, IHead
         else
             _hasProgress = true;
         return output.WriteControlAsync(response, cancellation);
+    }
+
+    private ValueTask WriteLiveAsync(HubWatcher watcher, EventSlice slice, CancellationToken cancellation)
+    {
+        bool reads = watcher.PreviousPair && Array.Exists(slice.Events, static one => one.LacksPrevious);
+        if (reads && hub.Lanes.For(slice.Events.Length) is not null)
+            return WriteInLaneAsync(watcher, slice, cancellation);
+        using ReadLanes.Reading reading = reads ? hub.Lanes.Begin() : default;
+        if (output.TryEncodePooled(watcher, slice, out byte[] bytes, out int length))
+            return output.WritePooledAsync(watcher, slice.Batch, bytes, length, cancellation);
+        return reads && !output.TryLoadPrevious(slice.Events)
+            ? WriteUnsharedAsync(watcher, slice, cancellation)
+            : output.WriteEventsAsync(watcher, slice, cancellation);
+    }
+
+    /// <summary>Reads previous values in steps outside the thread pool, and then writes the events.</summary>
+    private async ValueTask WriteInLaneAsync(HubWatcher watcher, EventSlice slice, CancellationToken cancellation)
+    {
+        bool fits = true;
+        stream.Memory.SetDelayed(true);
+        for (int start = 0; fits && start < slice.Events.Length; start += LongWork.ShortItemsMax)
+        {
+            await LongWork.Medium.YieldAsync(cancellation);
+            fits = output.TryLoadPrevious(slice.Events.Skip(start).Take(LongWork.ShortItemsMax));
+        }
+        stream.Memory.SetDelayed(false);
+        await (fits
+            ? output.WriteEventsAsync(watcher, slice, cancellation)
+            : WriteUnsharedAsync(watcher, slice, cancellation));
     }
 
     private async ValueTask WriteUnsharedAsync(HubWatcher watcher, EventSlice slice, CancellationToken cancellation)

@@ -2,6 +2,7 @@ using EtcdNet.Memory;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.Wire;
 using EtcdNet.StateMachine.Mvcc;
+using EtcdNet.StateMachine.Mvcc.Index;
 using Google.Protobuf;
 
 namespace EtcdNet.StateMachine.Txn;
@@ -37,7 +38,11 @@ public static class ReadCosts
     {
         long keys = 0;
         foreach (Compare compare in request.Compare.AsSpan())
-            keys += Of(compare.Key, compare.RangeEnd, view);
+        {
+            keys += Math.Max(1, Of(compare.Key, compare.RangeEnd, view));
+            if (compare.Target == Compare.Types.CompareTarget.Value && keys <= LongWork.ShortItemsMax)
+                keys += BytesOf(compare, view) / LongWork.BytesPerItem;
+        }
         return keys + Of(request.Success.AsSpan(), view) + Of(request.Failure.AsSpan(), view);
     }
 
@@ -46,15 +51,23 @@ public static class ReadCosts
         long keys = 0;
         foreach (RequestOp op in branch)
         {
-            keys += op switch
+            keys += Math.Max(1, op switch
             {
                 { RequestRange: { } range } => Of(range, view),
                 { RequestDeleteRange: { PrevKv: true } delete } => Of(delete.Key, delete.RangeEnd, view),
                 { RequestTxn: { } nested } => Of(nested, view),
                 _ => 1,
-            };
+            });
         }
         return keys;
+    }
+
+    private static long BytesOf(Compare compare, ReadView view)
+    {
+        (long bytes, long revision) = (0, view.CurrentRevision);
+        foreach (KeyHistory item in view.Index.Keys(KeyRange.Of(compare.Key.Memory, compare.RangeEnd.Memory), revision))
+            bytes += item.TryGetLive(revision, out KeyVersion live) ? live.Size : 0;
+        return bytes;
     }
 
     private static long Of(ByteString key, ByteString rangeEnd, ReadView view) =>

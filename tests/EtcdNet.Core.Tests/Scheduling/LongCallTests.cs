@@ -2,8 +2,10 @@ using System.Buffers;
 using System.Collections.Concurrent;
 using EtcdNet.Core.Calls;
 using EtcdNet.Core.Services;
+using EtcdNet.Core.Tests.Backups;
 using EtcdNet.Core.Tests.Cluster;
 using EtcdNet.Memory;
+using EtcdNet.Operations.Backups;
 using EtcdNet.Protocol.Etcdserverpb;
 using Google.Protobuf;
 using static EtcdNet.Protocol.Etcdserverpb.RangeRequest.Types;
@@ -21,18 +23,24 @@ public sealed class ManyKeys : IAsyncLifetime, IAsyncDisposable
     {
         await World.StartAllAsync();
         await World[1].Services.Lease.LeaseGrantAsync(new() { ID = 1, TTL = 3600 }, new CallContext());
-        foreach (int[] numbers in Enumerable.Range(0, Count).Chunk(125))
-        {
-            var txn = new TxnRequest();
-            txn.Success.AddRange(numbers.Select(static number => new RequestOp
-            {
-                RequestPut = new() { Key = ByteString.CopyFromUtf8($"k{number:d5}"), Lease = 1 },
-            }));
-            await World[1].Services.Kv.TxnAsync(txn, new CallContext());
-        }
+        await PutAsync(World[1], "k", Count, lease: 1);
+        await ClusterWorld.PutAsync(World[1], "large", new string('v', 100_000));
         string deep = string.Concat(Enumerable.Repeat("/d", 20));
         for (int i = 0; i < 60; i++)
             await World[1].V2.DoAsync(new() { Method = "PUT", Path = $"/1/{i}{deep}" }, CancellationToken.None);
+    }
+
+    internal static async Task PutAsync(RunningMember member, string prefix, int count, long lease)
+    {
+        foreach (int[] numbers in Enumerable.Range(0, count).Chunk(125))
+        {
+            var txn = new TxnRequest();
+            txn.Success.AddRange(numbers.Select(number => new RequestOp
+            {
+                RequestPut = new() { Key = ByteString.CopyFromUtf8($"{prefix}{number:d5}"), Lease = lease },
+            }));
+            await member.Services.Kv.TxnAsync(txn, new CallContext());
+        }
     }
 
     Task IAsyncLifetime.DisposeAsync() => Task.CompletedTask;
@@ -44,6 +52,8 @@ public sealed class ManyKeys : IAsyncLifetime, IAsyncDisposable
 [Collection(nameof(FillsLanes))]
 public sealed class LongCallTests(ManyKeys keys) : IClassFixture<ManyKeys>
 {
+    private const int MediumCount = LongWork.ShortItemsMax + 1;
+
     private static readonly Dictionary<string, (LongWork Lane, Call Run)> s_calls = new()
     {
         ["list"] = (LongWork.Medium, (m, c) => ListAsync(m, All(), c)),
@@ -68,6 +78,15 @@ public sealed class LongCallTests(ManyKeys keys) : IClassFixture<ManyKeys>
                 },
             },
         })),
+        ["many counts"] = (LongWork.Medium, (m, c) => TxnAsync(m, c, Repeat(
+            new() { RequestTxn = Repeat(new() { RequestRange = All(r => r.CountOnly = true) }, 50) }, 50))),
+        ["large values compared"] = (LongWork.Medium, (m, c) => TxnAsync(m, c, new()
+        {
+            Compare =
+            {
+                Enumerable.Repeat(new Compare { Key = Text("large"), Target = Compare.Types.CompareTarget.Value }, 50),
+            },
+        })),
         ["write with a read"] = (LongWork.Heavy, (m, c) => TxnAsync(m, c, new()
         {
             Success = { new RequestOp { RequestRange = Newest("l") } },
@@ -86,6 +105,8 @@ public sealed class LongCallTests(ManyKeys keys) : IClassFixture<ManyKeys>
         ["v2 tree"] = (LongWork.Heavy, (m, c) =>
             m.V2.DoAsync(new() { Method = "GET", Path = "/1", Recursive = true }, c.Cancellation).AsTask()),
         ["watch"] = (LongWork.Medium, CatchUpAsync),
+        ["previous values"] = (LongWork.Medium, WatchDeletionAsync),
+        ["compressed backup"] = (LongWork.Medium, (_, c) => CompressAsync(c.Cancellation)),
     };
 
     private delegate Task Call(RunningMember member, CallContext call);
@@ -123,6 +144,22 @@ public sealed class LongCallTests(ManyKeys keys) : IClassFixture<ManyKeys>
         await cancellation.CancelAsync();
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => read.WaitAsync(Deadline.Limit));
         Assert.Equal(0, Member.Machine.Store.Pins.Count);
+    }
+
+    [Fact]
+    public async Task A_lease_that_is_revoked_while_its_keys_wait_to_be_listed_is_not_reported_alive_and_empty()
+    {
+        LeaseService leases = Member.Services.Lease;
+        await leases.LeaseGrantAsync(new() { ID = 2, TTL = 3600 }, new CallContext());
+        await ManyKeys.PutAsync(Member, "x", MediumCount, lease: 2);
+        Task<LeaseTimeToLiveResponse> listing;
+        using (await FullLane.OfAsync(LongWork.Medium))
+        {
+            listing = leases.LeaseTimeToLiveAsync(new() { ID = 2, Keys = true }, new CallContext()).AsTask();
+            await keys.World.UntilAsync(() => LongWork.Medium.Waiting > 0, "the call is queued");
+            await leases.LeaseRevokeAsync(new() { ID = 2 }, new CallContext());
+        }
+        Assert.Equal(-1, (await listing.WaitAsync(Deadline.Limit)).TTL);
     }
 
     [Fact]
@@ -194,6 +231,57 @@ public sealed class LongCallTests(ManyKeys keys) : IClassFixture<ManyKeys>
         }
     }
 
+    [Fact]
+    public async Task Only_a_few_watches_wait_for_a_previous_value_outside_a_lane()
+    {
+        await using var world = new ClusterWorld(1);
+        await world.StartAllAsync();
+        for (int i = 0; i <= ReadLanes.InlineReadsMax; i++)
+            await ClusterWorld.PutAsync(world[1], $"k{i}", "old");
+        for (int i = 0; i < 200; i++)
+            await ClusterWorld.PutAsync(world[1], $"filler{i}", new string('v', 100_000));
+        var lanes = new ConcurrentQueue<LongWork?>();
+        var isReader = new AsyncLocal<bool>();
+        var released = new TaskCompletionSource();
+        world.DiskOf(1).DelayRead = () =>
+        {
+            if (!isReader.Value || released.Task.IsCompleted)
+                return;
+            lanes.Enqueue(LongWork.Current);
+            released.Task.Wait(Deadline.Limit);
+        };
+        List<Task> watches = [];
+        try
+        {
+            while (watches.Count <= ReadLanes.InlineReadsMax)
+            {
+                watches.Add(WatchAsync($"k{watches.Count}"));
+                await world.UntilAsync(() => lanes.Count == watches.Count, "the watch waits for the disk");
+            }
+            Assert.Equal([.. new LongWork?[ReadLanes.InlineReadsMax], LongWork.Medium], lanes);
+        }
+        finally
+        {
+            released.SetResult();
+        }
+        await Task.WhenAll(watches);
+
+        async Task WatchAsync(string key)
+        {
+            (FakeRequests<WatchRequest> requests, FakeResponses<WatchResponse> responses) = (new(), new());
+            using var ended = new CancellationTokenSource();
+            isReader.Value = true;
+            Task watch = world[1].Services.Watch.WatchAsync(requests, responses, new() { Cancellation = ended.Token });
+            isReader.Value = false;
+            requests.Send(new() { CreateRequest = new() { Key = Text(key), PrevKv = true } });
+            Assert.True((await responses.NextAsync()).Created);
+            await ClusterWorld.PutAsync(world[1], key, "new");
+            Assert.Equal(Text("old"), Assert.Single((await responses.NextAsync()).Events).PrevKv.Value);
+            await ended.CancelAsync();
+            await watch.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+    }
+
     private async Task ShortCallsAsync()
     {
         var requests = new FakeRequests<LeaseKeepAliveRequest>();
@@ -218,6 +306,29 @@ public sealed class LongCallTests(ManyKeys keys) : IClassFixture<ManyKeys>
         await watch.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 
+    private static async Task WatchDeletionAsync(RunningMember member, CallContext call)
+    {
+        await ManyKeys.PutAsync(member, "d", MediumCount, lease: 0);
+        (FakeRequests<WatchRequest> requests, FakeResponses<WatchResponse> responses) = (new(), new());
+        using var ended = CancellationTokenSource.CreateLinkedTokenSource(call.Cancellation);
+        Task watch = member.Services.Watch.WatchAsync(requests, responses, new() { Cancellation = ended.Token });
+        requests.Send(new() { CreateRequest = new() { Key = Text("d"), RangeEnd = Text("e"), PrevKv = true } });
+        Assert.True((await responses.NextAsync()).Created);
+        await member.Services.Kv.DeleteRangeAsync(new() { Key = Text("d"), RangeEnd = Text("e") }, call);
+        WatchResponse deletion = await responses.NextAsync();
+        Assert.Equal(MediumCount, deletion.Events.Count(static one => one.PrevKv?.Key == one.Kv.Key));
+        await ended.CancelAsync();
+        await watch.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+    }
+
+    private static async Task CompressAsync(CancellationToken cancellation)
+    {
+        using var target = new FaultyTarget();
+        var name = new BackupName("m", default, 1, 1, 1) { IsCompressed = true };
+        await using var writer = new BackupWriter(target, name);
+        await writer.WriteAsync(new SnapshotResponse { Blob = Text("data") }, cancellation);
+    }
+
     private static async Task<RangeResponse> ListAsync(RunningMember member, RangeRequest request, CallContext call)
     {
         (RangeResponse? message, IEncodedResponse? encoded) =
@@ -233,6 +344,9 @@ public sealed class LongCallTests(ManyKeys keys) : IClassFixture<ManyKeys>
 
     private static Task<TxnResponse> TxnAsync(RunningMember member, CallContext call, TxnRequest request) =>
         member.Services.Kv.TxnAsync(request, call).AsTask();
+
+    private static TxnRequest Repeat(RequestOp operation, int times) =>
+        new() { Success = { Enumerable.Repeat(operation, times) } };
 
     private static RangeRequest Newest(string end) => All(request =>
         (request.RangeEnd, request.SortTarget, request.SortOrder, request.Limit) =

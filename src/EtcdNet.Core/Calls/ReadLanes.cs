@@ -1,7 +1,6 @@
-using EtcdNet.Core.Calls;
 using EtcdNet.Memory;
 
-namespace EtcdNet.Core.Services;
+namespace EtcdNet.Core.Calls;
 
 /// <summary>
 /// Chooses the thread for a member's reads. A long read moves to a lane of <see cref="LongWork"/>. A short one stays on
