@@ -23,8 +23,12 @@ internal sealed class AuthQuota(StateMachine.StateMachine machine, Func<long> fr
     private long _reservedBytes;
 
     /// <summary>Reserves memory for a request. Pass the result to <see cref="Release"/> once it is applied.</summary>
+    /// <param name="request">The request.</param>
+    /// <param name="isAdmin">
+    /// False to check the request without reserving anything, so that callers who will be denied cannot block others.
+    /// </param>
     /// <exception cref="EtcdException">ResourceExhausted.</exception>
-    public long Reserve(InternalRaftRequest request)
+    public long Reserve(InternalRaftRequest request, bool isAdmin = true)
     {
         long bytes = AuthMemory.GrowthOf(request, machine.Auth.View);
         if (bytes == 0)
@@ -40,6 +44,8 @@ internal sealed class AuthQuota(StateMachine.StateMachine machine, Func<long> fr
             // Every member may be admitting requests for the same room.
             if (_reservedBytes > 0 && (_reservedBytes + bytes) * Math.Max(1, machine.Members.Members.Count) > room)
                 throw EtcdError.TooManyRequests(Limit.AuthMemory);
+            if (!isAdmin)
+                return 0;
             _reservedBytes += bytes;
             return bytes;
         }

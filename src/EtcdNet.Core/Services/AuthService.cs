@@ -281,9 +281,10 @@ public sealed class AuthService
 
     private async ValueTask<long> ReserveAsync(InternalRaftRequest request, CallContext call)
     {
+        (AuthView auth, Caller caller) = await _guard.AdmitAsync(call).ConfigureAwait(false);
         try
         {
-            return _quota.Reserve(request);
+            return _quota.Reserve(request, auth.IsAdmin(caller));
         }
         catch (EtcdException)
         {

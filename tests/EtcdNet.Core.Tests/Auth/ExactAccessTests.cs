@@ -21,12 +21,13 @@ public sealed class ExactAccessTests : IAsyncLifetime, IAsyncDisposable
     private readonly StateMachine.StateMachine _machine = new(new MemoryBackend(), minLeaseTtl: 1);
     private readonly FakeConsensus _reads = new();
     private readonly DirectProposer _proposer;
+    private readonly AuthQuota _quota;
 
     // The guard asks this member whether it has caught up.
     private readonly ClusterWorld _world = new(1);
     private AuthService _service = null!;
 
-    public ExactAccessTests() => _proposer = new DirectProposer(_machine);
+    public ExactAccessTests() => (_proposer, _quota) = (new(_machine), new(_machine, static () => 0));
 
     public async Task InitializeAsync()
     {
@@ -34,7 +35,7 @@ public sealed class ExactAccessTests : IAsyncLifetime, IAsyncDisposable
         await ClusterWorld.RetryAsync(async () => await _world[1].Serving.CatchUpAsync(CancellationToken.None));
         _service = new AuthService(
             _machine, _proposer, _reads, new HeaderSource(new ConsensusState(1, 7)), Guard(null), tokens: null!,
-            new Passwords(4), new AuthQuota(_machine, static () => 0), new AuditLog(Logger.None), Logger.None);
+            new Passwords(4), _quota, new AuditLog(Logger.None), Logger.None);
         _proposer.Apply(new() { AuthRoleAdd = new() { Name = "r" } });
         Apply(Grant(Access.Read, ""));
     }
@@ -179,6 +180,26 @@ public sealed class ExactAccessTests : IAsyncLifetime, IAsyncDisposable
         }
     }
 
+    [Theory]
+    [InlineData("root", true)]
+    [InlineData("bob", false)]
+    public async Task Only_the_requests_of_administrators_hold_memory_that_others_need(string user, bool holds)
+    {
+        AddUser("root", "root");
+        AddUser("bob", "r");
+        _proposer.Apply(new() { AuthEnable = new() });
+        AuthRoleGrantPermissionRequest large = Grant(Access.Readwrite, new string('b', 250_000));
+        string? concurrent = "not proposed";
+        _proposer.Proposing = () =>
+            concurrent = Record.Exception(() => _quota.Reserve(new() { AuthRoleGrantPermission = large }))?.Message;
+
+        Exception? error = await Record.ExceptionAsync(
+            async () => await _service.RoleGrantPermissionAsync(large, new() { CertificateUser = user }));
+
+        Assert.Equal(holds ? null : EtcdError.PermissionDenied.Message, error?.Message);
+        Assert.Equal(holds ? EtcdError.RequestTooManyRequests.Message : null, concurrent);
+    }
+
     private static async Task FailsAsync(EtcdError error, Func<Task> send) =>
         Assert.Equal(error.Message, (await Assert.ThrowsAsync<EtcdException>(send)).Message);
 
@@ -209,6 +230,8 @@ public sealed class ExactAccessTests : IAsyncLifetime, IAsyncDisposable
         /// <summary>Another member's entry, which is applied before a proposal.</summary>
         public InternalRaftRequest? Overtaking { get; set; }
 
+        public Action? Proposing { get; set; }
+
         public IMessage Apply(InternalRaftRequest request)
         {
             StateMachine.ApplyResult result = machine.Apply(machine.ConsistentIndex + 1, 2, request);
@@ -217,6 +240,7 @@ public sealed class ExactAccessTests : IAsyncLifetime, IAsyncDisposable
 
         public override ValueTask<IMessage> ProposeAsync(InternalRaftRequest request, CancellationToken cancellation)
         {
+            Proposing?.Invoke();
             if (Overtaking is not null)
                 Apply(Overtaking);
             return new(Apply(request));
