@@ -38,8 +38,8 @@ internal sealed class TokenTable
     }
 
     /// <summary>
-    /// Removes tokens if they exceed a limit, and returns whether it did. The users with the most tokens lose their
-    /// least recently used ones, so one user's logins do not displace the tokens of others.
+    /// Removes tokens if they exceed a limit, and returns whether it did. The users whose tokens take the most memory
+    /// lose their least recently used ones, so one user's logins do not displace the tokens of others.
     /// </summary>
     public bool Trim(long bytesMax)
     {
@@ -49,7 +49,8 @@ internal sealed class TokenTable
                 return false;
             IEnumerable<Token> victims = _byUser.Values
                 .SelectMany(static own => own.OrderByDescending(static token => token.LastUse).Index())
-                .OrderByDescending(static ranked => ranked.Index).ThenBy(static ranked => ranked.Item.LastUse)
+                .OrderByDescending(static ranked => ranked.Index * BytesOf(ranked.Item))
+                .ThenBy(static ranked => ranked.Item.LastUse)
                 .Select(static ranked => ranked.Item);
             // Make room for many logins, so that sorting is rare.
             foreach (Token token in victims.TakeWhile(_ => _bytes > bytesMax - (bytesMax / 8)))

@@ -68,6 +68,20 @@ public sealed class SimpleTokensTests : IDisposable
     }
 
     [Fact]
+    public void A_few_large_tokens_do_not_displace_many_small_ones()
+    {
+        using var tokens = new SimpleTokens(TimeSpan.FromDays(1), _consensus, () => _applied, replayedUpTo: 0, _time)
+        {
+            BytesMax = static () => 200_000,
+        };
+        for (ulong index = 1; index < 100; index++)
+            tokens.OnAuthenticated(index, index <= 50 ? "bob" : new string('x', 1000), $"t.{index}");
+
+        Assert.InRange(tokens.Count, 51, 60);
+        Assert.All(Enumerable.Range(1, 50), index => Assert.NotNull(tokens.FindKnown($"t.{index}", 1)));
+    }
+
+    [Fact]
     public async Task Tokens_end_with_the_password_and_with_authentication()
     {
         _tokens.OnAuthenticated(7, "bob", "t.7");
