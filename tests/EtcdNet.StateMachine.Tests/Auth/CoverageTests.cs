@@ -45,5 +45,28 @@ public sealed class CoverageTests
         Assert.Equal(expected ? null : EtcdError.PermissionDenied.Message, error?.Message);
     }
 
+    [Fact]
+    public void Users_who_take_turns_with_empty_ranges_do_not_rebuild_their_trees()
+    {
+        const int Checks = 1000;
+        string[] users = ["u", "v"];
+        AuthTables tables = new AuthTables().AddRole("r");
+        foreach (string user in users)
+            tables = tables.AddUser(user, default, noPassword: true).GrantRole(user, "r");
+        for (int i = 0; i < 200; i++)
+            tables = tables.AddPermission("r", new Permission(PermissionType.Read, Bytes($"k{i}"), default));
+        var view = new AuthView(true, 1, tables);
+
+        // A check that builds a tree allocates. Some do, because each garbage collection may take the trees.
+        int builds = Enumerable.Range(0, Checks).Count(check =>
+        {
+            long before = GC.GetAllocatedBytesForCurrentThread();
+            view.CheckRead(new Caller(users[check % 2], 1), "k1"u8, "k1"u8);
+            return GC.GetAllocatedBytesForCurrentThread() - before > 1000;
+        });
+
+        Assert.InRange(builds, users.Length, Checks / 2);
+    }
+
     private static byte[] Bytes(string text) => System.Text.Encoding.Latin1.GetBytes(text);
 }
