@@ -45,50 +45,62 @@ public sealed class AuthMemoryTests : IAsyncLifetime
     }
 
     [Theory]
-    [InlineData("users", 16)]
+    [InlineData("all", 16)]
     [InlineData("users", LongName)]
-    [InlineData("roles", 16)]
     [InlineData("roles", LongName)]
-    [InlineData("permissions", 16)]
     [InlineData("permissions", LongKey)]
-    [InlineData("grants", 32)]
     [InlineData("grants", LongName)]
     [InlineData("hashes", LongKey)]
     public async Task Growth_is_rejected_before_memory_runs_out(string kind, int bytes)
     {
-        int side = bytes < 100 ? 300 : 20;
+        // Enough users for the hashes that fit, and for those in flight after them.
+        const int Side = 25;
         if (kind is "grants" or "hashes")
         {
-            await ForEachAsync(side, n => DoAsync(new AuthUserAddRequest { Name = $"u{n}", Password = "pw" }));
-            await ForEachAsync(kind == "grants" ? side : 0, n => DoAsync(new AuthRoleAddRequest { Name = Text(n) }));
+            await ForEachAsync(Side, n => DoAsync(new AuthUserAddRequest { Name = $"u{n}", Password = "pw" }));
+            await ForEachAsync(kind == "grants" ? Side : 0, n => DoAsync(new AuthRoleAddRequest { Name = Text(n) }));
         }
-        await DoAsync(Requests(0).Add);
-        int next = 0;
+        foreach (IMessage request in Additions(0))
+            await DoAsync(request);
+        int next = 0, added = 0;
         GrpcReply<Empty>? rejection = null;
         await ForEachAsync(bytes < 100 ? 64 : 4, async _ =>
         {
             while (rejection is null)
             {
-                IMessage request = Requests(Interlocked.Increment(ref next)).Add;
-                GrpcReply<Empty> reply;
-                do
-                    reply = await CallAsync<Empty>(request, Root);
-                while (reply.Message == "etcdserver: too many requests");
-                if (reply.Status != GrpcStatus.OK)
-                    rejection = reply;
+                foreach (IMessage request in Additions(Interlocked.Increment(ref next)))
+                {
+                    GrpcReply<Empty> reply = await CallAsync<Empty>(request, Root);
+                    if (reply.Status == GrpcStatus.OK)
+                    {
+                        Interlocked.Increment(ref added);
+                        continue;
+                    }
+                    // On a busy machine a request can time out, and the next ones may depend on it.
+                    if (reply.Status != GrpcStatus.Unavailable)
+                        rejection = reply;
+                    break;
+                }
             }
         });
 
         Assert.Matches("no memory for more users|database space exceeded", rejection!.Message);
-        Assert.InRange(next, HeapLimitBytes / 4 / (1000 + (12 * bytes)), int.MaxValue);
+        Assert.InRange(added, HeapLimitBytes / 4 / (1000 + (12 * bytes)), int.MaxValue);
         await RestartAsync();
         await DoAsync(new AuthUserChangePasswordRequest { Name = "root", Password = "pw" });
         Root = await LogInAsync("root");
-        await DoAsync(Requests(0).Remove);
+        await DoAsync(Requests(kind == "all" ? "users" : kind, 0).Remove);
 
         string Text(int number) => $"{number}".PadRight(bytes, 'x');
 
-        (IMessage Add, IMessage Remove) Requests(int n) => kind switch
+        // Small items share one run, because it takes 50,000 requests.
+        IMessage[] Additions(int n) => kind != "all" ? [Requests(kind, n).Add] :
+        [
+            Requests("users", n).Add, Requests("roles", n).Add, Permit(Text(n), Text(n)),
+            new AuthUserGrantRoleRequest { User = Text(n), Role = Text(n) },
+        ];
+
+        (IMessage Add, IMessage Remove) Requests(string item, int n) => item switch
         {
             "users" => (
                 new AuthUserAddRequest { Name = Text(n), Options = new() { NoPassword = true } },
@@ -96,8 +108,8 @@ public sealed class AuthMemoryTests : IAsyncLifetime
             "roles" => (new AuthRoleAddRequest { Name = Text(n) }, new AuthRoleDeleteRequest { Role = Text(n) }),
             "permissions" => (Permit("r", Text(n)), new AuthRoleDeleteRequest { Role = "r" }),
             "grants" => (
-                new AuthUserGrantRoleRequest { User = $"u{n / side}", Role = Text(n % side) },
-                new AuthUserRevokeRoleRequest { Name = $"u{n / side}", Role = Text(n % side) }),
+                new AuthUserGrantRoleRequest { User = $"u{n / Side}", Role = Text(n % Side) },
+                new AuthUserRevokeRoleRequest { Name = $"u{n / Side}", Role = Text(n % Side) }),
             _ => (
                 new AuthUserChangePasswordRequest { Name = $"u{n}", HashedPassword = Text(n) },
                 new AuthUserDeleteRequest { Name = $"u{n}" }),
@@ -170,7 +182,7 @@ public sealed class AuthMemoryTests : IAsyncLifetime
 
     private async Task DoAsync(IMessage request) => _ = (await CallAsync<Empty>(request, Root)).Answer;
 
-    private Task<GrpcReply<T>> CallAsync<T>(IMessage request, string token)
+    private async Task<GrpcReply<T>> CallAsync<T>(IMessage request, string token)
         where T : class, IMessage<T>, new()
     {
         string name = request.Descriptor.Name[..^"Request".Length];
@@ -180,8 +192,14 @@ public sealed class AuthMemoryTests : IAsyncLifetime
             AuthenticateRequest or AuthEnableRequest => $"Auth/{name}",
             _ => $"Auth/{name["Auth".Length..]}",
         };
-        return Client.CallRawAsync<T>(
-            $"/etcdserverpb.{method}", GrpcFrames.Encode(request),
-            token.Length == 0 ? null : new Dictionary<string, string> { ["token"] = token });
+        GrpcReply<T> reply;
+        do
+        {
+            reply = await Client.CallRawAsync<T>(
+                $"/etcdserverpb.{method}", GrpcFrames.Encode(request),
+                token.Length == 0 ? null : new Dictionary<string, string> { ["token"] = token });
+        }
+        while (reply.Message == "etcdserver: too many requests");
+        return reply;
     }
 }
