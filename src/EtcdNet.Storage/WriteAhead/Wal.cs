@@ -195,8 +195,10 @@ public sealed partial class Wal : IDisposable
             ReserveInBuffer(0);
             Finish(0, WalRecordType.Close);
             WriteLast();
-            if (!_options.UnsafeNoSync)
-                _mark.Sync();
+            // Otherwise, a restart with fsync would hold the whole segment in memory to rewrite it.
+            if (_options.UnsafeNoSync)
+                Sync();
+            _mark.Sync();
         }
     }
 
@@ -276,16 +278,19 @@ public sealed partial class Wal : IDisposable
     private void WriteAndSync()
     {
         WriteBuffered();
+        if (!_options.UnsafeNoSync)
+            Sync();
+    }
+
+    private void Sync()
+    {
         int unsynced = (int)(_segment.End - _segment.SyncedEnd);
         if (unsynced == 0)
             return;
-        if (!_options.UnsafeNoSync)
-        {
-            long start = Stopwatch.GetTimestamp();
-            _segment.Sync();
-            _options.Observer?.OnSync(Stopwatch.GetTimestamp() - start, unsynced);
-            _mark.Note(new WalSyncedPlace(_segment.Header.Sequence, _segment.SyncedEnd, _segment.Header.Seed));
-        }
+        long start = Stopwatch.GetTimestamp();
+        _segment.Sync();
+        _options.Observer?.OnSync(Stopwatch.GetTimestamp() - start, unsynced);
+        _mark.Note(new WalSyncedPlace(_segment.Header.Sequence, _segment.SyncedEnd, _segment.Header.Seed));
     }
 
     private void WriteBuffered()
