@@ -4,8 +4,8 @@ using Serilog;
 namespace EtcdNet.Core.Capacity;
 
 /// <summary>
-/// Limits the part of the state that is kept in memory: keys, the list of revisions, leases, users and roles. Values
-/// are on disk and do not count.
+/// Limits the part of the state that is kept in memory: keys, the list of revisions, leases, users, roles and the v2
+/// store. The values of v3 keys are on disk and do not count.
 /// </summary>
 /// <remarks>
 /// The usage is derived from the index's pages rather than measured on the heap. A large response or a busy host
@@ -40,8 +40,14 @@ internal sealed class MemoryQuota(Func<StoreFootprint> footprint, Func<long> byt
     /// <summary>Returns the estimated peak memory of users and roles.</summary>
     public Func<long> AuthBytes { get; init; } = static () => 0;
 
+    /// <summary>Returns the v2 store's part of the usage.</summary>
+    public Func<long> V2Bytes { get; init; } = static () => 0;
+
+    /// <summary>The usage without the v2 store.</summary>
+    public long V3Bytes => Estimate(footprint()) + AuthBytes();
+
     /// <summary>The estimated peak memory for the current state.</summary>
-    public long UsedBytes => Estimate(footprint()) + AuthBytes();
+    public long UsedBytes => V3Bytes + V2Bytes();
 
     /// <summary>The unused bytes of the quota; negative if it is exceeded.</summary>
     public long FreeBytes => Bytes is >= 0 and var limit ? limit - UsedBytes : long.MaxValue;
@@ -70,6 +76,7 @@ internal sealed class MemoryQuota(Func<StoreFootprint> footprint, Func<long> byt
         StoreFootprint state = footprint();
         return $"{state.Keys} keys, {state.Revisions} revisions and {state.Leases} leases need up to "
             + $"{Estimate(state)} bytes of a memory quota of {Bytes}"
-            + (AuthBytes() is > 0 and var auth ? $", and users and roles need {auth} more" : "");
+            + (AuthBytes() is > 0 and var auth ? $", and users and roles need {auth} more" : "")
+            + (V2Bytes() is > 0 and var v2 ? $", and the v2 store needs {v2} more" : "");
     }
 }

@@ -30,10 +30,11 @@ internal sealed class MemberCapacity : IDisposable
         var memory = new MemoryQuota(() => machine.Store.Footprint, () => MemorySizing.QuotaOf(options), log)
         {
             AuthBytes = () => machine.Auth.View.MemoryBytes,
+            V2Bytes = () => V2Sizing.QuotaBytes(options, machine.V2),
         };
         memory.WarnWhenNearlyFull();
         _budget = new BudgetSizer(
-            options, () => memory.UsedBytes + V2Sizing.MemoryOf(machine.V2), core.Loop.Incoming,
+            options, () => memory.V3Bytes + V2Sizing.MemoryOf(machine.V2), core.Loop.Incoming,
             requiresVerification: () => machine.Auth.View.Enabled, time);
         BudgetSizer.WarnIfTooLarge(options, log);
         machine.Store.ResponseBytesMax = options.ResponseBytesMax;

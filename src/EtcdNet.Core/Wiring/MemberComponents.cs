@@ -50,7 +50,7 @@ internal sealed class MemberComponents : IDisposable
         if (storage.History.Record.IsWiped)
             storage.History.Wiped();
         V2 = new V2Service(
-            machine, core, Serving, () => V2Sizing.StoreBytes(options, Capacity.Quota.Memory.UsedBytes));
+            machine, core, Serving, () => V2Sizing.StoreBytes(options, Capacity.Quota.Memory.V3Bytes));
         Receiver = new PeerReceiver(
             core.Inbox, removed, Leases.Router, Services.Cluster.PromoteForwardedAsync, machine, Integrity.Hasher,
             core.Applier.Run, () => storage.Capture(core.Applier.Configuration), core.Stopped)

@@ -26,6 +26,7 @@ public sealed partial class V2Store
     private NodeTree _tree;
     private EventHistory _history;
     private StoreStatistics _statistics;
+    private long _size;
     private long _sizeWithHistory;
     private long _nonRecursiveReads;
     private long _recursiveReads;
@@ -65,14 +66,8 @@ public sealed partial class V2Store
     }
 
     /// <summary>An upper bound of the size of the nodes in JSON, including escapes but not the history.</summary>
-    public long SizeInBytes
-    {
-        get
-        {
-            lock (_lock)
-                return _tree.SizeInBytes;
-        }
-    }
+    /// <remarks>Lock-free, so that the quota check of a v3 write does not wait for a save or a listing.</remarks>
+    public long SizeInBytes => Volatile.Read(ref _size);
 
     /// <summary>An upper bound of the size of the nodes and the event history in JSON.</summary>
     /// <remarks>Lock-free, so that the WAL writer's disk space check does not wait for a save or a listing.</remarks>
@@ -343,6 +338,7 @@ public sealed partial class V2Store
     private void TrimAndPublishSize()
     {
         _history.Trim(HistoryLimit());
+        Volatile.Write(ref _size, _tree.SizeInBytes);
         Volatile.Write(ref _sizeWithHistory, _tree.SizeInBytes + _history.SizeInBytes);
     }
 }

@@ -5,6 +5,7 @@ using EtcdNet.Core.Tests.Cluster;
 using EtcdNet.Core.V2;
 using EtcdNet.Memory;
 using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.StateMachine.Errors;
 using EtcdNet.StateMachine.V2;
 
 namespace EtcdNet.Core.Tests.V2;
@@ -72,17 +73,38 @@ public sealed class V2MemoryTests
         await using var world = new ClusterWorld(1);
         world.Adjust = static options => options with { HeapLimit = static () => Heap };
         await world.StartAllAsync();
-        // The quota is 32 MiB, so the limit is 3 MiB instead of 1 MiB.
-        for (int i = 0; i < 7; i++)
+        // The quota is 32 MiB, so the limit is 1.33 MiB instead of 1 MiB.
+        for (int i = 0; i < 3; i++)
             await WriteAsync(world[1], $"/1/{i}", 400_000);
 
         await AssertFullAsync(WriteAsync(world[1], "/1/more", 400_000));
         await ClusterWorld.PutAsync(world[1], "v3", "has room");
     }
 
+    [Fact]
+    public async Task The_store_takes_its_part_of_the_memory_quota_from_v3_keys()
+    {
+        await using var world = new ClusterWorld(1);
+        world.Adjust = static options => options with { HeapLimit = static () => Heap };
+        await world.StartAllAsync();
+        for (int i = 0; i < 3; i++)
+            await WriteAsync(world[1], $"/1/{i}", 400_000);
+
+        // The v2 store takes 14 MB of the quota of 32 MiB, and each of these keys takes 2 MB.
+        int keys = 0;
+        EtcdException error = await Assert.ThrowsAsync<EtcdException>(async () =>
+        {
+            for (; keys < 20; keys++)
+                await ClusterWorld.PutAsync(world[1], $"{keys}{new string('k', 1_000_000)}", "v");
+        });
+
+        Assert.Equal(EtcdError.NoSpace.Message, error.Message);
+        Assert.InRange(keys, 8, 11);
+    }
+
     [Theory]
     [InlineData(0)]
-    [InlineData(10)]
+    [InlineData(7)]
     public async Task A_store_from_a_larger_heap_does_not_block_v3_writes(int largeKeys)
     {
         await using var world = new ClusterWorld(1);

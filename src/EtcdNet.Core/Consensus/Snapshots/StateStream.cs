@@ -151,7 +151,7 @@ internal static class StateStream
 
     private static void WriteHead(Stream stream, StateImage image)
     {
-        byte[] head = new byte[8 * HeadNumbers + image.SmallState.Length];
+        byte[] head = new byte[8 * HeadNumbers];
         BinaryPrimitives.WriteUInt64LittleEndian(head, image.AppliedIndex);
         BinaryPrimitives.WriteUInt64LittleEndian(head.AsSpan(8), image.AppliedTerm);
         BinaryPrimitives.WriteInt64LittleEndian(head.AsSpan(16), image.Revision);
@@ -159,13 +159,14 @@ internal static class StateStream
         BinaryPrimitives.WriteInt64LittleEndian(head.AsSpan(32), image.FinishedCompactRevision);
         BinaryPrimitives.WriteInt64LittleEndian(head.AsSpan(40), image.RecordCount);
         BinaryPrimitives.WriteUInt64LittleEndian(head.AsSpan(48), image.RecordCrcSum);
-        image.SmallState.Span.CopyTo(head.AsSpan(8 * HeadNumbers));
+        ReadOnlySpan<byte> small = image.SmallState.Span;
         byte[] opening = new byte[OpeningBytes];
         BinaryPrimitives.WriteUInt64LittleEndian(opening, Magic);
-        BinaryPrimitives.WriteInt32LittleEndian(opening.AsSpan(8), head.Length);
-        BinaryPrimitives.WriteUInt32LittleEndian(opening.AsSpan(12), Crc32C.Compute(head));
+        BinaryPrimitives.WriteInt32LittleEndian(opening.AsSpan(8), head.Length + small.Length);
+        BinaryPrimitives.WriteUInt32LittleEndian(opening.AsSpan(12), ~Crc32C.Update(~Crc32C.Compute(head), small));
         stream.Write(opening);
         stream.Write(head);
+        stream.Write(small);
     }
 
     private static StateImage ReadHead(ReadOnlySpan<byte> opening, Stream stream)
@@ -174,7 +175,7 @@ internal static class StateStream
         if (BinaryPrimitives.ReadUInt64LittleEndian(opening) != Magic || length is < 8 * HeadNumbers or > HeadBytesMax)
             throw new InvalidDataException("the stream is not a snapshot in a supported format");
         CheckFits(length);
-        byte[] head = new byte[length];
+        byte[] head = LargeObjects.NewBytes(length);
         stream.ReadExactly(head);
         if (Crc32C.Compute(head) != BinaryPrimitives.ReadUInt32LittleEndian(opening[12..]))
             throw new InvalidDataException("the state is damaged: the header checksum does not match");
