@@ -37,6 +37,9 @@ internal sealed class RangeCursor
         Matches = Count = index.Count(_range, revision);
         if (!ignoresLimit && CreateOrderSearch.Answers(index, request, revision))
         {
+            // Only published pages are cached, so each search of a batch would scan all that the batch has changed.
+            if (Count > BatchKeys)
+                index.PublishEarly();
             var search = new CreateOrderSearch(index, request, revision, Batch);
             search.TryRun();
             (Matches, Selected) = (search.Matches, Batch.Count);

@@ -13,15 +13,19 @@ public static class RangeSizes
     private const int SmallPairsMax = 32;
 
     /// <summary>Returns the bytes of the pairs that a read covers, or null if they are not few and small.</summary>
-    public static int? OfSmall(RangeRequest request, ReadView view)
+    /// <param name="request">The read.</param>
+    /// <param name="view">The view.</param>
+    /// <param name="ignoresLimit">True if an earlier deletion can move other keys up into the limit.</param>
+    public static int? OfSmall(RangeRequest request, ReadView view, bool ignoresLimit = false)
     {
         if (request.CountOnly)
             return 0;
         bool readsValues = !request.KeysOnly || request.SortTarget == RangeRequest.Types.SortTarget.Value;
-        long limit = request.Limit > 0 && RangeCursor.IsInKeyOrder(request) ? request.Limit : long.MaxValue;
+        bool isLimited = !ignoresLimit && request.Limit > 0 && RangeCursor.IsInKeyOrder(request);
+        long limit = isLimited ? request.Limit : long.MaxValue;
         long revision = RevisionOf(request, view);
         int? bytes = OfSmall(RangeOf(request), view, revision, limit, readsValues);
-        if (bytes is not null || !CreateOrderSearch.Answers(view.Index, request, revision))
+        if (bytes is not null || ignoresLimit || !CreateOrderSearch.Answers(view.Index, request, revision))
             return bytes;
         var first = new KeyBatch();
         return !new CreateOrderSearch(view.Index, request, revision, first).TryRun(stepsPerPass: 1) ? null
@@ -29,7 +33,7 @@ public static class RangeSizes
             : OfSmall(KeyRange.Of(first.Key(0), default), view, revision, limit, readsValues);
     }
 
-    /// <summary>Like <see cref="OfSmall(RangeRequest, ReadView)"/>, for the previous values of a write.</summary>
+    /// <summary>Like <see cref="OfSmall(RangeRequest, ReadView, bool)"/>, for a write's previous values.</summary>
     public static int? OfSmall(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> rangeEnd, ReadView view) =>
         OfSmall(KeyRange.Of(key, rangeEnd), view, view.CurrentRevision, long.MaxValue, readsValues: true);
 

@@ -12,6 +12,7 @@ public struct TxnSizes
     private const int MeasuredKeysMax = 128;
 
     private long _putBytes;
+    private bool _hasDeleted;
 
     /// <summary>The number of comparisons and operations.</summary>
     public int Operations { get; private set; }
@@ -81,13 +82,14 @@ public struct TxnSizes
             // A read can return everything that the transaction has put before it.
             SmallBytes += op switch
             {
-                { RequestRange: { } range } => RangeSizes.OfSmall(range, view) + _putBytes,
+                { RequestRange: { } range } => RangeSizes.OfSmall(range, view, ignoresLimit: _hasDeleted) + _putBytes,
                 { RequestPut: { PrevKv: true } put } => RangeSizes.OfSmall(put.Key.Memory, default, view),
                 { RequestDeleteRange: { PrevKv: true } delete } =>
                     RangeSizes.OfSmall(delete.Key.Memory, delete.RangeEnd.Memory, view) + _putBytes,
                 _ => 0,
             };
             _putBytes += op.RequestPut is { } added ? added.Key.Length + added.Value.Length : 0;
+            _hasDeleted |= op.RequestDeleteRange is not null;
             if (SmallBytes > RangeSizes.SmallBytesMax)
                 SmallBytes = null;
         }

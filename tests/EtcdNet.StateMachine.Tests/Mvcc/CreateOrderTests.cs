@@ -1,6 +1,7 @@
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.StateMachine.Mvcc;
 using EtcdNet.StateMachine.Tests.Support;
+using EtcdNet.StateMachine.Txn;
 using SortOrder = EtcdNet.Protocol.Etcdserverpb.RangeRequest.Types.SortOrder;
 using SortTarget = EtcdNet.Protocol.Etcdserverpb.RangeRequest.Types.SortTarget;
 
@@ -64,6 +65,25 @@ public sealed class CreateOrderTests
     }
 
     [Fact]
+    public void Joining_a_long_queue_in_a_batch_lets_its_pages_be_cached_and_shows_readers_nothing()
+    {
+        RequestOp oldest = Op.Get("q/", "q0");
+        (oldest.RequestRange.SortTarget, oldest.RequestRange.Limit) = (SortTarget.Create, 1);
+        _machine.Put("q/holder");
+        _machine.State.BeginBatch();
+        _machine.Delete("q/holder");
+        for (int i = 0; i < 2000; i++)
+            _machine.Put($"q/{i:d4}");
+
+        TxnResponse joined = _machine.Txn(Op.Txn(then: [Op.Put("q/last"), oldest]));
+
+        Assert.Equal("q/0000", joined.Responses[1].ResponseRange.Kvs[0].Key.ToStringUtf8());
+        Assert.Equal(2001, _machine.Store.Index.Published.Keys.Live);
+        RangeResponse seen = _machine.Store.Range(oldest.RequestRange);
+        Assert.Equal(("q/holder", 1, false), (seen.Kvs[0].Key.ToStringUtf8(), seen.Count, seen.More));
+    }
+
+    [Fact]
     public void An_estimate_counts_the_key_that_a_deletion_makes_the_oldest()
     {
         _machine.Put("q/1");
@@ -74,6 +94,20 @@ public sealed class CreateOrderTests
         Assert.InRange(_machine.State.Txns.EstimateResponseSize(Op.Txn(then: [Op.Put("q/3"), first])), 1, 1000);
         Assert.InRange(
             _machine.State.Txns.EstimateResponseSize(Op.Txn(then: [Op.Delete("q/1"), first])), 100_000, 101_000);
+    }
+
+    [Theory]
+    [InlineData(SortTarget.Create)]
+    [InlineData(SortTarget.Key)]
+    public void A_response_is_not_small_if_a_deletion_can_move_a_large_value_into_its_limit(SortTarget order)
+    {
+        _machine.Put("q/1");
+        _machine.Put("q/2", new string('v', 100_000));
+        RequestOp first = Op.Get("q/", "q0");
+        (first.RequestRange.SortTarget, first.RequestRange.Limit) = (order, 1);
+
+        Assert.NotNull(TxnSizes.Of(Op.Txn(then: [first, Op.Delete("q/1")]), _machine.Store.View).SmallBytes);
+        Assert.Null(TxnSizes.Of(Op.Txn(then: [Op.Delete("q/1"), first]), _machine.Store.View).SmallBytes);
     }
 
     private static RangeRequest Sorted(RangeRequest request) => new(request) { Limit = 2 };

@@ -102,6 +102,13 @@ internal sealed class IndexReader(KeyIndex index, bool isWriter)
     /// <summary>Returns whether the writer can no longer modify a page of an epoch.</summary>
     public bool IsPublished(IndexEpoch epoch, in Page page) => !isWriter || page.Birth < epoch.Number;
 
+    /// <summary>Publishes the writer's pages in the middle of a batch. Readers ignore the newer versions.</summary>
+    public void PublishEarly()
+    {
+        if (isWriter)
+            index.Publish();
+    }
+
     /// <summary>Whether <see cref="KeyHistory.ExistsAt"/> is exact at a revision.</summary>
     public bool CreatesFit(long revision) => revision >= index.CreatesFitFrom;
 
