@@ -63,6 +63,6 @@ internal sealed class AuthQuota(StateMachine.StateMachine machine, Func<long> fr
         GrpcStatus.ResourceExhausted,
         $"etcdserver: no memory for more users, roles or permissions: they take {used} bytes, the request needs "
         + $"{bytes}, and {room} are free; delete some"
-        + (bytes > Left(used) ? "" : ", or raise the member's memory limit (see --etcdnet-memory-quota-bytes)"))
+        + (bytes > Left(used) ? "" : ", or restart the members with a higher memory limit"))
     { Limit = Limit.AuthMemory };
 }

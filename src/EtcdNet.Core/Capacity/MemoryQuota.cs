@@ -1,3 +1,4 @@
+using EtcdNet.Core.Options;
 using EtcdNet.StateMachine.Mvcc;
 using Serilog;
 
@@ -28,9 +29,6 @@ internal sealed class MemoryQuota(Func<StoreFootprint> footprint, Func<long> byt
     private const double WarnAt = 0.7;
     private const double RearmBelow = 0.6;
 
-    private const string Advice =
-        "Delete keys and compact, or raise the member's memory limit (see --etcdnet-memory-quota-bytes)";
-
     private readonly ILogger _log = log.ForContext<MemoryQuota>();
     private int _hasWarned;
 
@@ -54,6 +52,21 @@ internal sealed class MemoryQuota(Func<StoreFootprint> footprint, Func<long> byt
 
     /// <summary>The used fraction of the quota, or 0 for an unlimited quota.</summary>
     public double UsedFraction => Bytes is >= 0 and var limit ? (double)UsedBytes / limit : 0;
+
+    private string Advice =>
+        (AuthBytes() > Estimate(footprint()) ? "Delete users, roles or permissions" : "Delete keys and compact")
+        + ", or restart the member with a higher memory limit";
+
+    /// <summary>Logs a warning if the configured quota is more than the heap can hold.</summary>
+    public static void WarnIfTooLarge(MemberOptions options, ILogger log)
+    {
+        long safe = MemorySizing.QuotaOf(options with { MemoryQuotaBytes = 0 });
+        if (options.MemoryQuotaBytes <= safe)
+            return;
+        log.ForContext<MemoryQuota>().Warning(
+            "--etcdnet-memory-quota-bytes is more than the {Safe} bytes that fit in the heap limit, so clients can "
+            + "store more than the member can hold; remove the flag, or raise the memory limit", safe);
+    }
 
     /// <summary>The reason for the alarm.</summary>
     public string DescribeExcess() => $"the member is running out of memory: {Describe()}. {Advice}";

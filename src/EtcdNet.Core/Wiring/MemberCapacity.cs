@@ -37,6 +37,7 @@ internal sealed class MemberCapacity : IDisposable
             options, () => memory.V3Bytes + V2Sizing.MemoryOf(machine.V2), core.Loop.Incoming,
             requiresVerification: () => machine.Auth.View.Enabled, time);
         BudgetSizer.WarnIfTooLarge(options, log);
+        MemoryQuota.WarnIfTooLarge(options, log);
         machine.Store.ResponseBytesMax = options.ResponseBytesMax;
 
         var size = new StoreQuota(machine, options.QuotaBytes);

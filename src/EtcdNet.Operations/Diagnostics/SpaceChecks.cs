@@ -111,7 +111,8 @@ internal static class SpaceChecks
                 + "shows the largest.", disarm.Length > 0 ? disarm : usage),
             _ => Finding.Problem("space-memory", severity,
                 $"{measured} The cause is the memory that its keys, leases, users and roles need.", why,
-                $"Restart {member.Name()} with more memory, and raise --etcdnet-memory-quota-bytes if it is set.",
+                $"Restart {member.Name()} with more memory, and raise --etcdnet-memory-quota-bytes if it is set. "
+                + "Or delete data: 'etcdnet usage' lists the keys, and the log has the size of users and roles.",
                 disarm.Length > 0 ? disarm : usage),
         };
     }

@@ -42,6 +42,33 @@ public sealed class MemoryQuotaTests
     }
 
     [Theory]
+    [InlineData(90, 10, "Delete keys and compact")]
+    [InlineData(10, 90, "Delete users, roles or permissions")]
+    public void The_advice_names_what_takes_the_memory(long indexBytes, long authBytes, string advice)
+    {
+        StoreFootprint footprint = default(StoreFootprint) with { IndexBytes = indexBytes };
+        var quota = new MemoryQuota(() => footprint, () => 100, Logger.None) { AuthBytes = () => authBytes };
+
+        Assert.Contains(advice, quota.DescribeExcess(), StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData(-1, 0)]
+    [InlineData(0, 0)]
+    [InlineData(144, 0)]
+    [InlineData(145, 1)]
+    public void A_configured_quota_that_does_not_fit_the_heap_is_reported(long configured, int warnings)
+    {
+        var sink = new MessageSink();
+        using Logger log = new LoggerConfiguration().WriteTo.Sink(sink).CreateLogger();
+
+        MemoryQuota.WarnIfTooLarge(
+            MemberYard.Options with { HeapLimit = () => 192 * MiB, MemoryQuotaBytes = configured * MiB }, log);
+
+        Assert.Equal(warnings, sink.Messages.Count);
+    }
+
+    [Theory]
     [InlineData(48, 0, 24)]
     [InlineData(192, 0, 144)]
     [InlineData(192, 10, 10)]
