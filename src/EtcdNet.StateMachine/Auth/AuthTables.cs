@@ -107,7 +107,7 @@ internal sealed record AuthTables
     public AuthTables AddPermission(string role, Permission permission) =>
         Add(new PermissionEntry(Roles[role].Name, NextOrder, permission)) with { NextOrder = NextOrder + 1 };
 
-    /// <summary>Puts a permission in the place of one with the same start key.</summary>
+    /// <summary>Replaces a permission with one that has the same start key.</summary>
     public AuthTables ReplacePermission(PermissionEntry old, Permission permission) =>
         RemovePermissions([old]).Add(new PermissionEntry(old.Role, old.Order, permission));
 
