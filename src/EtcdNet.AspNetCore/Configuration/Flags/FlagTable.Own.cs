@@ -25,7 +25,7 @@ public static partial class FlagTable
         new("etcdnet-memory-quota-bytes", FlagKind.Int, "0", FlagGroup.Member, FlagStatus.Built,
             "Estimated memory for keys, revisions, leases, users and roles, in bytes, at which the NOSPACE alarm is "
             + "raised (0: derived from the memory limit of the process; negative: unlimited).")
-        { Versions = "EtcdNet" },
+            { Versions = "EtcdNet" },
         new("etcdnet-memory-budget-bytes", FlagKind.Int, "0", FlagGroup.Member, FlagStatus.Built,
             "Memory for connections and work in flight, in bytes; values below 8 MiB count as 8 MiB "
             + "(0: derived from the memory limit of the process; negative: unlimited).") { Versions = "EtcdNet" },
