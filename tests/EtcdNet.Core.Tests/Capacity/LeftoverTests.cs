@@ -112,7 +112,10 @@ public sealed class LeftoverTests
         await using var world = new ClusterWorld(1);
         world.Adjust = options => options with
         {
-            HeapLimit = () => Volatile.Read(ref heap), MemoryQuotaBytes = -1, MemoryBudgetBytes = -1, MaxLearners = 3,
+            HeapLimit = () => Volatile.Read(ref heap),
+            MemoryQuotaBytes = -1,
+            MemoryBudgetBytes = -1,
+            MaxLearners = 3,
         };
         await world.StartAllAsync();
         ulong[] ids = [await AddAsync(7), await AddAsync(8), await AddAsync(9)];
