@@ -19,7 +19,6 @@
 job core Core.Tests 10
 job host Host.Tests 7
 job grpc Grpc.Tests 7
-job epoll-server Epoll.Tests 7
 job peer Peer.Tests 7
 job storage Storage.Tests 7
 job repo-rules RepoRules.Tests 7

@@ -1,5 +1,4 @@
 using EtcdNet.Grpc.Transport;
-using EtcdNet.Grpc.Transport.Epoll;
 using EtcdNet.Grpc.Transport.Kestrel;
 
 namespace EtcdNet.Grpc;
@@ -13,7 +12,7 @@ public abstract class GrpcTransport
     public static GrpcTransport Kestrel { get; } = new KestrelTransport();
 
     /// <summary>All transports, the fastest first.</summary>
-    public static IReadOnlyList<GrpcTransport> All { get; } = [new EpollTransport(), Kestrel];
+    public static IReadOnlyList<GrpcTransport> All { get; } = [Kestrel];
 
     /// <summary>The fastest transport that works on this system.</summary>
     public static GrpcTransport Fastest => All.First(static transport => transport.IsSupported);

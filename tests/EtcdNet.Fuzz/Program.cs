@@ -12,7 +12,6 @@ internal static class Program
 
     private static readonly Dictionary<string, Func<IFuzzTarget>> s_targets = new()
     {
-        ["frames"] = static () => new FramesTarget(),
         ["kestrel-filter"] = static () => new KestrelFilterTarget(),
         ["hpack"] = static () => new HpackTarget(),
         ["json"] = static () => new JsonTarget(),

@@ -19,8 +19,7 @@ public sealed class ProjectDependencyTests
                 "Serilog", "prometheus-net",
             ]
         },
-        { "EtcdNet.Epoll", ["EtcdNet.Memory"], [] },
-        { "EtcdNet.Grpc", ["EtcdNet.Epoll", "EtcdNet.Memory"], ["Google.Protobuf", "Grpc.AspNetCore"] },
+        { "EtcdNet.Grpc", ["EtcdNet.Memory"], ["Google.Protobuf", "Grpc.AspNetCore"] },
         { "EtcdNet.Peer", ["EtcdNet.Core"], [] },
         {
             "EtcdNet.Operations", ["EtcdNet.Core", "EtcdNet.Peer"],

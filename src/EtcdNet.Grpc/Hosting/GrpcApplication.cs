@@ -1,6 +1,6 @@
 using System.Globalization;
-using EtcdNet.Epoll.Protocol;
 using EtcdNet.Grpc.Transport;
+using EtcdNet.Grpc.Transport.Http2;
 using EtcdNet.Memory;
 using Grpc.Core;
 using Microsoft.AspNetCore.Hosting.Server;

@@ -1,9 +1,9 @@
 using System.Buffers;
 using System.IO.Pipelines;
 using System.Net;
-using EtcdNet.Epoll.Protocol;
 using EtcdNet.Grpc;
 using EtcdNet.Grpc.Transport;
+using EtcdNet.Grpc.Transport.Http2;
 using EtcdNet.Grpc.Transport.Kestrel;
 using EtcdNet.Testing;
 
@@ -11,13 +11,13 @@ namespace EtcdNet.Fuzz.Targets;
 
 /// <summary>
 /// The frame filter in front of Kestrel, with a model of Kestrel that fails on the frames for which Kestrel would close
-/// the connection because of one stream. The input has the format of <see cref="FramesTarget"/>.
+/// the connection because of one stream. The input has the format of <see cref="FrameInput"/>.
 /// </summary>
 internal sealed class KestrelFilterTarget : IFuzzTarget
 {
-    public IEnumerable<string> Assemblies => ["EtcdNet.Grpc", "EtcdNet.Epoll"];
+    public IEnumerable<string> Assemblies => ["EtcdNet.Grpc"];
 
-    public IEnumerable<byte[]> Seeds() => FramesTarget.Connections();
+    public IEnumerable<byte[]> Seeds() => FrameInput.Connections();
 
     public bool Run(byte[] input)
     {
@@ -46,9 +46,9 @@ internal sealed class KestrelFilterTarget : IFuzzTarget
         var outgoing = new OutgoingFrames(output.Writer, host, connection, streams);
         var incoming = new IncomingFrames(input.Reader, host, connection, streams, outgoing);
         var kestrel = new KestrelModel(streams, outgoing);
-        input.Writer.Write(FramesTarget.Preface);
+        input.Writer.Write(FrameInput.Preface);
         foreach (byte[] part in parts)
-            FramesTarget.WritePart(part, input.Writer);
+            FrameInput.WritePart(part, input.Writer);
         input.Writer.Complete();
 
         var passed = new ArrayBufferWriter<byte>();
@@ -59,7 +59,7 @@ internal sealed class KestrelFilterTarget : IFuzzTarget
             read = reading.Result;
             byte[] batch = read.Buffer.ToArray();
             incoming.AdvanceTo(read.Buffer.End);
-            kestrel.Read(batch.AsSpan(passed.WrittenCount == 0 ? FramesTarget.Preface.Length : 0));
+            kestrel.Read(batch.AsSpan(passed.WrittenCount == 0 ? FrameInput.Preface.Length : 0));
             // After a connection error, Kestrel's output is discarded and no longer ends streams.
             Check.That(!isAccepted || streams is { Available: 3, IsFull: false }, "ended streams count for nothing");
             passed.Write(batch);

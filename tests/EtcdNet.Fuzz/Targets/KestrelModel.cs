@@ -1,5 +1,5 @@
 using System.Buffers;
-using EtcdNet.Epoll.Protocol;
+using EtcdNet.Grpc.Transport.Http2;
 using EtcdNet.Grpc.Transport.Kestrel;
 
 namespace EtcdNet.Fuzz.Targets;

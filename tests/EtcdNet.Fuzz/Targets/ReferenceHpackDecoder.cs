@@ -1,5 +1,5 @@
 using System.Text;
-using EtcdNet.Epoll.Protocol;
+using EtcdNet.Grpc.Transport.Http2;
 
 namespace EtcdNet.Fuzz.Targets;
 

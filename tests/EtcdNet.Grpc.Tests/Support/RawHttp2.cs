@@ -3,7 +3,7 @@ using System.Net;
 using System.Net.Security;
 using System.Net.Sockets;
 using System.Text;
-using EtcdNet.Epoll.Protocol;
+using EtcdNet.Grpc.Transport.Http2;
 using EtcdNet.Protocol.Etcdserverpb;
 using Google.Protobuf;
 

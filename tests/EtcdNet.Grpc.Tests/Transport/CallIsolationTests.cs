@@ -1,5 +1,5 @@
 using System.Net;
-using EtcdNet.Epoll.Protocol;
+using EtcdNet.Grpc.Transport.Http2;
 using EtcdNet.Memory;
 using EtcdNet.Testing;
 using static EtcdNet.Grpc.Tests.Transport.WatchedConnection;

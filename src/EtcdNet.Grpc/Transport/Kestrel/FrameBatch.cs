@@ -1,6 +1,6 @@
 using System.Buffers;
 using System.Buffers.Binary;
-using EtcdNet.Epoll.Protocol;
+using EtcdNet.Grpc.Transport.Http2;
 
 namespace EtcdNet.Grpc.Transport.Kestrel;
 

@@ -1,7 +1,7 @@
 using System.Buffers;
 using System.Buffers.Binary;
 using System.Text;
-using EtcdNet.Epoll.Protocol;
+using EtcdNet.Grpc.Transport.Http2;
 
 namespace EtcdNet.Grpc.Transport.Kestrel;
 
@@ -18,6 +18,14 @@ internal sealed class FrameFilter(
 
     /// <summary>Kestrel's decoder keeps three buffers, which grow to the longest string that it has seen.</summary>
     private const int DecoderBuffers = 3;
+
+    // The reasons for resetting a stream.
+    private const string AfterEnd = "a frame follows the end of the request";
+    private const string AtLimit = "a connection has the maximum number of concurrent streams";
+    private const string InvalidTrailers = "a second header block is not a trailer that ends the request";
+    private const string NoIncrement = "a window increment of 0";
+    private const string TooLarge = "the request headers are too large";
+    private const string WindowExceeded = "the request exceeds its flow-control window";
 
     private readonly RequestTranscoder _request = new();
     private readonly PingPolicy _pings = new(host.Options, connection);
@@ -107,10 +115,10 @@ internal sealed class FrameFilter(
         // The last permitted stream is reported too, because a correct client waits instead of exceeding the limit.
         int available = streams.Available;
         if (available <= 1)
-            host.Options.Http2LimitReached?.Invoke(StreamTable.AtLimit);
+            host.Options.Http2LimitReached?.Invoke(AtLimit);
         if (_request.IsTooLarge)
         {
-            Reset(id, Http2Error.EnhanceYourCalm, Http2Request.TooLarge);
+            Reset(id, Http2Error.EnhanceYourCalm, TooLarge);
         }
         else if (_request.Problem is { } problem)
         {
@@ -118,7 +126,7 @@ internal sealed class FrameFilter(
         }
         else if (available <= 0)
         {
-            Reset(id, Http2Error.RefusedStream, StreamTable.AtLimit);
+            Reset(id, Http2Error.RefusedStream, AtLimit);
         }
         else
         {
@@ -137,11 +145,11 @@ internal sealed class FrameFilter(
         if (!streams.IsActive(id))
         {
             if (isRequest)
-                throw RequestReader.ReusedStream(id);
+                throw new Http2ConnectionException(Http2Error.Protocol, $"a request on closed stream {id}");
         }
         else if (isRequest || !isLast)
         {
-            Reset(id, Http2Error.Protocol, RequestReader.InvalidTrailers);
+            Reset(id, Http2Error.Protocol, InvalidTrailers);
         }
         else if (TryReceive(id, 0, isLast))
         {
@@ -170,7 +178,7 @@ internal sealed class FrameFilter(
         if (streams.TryReceive(id, bytes, isLast, out Http2Error error))
             return true;
         if (error != Http2Error.None)
-            Reset(id, error, error == Http2Error.FlowControl ? RequestReader.WindowExceeded : RequestReader.AfterEnd);
+            Reset(id, error, error == Http2Error.FlowControl ? WindowExceeded : AfterEnd);
         return false;
     }
 
@@ -181,7 +189,7 @@ internal sealed class FrameFilter(
         var payload = new SequenceReader<byte>(frame.Slice(FrameHeader.Size));
         if (payload.TryReadBigEndian(out int bytes) && (bytes & int.MaxValue) != 0)
             return true;
-        Reset(header.Stream, Http2Error.Protocol, RequestReader.NoIncrement);
+        Reset(header.Stream, Http2Error.Protocol, NoIncrement);
         return false;
     }
 

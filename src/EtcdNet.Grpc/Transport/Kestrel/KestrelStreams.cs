@@ -1,6 +1,6 @@
 using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
-using EtcdNet.Epoll.Protocol;
+using EtcdNet.Grpc.Transport.Http2;
 using EtcdNet.Memory;
 
 namespace EtcdNet.Grpc.Transport.Kestrel;

@@ -2,7 +2,7 @@ using System.Buffers;
 using System.Buffers.Binary;
 using System.IO.Pipelines;
 using System.Security.Cryptography;
-using EtcdNet.Epoll.Protocol;
+using EtcdNet.Grpc.Transport.Http2;
 
 namespace EtcdNet.Grpc.Transport.Kestrel;
 

@@ -1,8 +1,8 @@
 using System.Buffers;
 using System.IO.Pipelines;
 using System.Net;
-using EtcdNet.Epoll.Protocol;
 using EtcdNet.Grpc.Transport;
+using EtcdNet.Grpc.Transport.Http2;
 using EtcdNet.Grpc.Transport.Kestrel;
 using EtcdNet.Testing;
 
