@@ -201,7 +201,7 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
         // The threads of an embedded member cannot be told from those of its application.
         using SaturationMonitor? saturation = owner.OutlivesMember
             ? null
-            : SaturationMonitor.Start(options.Transport, registry, FailureScope.Clock, serverLog.Logger);
+            : SaturationMonitor.Start(registry, FailureScope.Clock, serverLog.Logger);
         MemberMetrics.Bind(registry, metrics, member);
         options.FeatureGates.PublishTo(metrics.Consensus.FeatureEnabled);
 

@@ -45,7 +45,6 @@ internal static class EffectiveSettings
             ? (object)options.Member.AutoCompactionRevisions
             : options.Member.AutoCompactionPeriod),
         ("downgrade-check-interval", options.Member.DowngradeCheckInterval),
-        ("etcdnet-transport", options.Transport.Name),
     ];
 
     private static string[] Texts(IEnumerable<EtcdUrl> urls) => [.. urls.Select(static url => url.Text)];

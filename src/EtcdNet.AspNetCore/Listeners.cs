@@ -203,7 +203,6 @@ internal sealed class Listeners : IAsyncDisposable
     private static GrpcServerOptions ClientOptions(
         EtcdOptions options, int maxConnections, CallObserver observer, ServerLog log) => new()
         {
-            Transport = options.Transport,
             TimeProvider = FailureScope.Clock,
             MaxReceiveMessageSize = options.Member.Proposals.RequestBytesMax + ReceiveOverheadBytes,
             MaxConnections = maxConnections,
@@ -247,7 +246,6 @@ internal sealed class Listeners : IAsyncDisposable
     private static GrpcServerOptions HttpOptions(EtcdOptions options, int connections, Limit limit, ServerLog log) =>
         new()
         {
-            Transport = options.Transport,
             TimeProvider = FailureScope.Clock,
             MaxConnections = connections / 8,
             ConnectionLimitReached = detail => log.Limits.Report(limit, detail),

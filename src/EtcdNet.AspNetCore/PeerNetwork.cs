@@ -3,7 +3,6 @@ using EtcdNet.AspNetCore.Configuration.Options;
 using EtcdNet.Core;
 using EtcdNet.Core.Consensus.Peers;
 using EtcdNet.Core.Consensus.Proposals;
-using EtcdNet.Grpc;
 using EtcdNet.Memory;
 using EtcdNet.Peer.Endpoints;
 using EtcdNet.Peer.Transport;
@@ -17,7 +16,6 @@ namespace EtcdNet.AspNetCore;
 /// <summary>Connects a member to its peers, and handles their requests on the peer port.</summary>
 internal sealed class PeerNetwork : IAsyncDisposable
 {
-    private readonly IOutgoingSockets _streams;
     private readonly PeerTransport _transport;
     private readonly PeerEndpoints _endpoints;
 
@@ -27,7 +25,6 @@ internal sealed class PeerNetwork : IAsyncDisposable
         Func<Task<PeerReport>> report, ILogger log)
     {
         ConsensusStatus self = member.Status.Current;
-        _streams = options.Transport.CreateOutgoingSockets("peers");
         var settings = new PeerTransportOptions
         {
             MemberId = self.MemberId,
@@ -45,8 +42,7 @@ internal sealed class PeerNetwork : IAsyncDisposable
             Time = FailureScope.Clock,
             Tls = tls,
             Observer = observer,
-            OpenStream = _streams.Open,
-            PostLast = _streams.PostLast,
+            OpenStream = static socket => new ReaderThreadStream(socket, "peers"),
             AdvertisedUrls = [.. options.InitialAdvertisePeerUrls.Select(static url => url.Text)],
         };
         _transport = new PeerTransport(settings, member.Receiver, registry, log);
@@ -66,9 +62,5 @@ internal sealed class PeerNetwork : IAsyncDisposable
     public Task HandleAsync(HttpContext context) => _endpoints.HandleAsync(context);
 
     /// <summary>Closes every connection that this member opened.</summary>
-    public async ValueTask DisposeAsync()
-    {
-        await _transport.DisposeAsync().ConfigureAwait(false);
-        _streams.Dispose();
-    }
+    public ValueTask DisposeAsync() => _transport.DisposeAsync();
 }

@@ -2,6 +2,7 @@ using System.Buffers;
 using System.IO.Pipelines;
 using System.Runtime.CompilerServices;
 using EtcdNet.Grpc.Hosting;
+using EtcdNet.Grpc.Transport;
 using EtcdNet.Memory;
 using Google.Protobuf;
 using Grpc.Core;
@@ -50,7 +51,7 @@ public sealed partial class GrpcCall
     /// <summary>Counts the call as a session. Returns false if it was rejected instead.</summary>
     internal bool TryAdmit()
     {
-        int bytes = _host.Buffers.CallBytes;
+        int bytes = BufferSizes.CallBytes;
         if (Method.IsEssential ? Account.TryAddEssentialSession(bytes) : Account.TryAddSession(bytes))
         {
             _sessionBytes = bytes;

@@ -23,7 +23,6 @@ public sealed partial class GrpcCall : IServiceProvidersFeature, IServiceProvide
     private readonly HostState _host;
     private readonly long _startedAt = Stopwatch.GetTimestamp();
     private readonly TimeSpan? _timeout;
-    private readonly WorkQueues _queues;
     private readonly IHeaderDictionary _headers;
     private readonly IHttpRequestLifetimeFeature _lifetime;
     private volatile HttpContext? _http;
@@ -42,23 +41,9 @@ public sealed partial class GrpcCall : IServiceProvidersFeature, IServiceProvide
         // Fetch the feature now: any thread may ask for its token later, and HttpContext's feature cache is not
         // thread-safe.
         _lifetime = (IHttpRequestLifetimeFeature)http.Features[typeof(IHttpRequestLifetimeFeature)]!;
-        _queues = host.Options.Transport.CurrentQueues;
         if (IsStream)
             Ended();
     }
-
-    /// <summary>
-    /// Queues a short work item, such as writing the response, on the thread that read this call, which saves a wakeup.
-    /// If the item stalls, a second thread executes the same item concurrently, and the item must let that thread take
-    /// over the remaining work. Null if the transport has no such queue; use the thread pool then.
-    /// </summary>
-    public Action<IThreadPoolWorkItem>? Post => _queues.Post;
-
-    /// <summary>
-    /// Like <see cref="Post"/>, but runs the work after the requests that arrived with this one have been read, or
-    /// after a short maximum delay. Use it to batch work across requests. It may run the work before it returns.
-    /// </summary>
-    public Action<IThreadPoolWorkItem>? PostLast => _queues.PostLast;
 
     /// <summary>The method called.</summary>
     public GrpcMethod Method { get; }

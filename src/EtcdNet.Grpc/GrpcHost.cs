@@ -4,6 +4,7 @@ using System.Net.Sockets;
 using System.Text;
 using EtcdNet.Grpc.Hosting;
 using EtcdNet.Grpc.Transport;
+using EtcdNet.Grpc.Transport.Kestrel;
 using EtcdNet.Memory;
 using Grpc.AspNetCore.Server;
 using Grpc.AspNetCore.Server.Model;
@@ -15,6 +16,7 @@ using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.AspNetCore.Server.Kestrel.Core.Features;
+using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Hosting;
@@ -24,18 +26,24 @@ using Microsoft.Extensions.Logging.Abstractions;
 namespace EtcdNet.Grpc;
 
 /// <summary>
-/// Serves a table of gRPC methods on a <see cref="GrpcTransport"/>, and passes other requests to a delegate.
+/// Serves a table of gRPC methods on Kestrel, and passes other requests to a delegate.
 /// Several hosts may live in one process.
 /// </summary>
 public sealed class GrpcHost : IAsyncDisposable
 {
+    /// <summary>
+    /// The factor for the sessions' part of the memory budget. Kestrel's connections and streams are large, and need it
+    /// to hold enough TLS connections and watch streams.
+    /// </summary>
+    public const double SessionScale = 1.4;
+
     internal const string ContentType = "application/grpc";
 
     private static readonly TimeSpan FinalResponseDelay = TimeSpan.FromSeconds(1);
 
     private readonly GrpcServerOptions _options;
     private readonly HostState _state;
-    private readonly ITransportServer _transport;
+    private readonly KestrelTransport _transport;
     private readonly List<SharedListener> _listeners = [];
     private readonly GrpcMethod[] _methods;
     private readonly IHost _host;
@@ -67,7 +75,7 @@ public sealed class GrpcHost : IAsyncDisposable
             throw new ArgumentException("no address to listen on", nameof(endpoints));
         _state = new HostState(options);
         _listeners.ForEach(listener => listener.AcceptFailed = _state.AcceptFailed);
-        _transport = options.Transport.CreateServer(_state);
+        _transport = new KestrelTransport(_state);
         _methods = [.. methods];
         if (_methods.GroupBy(static method => method.Path, StringComparer.Ordinal).FirstOrDefault(static rows => rows.Count() > 1) is { } twice)
             throw new ArgumentException($"{twice.Key} is registered twice", nameof(methods));
@@ -155,12 +163,14 @@ public sealed class GrpcHost : IAsyncDisposable
         {
             services.AddSingleton<ILoggerFactory>(new KestrelLog(_options.LoggerFactory ?? NullLoggerFactory.Instance));
             ConnectionMemory.PutBefore(services);
-            Func<IServiceProvider, IConnectionListenerFactory> sockets = _transport.AddSockets(services, Bind);
+            _transport.AddSockets(services, Bind);
             services.RemoveAll<IConnectionListenerFactory>();
-            services.AddSingleton<IConnectionListenerFactory>(
-                provider => new SniffingListenerFactory(_options.Memory is null
-                    ? sockets(provider)
-                    : new BudgetedListener.Factory(sockets(provider), _state, ConnectionBytes)));
+            services.AddSingleton<IConnectionListenerFactory>(provider =>
+            {
+                var sockets = provider.GetRequiredService<SocketTransportFactory>();
+                return new SniffingListenerFactory(
+                    _options.Memory is null ? sockets : new BudgetedListener.Factory(sockets, _state, ConnectionBytes));
+            });
             if (_methods.Length > 0)
                 AddGrpc(services);
         });
@@ -180,7 +190,7 @@ public sealed class GrpcHost : IAsyncDisposable
         services.AddSingleton<IGrpcServiceActivator<GrpcCall>>(provider);
     }
 
-    private int ConnectionBytes(EndPoint address) => _transport.ConnectionBytes
+    private int ConnectionBytes(EndPoint address) => BufferSizes.ConnectionBytes
         + (_listeners.Find(listener => ReferenceEquals(listener.Endpoint.Address, address))!.Endpoint.IsCleartext
             ? 0
             : BufferSizes.TlsBytes);
@@ -248,8 +258,8 @@ public sealed class GrpcHost : IAsyncDisposable
     }
 
     /// <summary>
-    /// Connection middleware that runs after any TLS handshake. It passes HTTP/2 connections to the transport and
-    /// HTTP/1.1 connections to Kestrel.
+    /// Connection middleware that runs after any TLS handshake. It passes HTTP/2 connections to Kestrel through the
+    /// frame filter, and HTTP/1.1 connections directly.
     /// </summary>
     private async Task ServeAsync(
         ConnectionContext connection, GrpcEndpoint endpoint, HttpProtocols protocols, ConnectionDelegate kestrel)
@@ -273,7 +283,7 @@ public sealed class GrpcHost : IAsyncDisposable
             connection.Transport = new MeteredPipes(connection.Transport, memory.Account);
         try
         {
-            await (isHttp2 ? _transport.ServeHttp2Async(connection, state, _application, kestrel) : kestrel(connection))
+            await (isHttp2 ? _transport.ServeHttp2Async(connection, state, kestrel) : kestrel(connection))
                 .ConfigureAwait(false);
         }
         finally

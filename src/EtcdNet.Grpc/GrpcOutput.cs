@@ -109,7 +109,7 @@ public sealed class GrpcOutput : IBufferWriter<byte>
         if (!flushing.IsCompletedSuccessfully)
             return AwaitAsync(body, flushing, cancellation);
         _ = flushing.Result;
-        // A flush succeeds even if the client has disconnected, because the transports silently discard the bytes. Only
+        // A flush succeeds even if the client has disconnected, because Kestrel silently discards the bytes. Only
         // the token reveals the disconnect.
         cancellation.ThrowIfCancellationRequested();
         return ValueTask.CompletedTask;

@@ -7,9 +7,6 @@ namespace EtcdNet.Grpc;
 /// <summary>The limits and timers of a <see cref="GrpcHost"/>. They are read once, when the host is created.</summary>
 public sealed record GrpcServerOptions
 {
-    /// <summary>The implementation of sockets and HTTP/2.</summary>
-    public GrpcTransport Transport { get; init; } = GrpcTransport.Kestrel;
-
     /// <summary>Largest request message in bytes, before and after decompression. Default 4 MiB, gRPC's own default.</summary>
     public int MaxReceiveMessageSize { get; init; } = 4 * 1024 * 1024;
 
@@ -68,7 +65,7 @@ public sealed record GrpcServerOptions
 
     /// <summary>
     /// Whether the thread that flushes a response should also send it. That saves a wake-up if each connection has one
-    /// writer, but costs system calls if it has many. The epoll transport ignores it.
+    /// writer, but costs system calls if it has many.
     /// </summary>
     public bool SendsInline { get; init; }
 
@@ -99,8 +96,6 @@ public sealed record GrpcServerOptions
 
     internal void Validate()
     {
-        if (!Transport.IsSupported)
-            throw new PlatformNotSupportedException($"the {Transport} transport does not work on this system");
         ArgumentOutOfRangeException.ThrowIfNegative(MaxReceiveMessageSize);
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(MaxConcurrentStreams);
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(MaxConnections);

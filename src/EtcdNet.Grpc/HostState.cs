@@ -15,7 +15,7 @@ internal sealed partial class HostState : IDisposable
     public HostState(GrpcServerOptions options)
     {
         Options = options;
-        Buffers = new BufferSizes(options.Memory, options.Transport.CallBytes);
+        Buffers = new BufferSizes(options.Memory);
         Observer = options.Observer;
         Stopping = _stopping.Token;
         Closing = _closing.Token;
@@ -65,10 +65,6 @@ internal sealed partial class HostState : IDisposable
 
     public void ReportProtocolError(GrpcConnection connection, string reason, bool closesConnection) =>
         Options.ProtocolErrorOccurred?.Invoke(new ProtocolError(connection.Remote, reason, closesConnection));
-
-    /// <summary>Logs an unhandled exception from the fallback delegate or the transport.</summary>
-    [LoggerMessage(Level = LogLevel.Error, Message = "a request failed")]
-    public partial void RequestFailed(Exception error);
 
     [LoggerMessage(Level = LogLevel.Error, Message = "failed to accept a connection; retrying")]
     public partial void AcceptFailed(Exception error);

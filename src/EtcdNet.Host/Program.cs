@@ -50,7 +50,9 @@ using var signals = new ShutdownSignals(
 using PosixSignalRegistration? hangup = log.ReopenOnHangup();
 RuntimeHeap.CollectInForegroundIfTiny();
 using var heap = HeapLimitMonitor.Start(environment, log.Logger);
-var daemon = new Daemon(ProcessTransport.Apply(options, heap.SoftBytes, log.Logger), log)
+// Kestrel shares the thread pool with handlers that block on disk reads.
+ThreadPoolWatchdog.Start(options.Member.HeartbeatInterval);
+var daemon = new Daemon(options, log)
 {
     Source = result.Source,
     HeapLimit = () => heap.Bytes,

@@ -52,7 +52,7 @@ public sealed class MemoryBudget
     /// <summary>The size of the budget without borrowed memory.</summary>
     public long Bytes => Volatile.Read(ref _bytes);
 
-    /// <summary>The part for reservations and the transports' buffers.</summary>
+    /// <summary>The part for reservations and the transport's buffers.</summary>
     public long DataBytes => Volatile.Read(ref _dataBytes);
 
     /// <summary>The part for connections, open calls and watchers.</summary>
@@ -64,10 +64,10 @@ public sealed class MemoryBudget
     /// <summary>The bytes that reservations hold.</summary>
     public long Reserved => Data.Reserved;
 
-    /// <summary>The part of <see cref="Reserved"/> that arrives in the transports' buffers.</summary>
+    /// <summary>The part of <see cref="Reserved"/> that arrives in the transport's buffers.</summary>
     public long Arriving => Data.Arriving;
 
-    /// <summary>The bytes in the transports' buffers.</summary>
+    /// <summary>The bytes in the transport's buffers.</summary>
     public long Buffered => Data.Buffered;
 
     /// <summary>The account of work that belongs to no client.</summary>

@@ -62,7 +62,7 @@ public sealed class ConnectionObserverTests
         GrpcMethod range = GrpcMethod.Unary<RangeRequest, RangeResponse>(
             EchoHost.Range, RangeRequest.Parser, static (_, _) => ValueTask.FromResult(new RangeResponse()));
         await using var host = new GrpcHost(
-            TestTransport.Options with { Observer = recorder },
+            new GrpcServerOptions { Observer = recorder },
             [new GrpcEndpoint { Address = new IPEndPoint(IPAddress.Loopback, 0) }], [range], CallAsync);
         await host.StartAsync();
         using (var socket = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp))

@@ -42,9 +42,9 @@ public sealed class HostTests
     {
         await using var first = await EchoHost.StartAsync(new GrpcServerOptions { ReusePort = true });
         var address = new GrpcEndpoint { Address = first.Host.BoundEndPoints[0] };
-        await using (var second = new GrpcHost(TestTransport.Options with { ReusePort = true }, [address], []))
+        await using (var second = new GrpcHost(new GrpcServerOptions { ReusePort = true }, [address], []))
             await second.StartAsync();
-        await using var third = new GrpcHost(TestTransport.Options, [address], []);
+        await using var third = new GrpcHost(new GrpcServerOptions(), [address], []);
         await Assert.ThrowsAsync<GrpcBindException>(() => third.StartAsync());
     }
 
@@ -261,8 +261,8 @@ public sealed class HostTests
     public void A_path_twice_in_the_table_is_refused()
     {
         GrpcMethod Make() => GrpcMethod.Unary<RangeRequest, RangeResponse>("/a.B/C", RangeRequest.Parser, (_, _) => default);
-        Assert.Throws<ArgumentException>(() => new GrpcHost(TestTransport.Options, [Loopback()], [Make(), Make()]));
-        Assert.Throws<ArgumentException>(() => new GrpcHost(TestTransport.Options, [], [Make()]));
+        Assert.Throws<ArgumentException>(() => new GrpcHost(new GrpcServerOptions(), [Loopback()], [Make(), Make()]));
+        Assert.Throws<ArgumentException>(() => new GrpcHost(new GrpcServerOptions(), [], [Make()]));
         Assert.Throws<ArgumentException>(() => GrpcMethod.Unary<RangeRequest, RangeResponse>("a.B/C", RangeRequest.Parser, (_, _) => default));
     }
 

@@ -102,7 +102,7 @@ public sealed class WebTests
     }
 
     [Fact]
-    public async Task A_handler_that_fails_first_leaves_no_part_of_its_answer()
+    public async Task A_handler_that_fails_first_sends_none_of_its_headers()
     {
         await using var host = await StartAsync(static context =>
         {
@@ -114,12 +114,9 @@ public sealed class WebTests
         using HttpResponseMessage answer = await http.GetAsync(new Uri($"https://localhost:{Port(host)}/"));
         Assert.Equal(
             (HttpStatusCode.InternalServerError, false), (answer.StatusCode, answer.Headers.Contains("secret")));
-        // Kestrel cannot take back bytes that were written to the body.
-        if (TestTransport.Current != GrpcTransport.Kestrel)
-            Assert.Equal("", await answer.Content.ReadAsStringAsync());
     }
 
-    /// <summary>As in Kestrel, callbacks run in reverse order, even if the handler or another callback fails.</summary>
+    /// <summary>Callbacks run in reverse order, even if the handler or another callback fails.</summary>
     [Theory]
     [InlineData("/", "starting 2, starting 1, completed 2, completed 1")]
     [InlineData("/fails", "completed 2, completed 1")]
@@ -258,7 +255,7 @@ public sealed class WebTests
             Address = new IPEndPoint(IPAddress.Loopback, 0),
             Tls = new HttpsConnectionAdapterOptions { ServerCertificate = TestCertificate.Server },
         };
-        var host = new GrpcHost(TestTransport.Options, [endpoint], [], fallback);
+        var host = new GrpcHost(new GrpcServerOptions(), [endpoint], [], fallback);
         await host.StartAsync();
         return host;
     }

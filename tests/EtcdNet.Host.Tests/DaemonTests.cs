@@ -47,14 +47,11 @@ public sealed class DaemonTests : IDisposable
         Assert.Equal([SystemdNotifier.NoStatus, SystemdNotifier.Ready], waiting.States.TakeLast(2));
     }
 
-    [SkippableTheory]
-    [InlineData("epoll")]
-    [InlineData("kestrel")]
-    public async Task A_shutdown_lets_finite_streams_finish_and_ends_the_others(string transport)
+    [Fact]
+    public async Task A_shutdown_lets_finite_streams_finish_and_ends_the_others()
     {
         const int Keys = 10, ValueBytes = 100_000;
-        Skip.IfNot(GrpcTransport.Find(transport)!.IsSupported, "needs Linux");
-        await using Run run = Start(0, members: 1, $"--etcdnet-transport={transport}");
+        await using Run run = Start(0, members: 1);
         await run.UntilReadyAsync();
         RunningMember member = await run.Member.Task;
         ByteString value = ByteString.CopyFrom(new byte[ValueBytes]);

@@ -95,7 +95,7 @@ internal sealed class ConfigurationLoader(
         else
         {
             EnvironmentReader.Read(environment, Values, log);
-            ImageDefaults.Apply(environment, Values);
+            ImageDefaults.Apply(environment, Values, log);
         }
         Image?.ApplyDefaults(Values, hasConfigurationFile: Path.Length > 0);
         return Values;

@@ -1,5 +1,7 @@
 using EtcdNet.AspNetCore.Common;
 using EtcdNet.AspNetCore.Configuration.Flags;
+using EtcdNet.AspNetCore.Logging;
+using Serilog;
 
 namespace EtcdNet.AspNetCore.Configuration;
 
@@ -11,6 +13,7 @@ internal static class ImageDefaults
 {
     public const string DataDirVariable = "ETCDNET_DEFAULT_DATA_DIR";
 
+    private const string Prefix = "ETCDNET_DEFAULT_";
     private const string DataDirFlag = "data-dir";
 
     private static readonly (string Flag, string Variable)[] s_variables =
@@ -18,16 +21,18 @@ internal static class ImageDefaults
         (DataDirFlag, DataDirVariable),
         ("listen-client-urls", "ETCDNET_DEFAULT_LISTEN_CLIENT_URLS"),
         ("advertise-client-urls", "ETCDNET_DEFAULT_ADVERTISE_CLIENT_URLS"),
-        ("etcdnet-transport", "ETCDNET_DEFAULT_TRANSPORT"),
     ];
 
     /// <summary>
     /// Sets the flags that neither the command line nor the environment mentions. An empty <c>ETCD_*</c> variable
-    /// selects the built-in default instead of the image's.
+    /// selects the built-in default instead of the image's. An unknown variable logs a warning.
     /// </summary>
     /// <exception cref="ConfigurationException">A value is invalid.</exception>
-    public static void Apply(IReadOnlyDictionary<string, string> environment, FlagValues values)
+    public static void Apply(IReadOnlyDictionary<string, string> environment, FlagValues values, ILogger log)
     {
+        IEnumerable<string> given = environment.Keys.Where(static v => v.StartsWith(Prefix, StringComparison.Ordinal));
+        foreach (string unknown in given.Except(s_variables.Select(static known => known.Variable)))
+            log.With(("environment-variable", unknown)).Warning("unrecognized environment variable");
         foreach ((string name, string variable) in s_variables)
         {
             Flag flag = FlagTable.ByName[name];

@@ -2,7 +2,6 @@ using EtcdNet.AspNetCore.Common;
 using EtcdNet.AspNetCore.Configuration.Flags;
 using EtcdNet.AspNetCore.Configuration.Options;
 using EtcdNet.AspNetCore.Logging;
-using EtcdNet.Grpc;
 using Serilog.Events;
 
 namespace EtcdNet.AspNetCore.Configuration;
@@ -35,8 +34,6 @@ public static class OptionsReader
             TlsVersions = TlsReader.Versions(values),
             CipherSuites = values.List("cipher-suites"),
             SelfSignedCertValidity = values.Integer("self-signed-cert-validity"),
-            Transport = Transport(values.Text("etcdnet-transport")),
-            HasExplicitTransport = values.HasText("etcdnet-transport"),
             EnableGrpcGateway = values.Bool("enable-grpc-gateway"),
             AutoRecovery = AutoRecoveryReader.Read(values),
             EnableConsole = IsConsoleEnabled(values),
@@ -55,10 +52,6 @@ public static class OptionsReader
     /// <summary>Returns the value of <c>--data-dir</c>, or else the default directory.</summary>
     internal static string DataDirectory(FlagValues values) =>
         values.Text("data-dir") is { Length: > 0 } given ? given : DefaultDataDirectory.Choose(values.Text("name"));
-
-    private static GrpcTransport Transport(string name) => GrpcTransport.Find(name) is { IsSupported: true } transport
-        ? transport
-        : throw new ConfigurationException($"--etcdnet-transport={name} needs Linux; use {GrpcTransport.Kestrel}");
 
     private static EtcdOptions ReadCore(FlagValues values)
     {

@@ -1,21 +1,18 @@
 using System.Globalization;
-using EtcdNet.Grpc;
 
 namespace EtcdNet.AspNetCore.Platform;
 
 /// <summary>What the threads of this process did in an interval, summed over all of them.</summary>
 /// <param name="Running">Their CPU time.</param>
 /// <param name="Waiting">How long they had work, but waited for a CPU. Omits threads that have exited.</param>
-/// <param name="Full">See <see cref="GrpcTransport.FullTime"/>.</param>
-internal readonly record struct CpuInterval(TimeSpan Running, TimeSpan Waiting, TimeSpan Full);
+internal readonly record struct CpuInterval(TimeSpan Running, TimeSpan Waiting);
 
 /// <summary>Reads the scheduler's statistics of this process. Not thread-safe.</summary>
-internal sealed class CpuTimes(GrpcTransport transport)
+internal sealed class CpuTimes
 {
     private readonly double _nice = ProcFile.NiceValue("/proc/self");
     private Dictionary<string, long> _waits = [];
     private TimeSpan _running;
-    private TimeSpan _full;
 
     /// <summary>Whether the kernel has these statistics. Only Linux does, and a sandbox may hide them.</summary>
     public static bool AreAvailable => Fields("/proc/self") is [not "0", _, ..];
@@ -37,9 +34,9 @@ internal sealed class CpuTimes(GrpcTransport transport)
             if (now > before && ProcFile.NiceValue(thread) <= _nice)
                 nanoseconds += now - before;
         }
-        (TimeSpan running, TimeSpan full) = (Environment.CpuUsage.TotalTime, transport.FullTime);
-        var interval = new CpuInterval(running - _running, TimeSpan.FromMicroseconds(nanoseconds / 1000), full - _full);
-        (_waits, _running, _full) = (waits, running, full);
+        TimeSpan running = Environment.CpuUsage.TotalTime;
+        var interval = new CpuInterval(running - _running, TimeSpan.FromMicroseconds(nanoseconds / 1000));
+        (_waits, _running) = (waits, running);
         return interval;
     }
 

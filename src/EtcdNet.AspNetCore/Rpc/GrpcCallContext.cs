@@ -38,10 +38,6 @@ internal sealed class GrpcCallContext(GrpcCall call, bool certificatesAreUsers) 
 
     public override TimeSpan? TimeLeft => call.TimeLeft;
 
-    public override Action<IThreadPoolWorkItem>? PostCompletion => call.Post;
-
-    public override Action<IThreadPoolWorkItem>? PostBatch => call.PostLast;
-
     public override string? Token => BearerToken.Of(call.Metadata("token") ?? call.Metadata("authorization"));
 
     public override string? CertificateUser =>

@@ -1,4 +1,3 @@
-using System.Globalization;
 using EtcdNet.Grpc.Transport;
 using EtcdNet.Grpc.Transport.Http2;
 using EtcdNet.Memory;
@@ -114,9 +113,6 @@ internal sealed class GrpcApplication(
                 return Task.CompletedTask;
             }
         }
-        // Set the Date header here, because only the Kestrel transport adds it automatically. The gRPC responses above
-        // do not need it.
-        http.Response.Headers.Date = WallClock.Now().ToString("r", CultureInfo.InvariantCulture);
         return FallBackAsync(context);
     }
 
@@ -159,7 +155,7 @@ internal sealed class GrpcApplication(
 
         MemoryAccount account = context.Connection?.Account ?? MemoryBudget.Unlimited.Internal;
         // Any request may be a health check or a lease renewal.
-        if (account.TryAddEssentialSession(buffers.HttpRequestBytes))
+        if (account.TryAddEssentialSession(BufferSizes.HttpRequestBytes))
             return ServeAdmittedAsync(context.Http, account, fallback);
         HttpResponse response = context.Http.Response;
         (response.StatusCode, response.ContentType) = (StatusCodes.Status503ServiceUnavailable, "text/plain");
@@ -182,7 +178,7 @@ internal sealed class GrpcApplication(
         }
         finally
         {
-            account.RemoveEssentialSession(buffers.HttpRequestBytes);
+            account.RemoveEssentialSession(BufferSizes.HttpRequestBytes);
         }
     }
 

@@ -79,7 +79,7 @@ internal sealed class BudgetedListener(IConnectionListener inner, HostState host
         }
     }
 
-    /// <summary>Wraps the listeners of a transport.</summary>
+    /// <summary>Wraps Kestrel's listeners.</summary>
     public sealed class Factory(IConnectionListenerFactory sockets, HostState host, Func<EndPoint, int> connectionBytes)
         : IConnectionListenerFactory
     {

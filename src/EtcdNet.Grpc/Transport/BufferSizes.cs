@@ -3,24 +3,27 @@ using EtcdNet.Memory;
 namespace EtcdNet.Grpc.Transport;
 
 /// <summary>
-/// Fits the transports' buffers to the memory budget at startup. A client fills them without asking, so their size
+/// Fits the transport's buffers to the memory budget at startup. A client fills them without asking, so their size
 /// determines how many requests can wait. A large budget leaves them at sizes that do not limit throughput.
 /// </summary>
-internal sealed class BufferSizes(MemoryBudget? budget, int callBytes)
+internal sealed class BufferSizes(MemoryBudget? budget)
 {
+    /// <summary>The memory of a connection with little traffic, without TLS.</summary>
+    public const int ConnectionBytes = 40 << 10;
+
     /// <summary>The memory that TLS adds to a connection, mostly in OpenSSL.</summary>
     public const int TlsBytes = 56 << 10;
 
     /// <summary>The memory of a stream that Kestrel keeps after its handler has returned.</summary>
     public const int EndedStreamBytes = 8 << 10;
 
-    private readonly long _budget = budget?.Bytes ?? long.MaxValue;
-
     /// <summary>The memory of an open gRPC call, without its messages.</summary>
-    public int CallBytes => callBytes;
+    public const int CallBytes = 11 << 10;
 
     /// <summary>The memory of any other open request, with the first block of its body.</summary>
-    public int HttpRequestBytes => callBytes + (4 << 10);
+    public const int HttpRequestBytes = CallBytes + (4 << 10);
+
+    private readonly long _budget = budget?.Bytes ?? long.MaxValue;
 
     /// <summary>
     /// The most that a client can send on a stream before the handler reads. At least 64 KiB. A request that fits takes
@@ -45,9 +48,6 @@ internal sealed class BufferSizes(MemoryBudget? budget, int callBytes)
     /// The unsent bytes that the kernel may hold, which count against a container's limit. Null for its default.
     /// </summary>
     public int? KernelOutput => _budget < 1L << 30 ? Scale(1024, 32 << 10, 1 << 20) : null;
-
-    /// <summary>The streams that a connection keeps for reuse.</summary>
-    public int SpareStreams => Scale(8 << 20, 4, 64);
 
     /// <summary>
     /// The open streams of a connection. The budget rejects calls before this limit, which bounds the rejections that a

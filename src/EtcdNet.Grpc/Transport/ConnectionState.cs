@@ -18,12 +18,10 @@ internal sealed class ConnectionState(GrpcEndpoint endpoint, EndPoint? remote) :
 
     public bool ServesHttp { get; } = endpoint.Serves.HasFlag(GrpcEndpointServes.Http);
 
-    /// <summary>
-    /// The memory budget for the connection's request headers; null if the transport limits that memory itself.
-    /// </summary>
+    /// <summary>The memory budget for the connection's request headers; null for HTTP/1.1.</summary>
     public HeaderBudget? HeaderBudget { get; set; }
 
-    /// <summary>Receives each request whose handler has ended; null if the transport does not need that.</summary>
+    /// <summary>Receives each request whose handler has ended; null for HTTP/1.1.</summary>
     public Action<IFeatureCollection>? HandlerEnded { get; set; }
 
     /// <summary>The pool whose memory counts in the connection's account; null without a budget.</summary>

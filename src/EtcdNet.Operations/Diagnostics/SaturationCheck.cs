@@ -27,9 +27,6 @@ internal static class SaturationCheck
         "cpu-saturated", Finding.Warning, $"{member.Name()} lacks CPU time, so its requests queue.",
         "Requests become slow and can time out, and a saturated leader delays the writes of all members.",
         $"First give {member.Name()} more cores or a higher CPU limit, or stop other busy processes on its host. "
-        + (StateOf(member)!.Label("transport") == "epoll"
-            ? ""
-            : "Otherwise, set --etcdnet-transport to epoll, which needs less CPU time but has had no audit. ")
         + "If that is not enough, move watchers and serializable reads to replicas. Then check again.",
         SettingsChecks.CheckAgain(report));
 }

@@ -28,7 +28,7 @@ internal sealed class IncomingStream(PeerLink link, StreamKind kind, OutgoingStr
         Failed,
     }
 
-    // Work that the receiver has posted. Without PostLast, it runs when the messages of one read are delivered.
+    // Work that the receiver has posted. It runs when the messages of one read are delivered.
     private IThreadPoolWorkItem? _posted;
     private TaskCompletionSource _nudge = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
@@ -145,7 +145,7 @@ internal sealed class IncomingStream(PeerLink link, StreamKind kind, OutgoingStr
                 link.AppendActivity++;
         });
         var decoder = StreamDecoder.For(kind, reader, link.Id, _options.MemberId);
-        Action<IThreadPoolWorkItem> post = _options.PostLast ?? Post;
+        Action<IThreadPoolWorkItem> post = Post;
         long counted = 0;
         while (await reader.HasMoreAsync(watch.Token).ConfigureAwait(false))
         {

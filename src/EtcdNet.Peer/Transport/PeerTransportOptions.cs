@@ -118,12 +118,6 @@ public sealed class PeerTransportOptions
     /// </summary>
     public Func<Socket, Stream>? OpenStream { get; init; }
 
-    /// <summary>
-    /// Schedules a work item to run after the available data of all <see cref="OpenStream"/> streams has been read;
-    /// null if the streams share no thread.
-    /// </summary>
-    public Action<IThreadPoolWorkItem>? PostLast { get; init; }
-
     /// <summary>The clock.</summary>
     public TimeProvider Time { get; init; } = TimeProvider.System;
 

@@ -104,7 +104,7 @@ public sealed class BudgetedHostTests
                 return gate.Task;
             });
         await using var host = new GrpcHost(
-            new GrpcServerOptions { Memory = budget, Transport = GrpcTransport.Kestrel },
+            new GrpcServerOptions { Memory = budget },
             [new GrpcEndpoint { Address = new IPEndPoint(IPAddress.Loopback, 0) }], [failing]);
         await host.StartAsync();
         using RawHttp2 client = await RawHttp2.ConnectAsync(((IPEndPoint)host.BoundEndPoints[0]).Port);
@@ -130,7 +130,7 @@ public sealed class BudgetedHostTests
                 await new TaskCompletionSource().Task.WaitAsync(call.Cancellation);
             });
         await using var host = new GrpcHost(
-            new GrpcServerOptions { Memory = _budget, Transport = TestTransport.Current },
+            new GrpcServerOptions { Memory = _budget },
             [new GrpcEndpoint { Address = new IPEndPoint(IPAddress.Loopback, 0) }], [idle]);
         await host.StartAsync();
         using RawHttp2 client = await RawHttp2.ConnectAsync(((IPEndPoint)host.BoundEndPoints[0]).Port);

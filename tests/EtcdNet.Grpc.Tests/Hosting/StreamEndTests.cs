@@ -251,7 +251,7 @@ public sealed class StreamEndTests
         using var aborted = new CancellationTokenSource();
         GrpcMethod method = GrpcMethod.Duplex<WatchRequest, WatchResponse>(Path, WatchRequest.Parser, EchoAsync);
         GrpcHost? host = null;
-        host = new GrpcHost(TestTransport.Options with { Observer = ends },
+        host = new GrpcHost(new GrpcServerOptions { Observer = ends },
             [new GrpcEndpoint { Address = new IPEndPoint(IPAddress.Loopback, 0) }], [method], async http =>
         {
             var metadata = new HeaderDictionary();
@@ -294,7 +294,7 @@ public sealed class StreamEndTests
     private static async Task<GrpcHost> StartAsync(Func<GrpcStreamReader<WatchRequest>, GrpcCall, Task> handler)
     {
         var host = new GrpcHost(
-            TestTransport.Options, [new GrpcEndpoint { Address = new IPEndPoint(IPAddress.Loopback, 0) }],
+            new GrpcServerOptions(), [new GrpcEndpoint { Address = new IPEndPoint(IPAddress.Loopback, 0) }],
             [GrpcMethod.Duplex<WatchRequest, WatchResponse>(Path, WatchRequest.Parser, handler)]);
         await host.StartAsync();
         return host;

@@ -33,7 +33,7 @@ internal sealed class EchoHost : IAsyncDisposable
 
     private EchoHost(GrpcServerOptions options, IEnumerable<GrpcEndpoint> endpoints)
     {
-        Options = options with { Transport = TestTransport.Current };
+        Options = options;
         Host = new GrpcHost(Options, endpoints, Methods(), FallBackAsync);
     }
 

@@ -51,7 +51,7 @@ public sealed class LargeHeaderTests
     [Fact]
     public async Task A_long_target_is_accepted_only_over_HTTP_2()
     {
-        await using GrpcHost host = await StartAsync(new GrpcServerOptions { Transport = TestTransport.Current });
+        await using GrpcHost host = await StartAsync(new GrpcServerOptions());
         string url = $"http://{host.BoundEndPoints[0]}", query = "?" + new string('x', 60_000);
         using var http = new HttpClient();
         using var grpc = new GrpcClient(url);
@@ -90,7 +90,7 @@ public sealed class LargeHeaderTests
     {
         string? reported = null;
         await using GrpcHost host =
-            await StartAsync(TestTransport.Options with { Http2LimitReached = text => reported = text });
+            await StartAsync(new GrpcServerOptions { Http2LimitReached = text => reported = text });
         using RawHttp2 client = await RawHttp2.ConnectAsync(((IPEndPoint)host.BoundEndPoints[0]).Port);
 
         await client.SendAsync(

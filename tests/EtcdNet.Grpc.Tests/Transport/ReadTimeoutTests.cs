@@ -26,7 +26,7 @@ public sealed class ReadTimeoutTests
     public async Task Silent_stalled_and_idle_connections_are_closed_but_a_long_response_is_not()
     {
         var finish = new TaskCompletionSource();
-        GrpcServerOptions options = TestTransport.Options with { ReadTimeout = TimeSpan.FromSeconds(2) };
+        GrpcServerOptions options = new GrpcServerOptions { ReadTimeout = TimeSpan.FromSeconds(2) };
         var tls = new HttpsConnectionAdapterOptions { ServerCertificate = TestCertificate.Server };
         tls.HandshakeTimeout = 2 * s_limit;
         await using var host = new GrpcHost(options, [Endpoint(null), Endpoint(tls)], [], async context =>

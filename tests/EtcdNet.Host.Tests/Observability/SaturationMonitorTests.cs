@@ -1,6 +1,5 @@
 using EtcdNet.AspNetCore.Observability;
 using EtcdNet.AspNetCore.Platform;
-using EtcdNet.Grpc;
 using EtcdNet.Operations.Diagnostics;
 using EtcdNet.Testing;
 using Prometheus;
@@ -29,27 +28,17 @@ public sealed class SaturationMonitorTests : IDisposable
     [InlineData(0.1, 3, 1)]
     public async Task Only_waiting_threads_show_a_saturation(double running, double waiting, int saturated)
     {
-        using SaturationMonitor monitor = Start(GrpcTransport.Kestrel);
+        using SaturationMonitor monitor = Start();
         Assert.Equal(saturated, await PassAsync(10 * Enough, running, waiting));
         Assert.Equal(
             waiting * 10 * Enough * SaturationMonitor.Interval.TotalSeconds,
             await ReadAsync("etcdnet_cpu_wait_seconds_total"), precision: 3);
     }
 
-    [Theory]
-    [InlineData(1, 1, 1)]
-    [InlineData(2, 0.5, 0)]
-    [InlineData(0.2, 1, 0)]
-    public async Task A_full_socket_loop_counts_unless_it_waits_for_a_disk(double running, double full, int saturated)
-    {
-        using SaturationMonitor monitor = Start(GrpcTransport.Fastest);
-        Assert.Equal(saturated, await PassAsync(10 * Enough, running, 0.05, full));
-    }
-
     [Fact]
     public async Task Short_bursts_are_ignored()
     {
-        using SaturationMonitor monitor = Start(GrpcTransport.Kestrel);
+        using SaturationMonitor monitor = Start();
         for (int burst = 0; burst < 10; burst++)
         {
             Assert.Equal(0, await PassAsync(Enough - 1, 2, 20));
@@ -61,7 +50,7 @@ public sealed class SaturationMonitorTests : IDisposable
     [Fact]
     public async Task Each_overload_logs_one_warning_even_if_it_varies()
     {
-        using SaturationMonitor monitor = Start(GrpcTransport.Kestrel);
+        using SaturationMonitor monitor = Start();
         for (int overload = 1; overload <= 2; overload++)
         {
             Assert.Equal(1, await PassAsync(Enough, 2, 3));
@@ -74,21 +63,18 @@ public sealed class SaturationMonitorTests : IDisposable
         }
     }
 
-    [SkippableTheory]
-    [InlineData("kestrel", "more cores[^;]*; set --etcdnet-transport=epoll; [^;]*replicas")]
-    [InlineData("epoll", "more cores[^;]*; [^;]*replicas")]
-    public async Task The_warning_lists_the_remaining_remedies_in_order(string transport, string remedies)
+    [Fact]
+    public async Task The_warning_lists_the_remedies_in_order()
     {
-        Skip.IfNot(OperatingSystem.IsLinux(), "needs Linux");
-        using SaturationMonitor monitor = Start(GrpcTransport.Find(transport)!);
+        using SaturationMonitor monitor = Start();
         await PassAsync(Enough, 2, 3);
-        Assert.Matches($"\"remedy\":\"give it {remedies}", Assert.Single(Lines(Warning)));
+        Assert.Matches("\"remedy\":\"give it more cores[^;]*; [^;]*replicas", Assert.Single(Lines(Warning)));
     }
 
     [Fact]
     public async Task A_failed_measurement_does_not_end_a_saturation()
     {
-        using SaturationMonitor monitor = Start(GrpcTransport.Kestrel);
+        using SaturationMonitor monitor = Start();
         await PassAsync(Enough, 2, 3);
         _interval = null;
         for (int i = 0; i < 3 * Enough; i++)
@@ -102,14 +88,14 @@ public sealed class SaturationMonitorTests : IDisposable
         _lines.Dispose();
     }
 
-    private SaturationMonitor Start(GrpcTransport transport) => new(
-        () => _interval ?? throw new IOException("Too many open files"), transport, _registry, _time, _log.Logger);
+    private SaturationMonitor Start() => new(
+        () => _interval ?? throw new IOException("Too many open files"), _registry, _time, _log.Logger);
 
     /// <summary>Lets intervals pass with these average numbers of threads, and returns the state.</summary>
-    private Task<double> PassAsync(int intervals, double running, double waiting, double full = 0)
+    private Task<double> PassAsync(int intervals, double running, double waiting)
     {
         TimeSpan length = SaturationMonitor.Interval;
-        _interval = new CpuInterval(running * length, waiting * length, full * length);
+        _interval = new CpuInterval(running * length, waiting * length);
         for (int i = 0; i < intervals; i++)
             _time.Advance(SaturationMonitor.Interval);
         return ReadAsync(MetricNames.CpuSaturated);

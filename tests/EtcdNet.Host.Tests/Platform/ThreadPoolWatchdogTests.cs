@@ -1,6 +1,4 @@
-using EtcdNet.AspNetCore;
 using EtcdNet.AspNetCore.Platform;
-using Serilog.Core;
 
 namespace EtcdNet.Host.Tests.Platform;
 
@@ -40,11 +38,11 @@ public sealed class ThreadPoolWatchdogTests
     }
 
     [Fact]
-    public async Task A_process_with_Kestrel_gets_spare_threads_when_its_pool_is_blocked()
+    public async Task A_process_gets_spare_threads_when_its_pool_is_blocked()
     {
         TimeSpan limit = TimeSpan.FromSeconds(30);
         int usual = MinThreads();
-        ProcessTransport.Apply(Starter.Run("--heartbeat-interval=10").Options, long.MaxValue, Logger.None);
+        ThreadPoolWatchdog.Start(TimeSpan.FromMilliseconds(10));
         int usualMax = MaxThreads();
         using var disk = new ManualResetEventSlim();
         Task[] reads = [.. Enumerable.Range(0, 10_000).Select(_ => Task.Factory.StartNew(

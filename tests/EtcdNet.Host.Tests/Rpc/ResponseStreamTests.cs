@@ -21,7 +21,7 @@ public sealed class ResponseStreamTests
         byte[] message = new SnapshotResponse { Blob = ByteString.CopyFrom(new byte[size]) }.ToByteArray();
         var held = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         await using var host = new GrpcHost(
-            TestTransport.Options with { ShutdownMessage = "etcdserver: server stopped", ShutdownGrace = s_limit },
+            new GrpcServerOptions { ShutdownMessage = "etcdserver: server stopped", ShutdownGrace = s_limit },
             [new GrpcEndpoint { Address = new IPEndPoint(IPAddress.Loopback, 0) }],
             [GrpcMethod.ServerStreaming<SnapshotRequest, SnapshotResponse>(Path, SnapshotRequest.Parser, async (_, call) =>
             {

@@ -251,7 +251,7 @@ public sealed class ServingTableTests
     }
 
     private static GrpcHost HostOf(IReadOnlyList<GrpcMethod> methods, RequestDelegate http) => new(
-        TestTransport.Options with { TranslateError = ErrorTranslation.Translate, ShutdownGrace = TimeSpan.Zero },
+        new GrpcServerOptions { TranslateError = ErrorTranslation.Translate, ShutdownGrace = TimeSpan.Zero },
         [new GrpcEndpoint { Address = new IPEndPoint(IPAddress.Loopback, 0) }], methods, http);
 
     private static HttpClient ClientOf(GrpcHost host) => new(new SocketsHttpHandler { UseProxy = false })

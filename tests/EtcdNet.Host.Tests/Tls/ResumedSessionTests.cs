@@ -105,7 +105,7 @@ public sealed class ResumedSessionTests : IDisposable
         var refusals = new RejectionLogger("rejected connection", TimeProvider.System, Logger.None);
         var listener = new TlsListener(Security(options, suite), comparesAddress: false, refusals, new SystemResolver(), TimeProvider.System);
         var host = new GrpcHost(
-            TestTransport.Options,
+            new GrpcServerOptions(),
             [new GrpcEndpoint { Address = new IPEndPoint(IPAddress.Loopback, 0), Secure = listener.Secure }],
             [],
             static context => context.Response.WriteAsync(context.Connection.ClientCertificate?.Subject ?? ""));

@@ -29,15 +29,11 @@ public sealed class RevocableConnectionsTests : IDisposable
     public RevocableConnectionsTests() =>
         (_log, _list) = (ServerLog.ToWriter(_lines, LogEventLevel.Information), _root.Revoke());
 
-    public static TheoryData<string> Transports =>
-        [.. GrpcTransport.All.Where(static each => each.IsSupported).Select(static each => each.Name)];
-
-    [Theory]
-    [MemberData(nameof(Transports))]
-    public async Task A_listener_closes_the_connection_of_a_revoked_certificate_or_intermediate(string transport)
+    [Fact]
+    public async Task A_listener_closes_the_connection_of_a_revoked_certificate_or_intermediate()
     {
         using var middle = new TestCertificates("middle", _root);
-        await using GrpcHost host = await StartAsync(transport, Security(_root, "server", _list));
+        await using GrpcHost host = await StartAsync(Security(_root, "server", _list));
         using var alice = await Echo.OpenAsync(host, Security(_root, "alice"));
         using var bob = await Echo.OpenAsync(host, Security(_root, "bob"));
         using var carol = await Echo.OpenAsync(host, Security(middle, "carol"));
@@ -63,16 +59,14 @@ public sealed class RevocableConnectionsTests : IDisposable
         Assert.DoesNotContain("CN=alice", _lines.ToString(), StringComparison.Ordinal);
     }
 
-    [Theory]
-    [MemberData(nameof(Transports))]
-    public async Task A_dialer_closes_its_connection_to_a_revoked_server(string transport)
+    [Fact]
+    public async Task A_dialer_closes_its_connection_to_a_revoked_server()
     {
-        await using GrpcHost good = await StartAsync(transport, Security(_root, "good"));
-        await using GrpcHost bad = await StartAsync(transport, Security(_root, "bad"));
-        using IOutgoingSockets sockets = GrpcTransport.Find(transport)!.CreateOutgoingSockets("test");
+        await using GrpcHost good = await StartAsync(Security(_root, "good"));
+        await using GrpcHost bad = await StartAsync(Security(_root, "bad"));
         TransportSecurity caller = Security(_root, "caller", _list);
-        using var kept = await Echo.OpenAsync(good, caller, sockets);
-        using var streaming = await Echo.OpenAsync(bad, caller, sockets);
+        using var kept = await Echo.OpenAsync(good, caller, hasReaderThread: true);
+        using var streaming = await Echo.OpenAsync(bad, caller, hasReaderThread: true);
         using var plain = await Echo.OpenAsync(bad, caller);
 
         _root.Revoke(_root.At("bad.pem"));
@@ -83,11 +77,10 @@ public sealed class RevocableConnectionsTests : IDisposable
         await LoggedAsync(Closed);
     }
 
-    [Theory]
-    [MemberData(nameof(Transports))]
-    public async Task Nothing_is_kept_of_a_connection_that_has_ended(string transport)
+    [Fact]
+    public async Task Nothing_is_kept_of_a_connection_that_has_ended()
     {
-        await using GrpcHost host = await StartAsync(transport, Security(_root, "server", _list));
+        await using GrpcHost host = await StartAsync(Security(_root, "server", _list));
         using (await Echo.OpenAsync(host, Security(_root, "alice", _list)))
             Assert.Equal(2, _time.ActiveTimers);
         await Deadline.UntilAsync(() =>
@@ -111,12 +104,12 @@ public sealed class RevocableConnectionsTests : IDisposable
         return new TransportSecurity(options, SslProtocols.None, null, _log.Logger, time: _time);
     }
 
-    private async Task<GrpcHost> StartAsync(string transport, TransportSecurity security)
+    private async Task<GrpcHost> StartAsync(TransportSecurity security)
     {
         var refusals = new RejectionLogger("rejected connection", TimeProvider.System, _log.Logger);
         var listener = new TlsListener(security, false, refusals, new SystemResolver(), TimeProvider.System);
         var host = new GrpcHost(
-            new GrpcServerOptions { Transport = GrpcTransport.Find(transport)! },
+            new GrpcServerOptions(),
             [new GrpcEndpoint { Address = new IPEndPoint(IPAddress.Loopback, 0), Secure = listener.Secure }], [],
             static async context =>
             {
@@ -138,11 +131,11 @@ public sealed class RevocableConnectionsTests : IDisposable
         public Task Ended { get; } =
             Assert.ThrowsAnyAsync<HttpRequestException>(() => stream.Content.CopyToAsync(Stream.Null));
 
-        public static async Task<Echo> OpenAsync(
-            GrpcHost host, TransportSecurity caller, IOutgoingSockets? sockets = null)
+        public static async Task<Echo> OpenAsync(GrpcHost host, TransportSecurity caller, bool hasReaderThread = false)
         {
-            SocketsHttpHandler handler =
-                BoundDialer.NewHandler(null, () => caller.ForServer(), sockets is null ? null : sockets.Open);
+            SocketsHttpHandler handler = BoundDialer.NewHandler(
+                null, () => caller.ForServer(),
+                hasReaderThread ? static socket => new ReaderThreadStream(socket, "test") : null);
             var http = new HttpClient(handler) { BaseAddress = new Uri($"https://{host.BoundEndPoints[0]}/") };
             HttpResponseMessage stream =
                 await http.GetAsync(new Uri("stream", UriKind.Relative), HttpCompletionOption.ResponseHeadersRead);

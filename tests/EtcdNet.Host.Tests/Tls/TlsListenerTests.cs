@@ -105,7 +105,7 @@ public sealed class TlsListenerTests : IDisposable
     {
         var listener = new TlsListener(security, comparesAddress: true, new RejectionLogger("rejected connection", _time, _log.Logger), new SystemResolver(), _time);
         var host = new GrpcHost(
-            TestTransport.Options,
+            new GrpcServerOptions(),
             [new GrpcEndpoint { Address = new IPEndPoint(IPAddress.Loopback, 0), Secure = listener.Secure }],
             [],
             static context => context.Response.WriteAsync($"{context.Request.Protocol} {context.Connection.ClientCertificate?.Subject}"));

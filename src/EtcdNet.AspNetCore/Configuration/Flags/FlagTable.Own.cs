@@ -1,4 +1,3 @@
-using EtcdNet.Grpc;
 
 namespace EtcdNet.AspNetCore.Configuration.Flags;
 
@@ -37,13 +36,6 @@ public static partial class FlagTable
             + "The default is false with --enable-grpc-gateway=false.") { Versions = "EtcdNet" },
         new("etcdnet-grpc-reflection", FlagKind.Bool, "false", FlagGroup.Member, FlagStatus.Built,
             "Enable gRPC reflection, for tools such as grpcurl.") { Versions = "EtcdNet" },
-        new("etcdnet-transport", FlagKind.Choice, GrpcTransport.Kestrel.Name, FlagGroup.Member, FlagStatus.Built,
-            "Implementation of sockets and HTTP/2: 'kestrel' is that of ASP.NET Core, 'epoll' is EtcdNet's own "
-            + "(faster, Linux only). With a cleartext client URL and a heap below 1 GiB, the default is 'epoll'.")
-        {
-            Choices = [.. GrpcTransport.All.Select(static transport => transport.Name)],
-            IgnoresCase = true, EmptyIsDefault = true, Versions = "EtcdNet",
-        },
         new("etcdnet-join", FlagKind.Urls, "", FlagGroup.Clustering, FlagStatus.Built,
             "Peer URLs of the members. An empty member bootstraps with them, joins them or replaces its former self. "
             + "Replaces --initial-cluster, and turns on automatic promotion after 5s.") { Versions = "EtcdNet" },

@@ -168,12 +168,6 @@ public sealed record EtcdOptions
     /// <summary>Whether to serve the web console under <c>/console/</c>.</summary>
     public bool EnableConsole { get; init; } = true;
 
-    /// <summary>The implementation of sockets and HTTP/2, for all listeners and for connections to peers.</summary>
-    public GrpcTransport Transport { get; init; } = GrpcTransport.Kestrel;
-
-    /// <summary>Whether the configuration sets <see cref="Transport"/>.</summary>
-    public bool HasExplicitTransport { get; init; }
-
     /// <summary>Whether to serve gRPC reflection.</summary>
     public bool EnableGrpcReflection { get; init; }
 
@@ -208,6 +202,6 @@ public sealed record EtcdOptions
     {
         Joins = joins,
         InitialCluster = [.. cluster.Members.Values.Select(MemberOptionsReader.Texts)],
-        SessionScale = Transport.SessionScale,
+        SessionScale = GrpcHost.SessionScale,
     };
 }

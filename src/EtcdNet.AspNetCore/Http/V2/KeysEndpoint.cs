@@ -3,7 +3,6 @@ using EtcdNet.AspNetCore.Http.V2.Auth;
 using EtcdNet.Core.Consensus.Proposals;
 using EtcdNet.Core.Metrics;
 using EtcdNet.Core.V2;
-using EtcdNet.Grpc;
 using EtcdNet.Memory;
 using EtcdNet.Protocol.Etcdnetpb;
 using EtcdNet.Protocol.Etcdserverpb;
@@ -17,13 +16,12 @@ namespace EtcdNet.AspNetCore.Http.V2;
 /// <param name="service">Executes the requests.</param>
 /// <param name="status">The source of the cluster ID and the Raft headers.</param>
 /// <param name="authorizer">Checks v2 permissions.</param>
-/// <param name="transport">The transport of the client port.</param>
 /// <param name="metrics">Counts the requests.</param>
 /// <param name="time">The clock for TTLs.</param>
 /// <param name="stopping">Ends waiting requests, which would otherwise delay the shutdown of the listener.</param>
 internal sealed class KeysEndpoint(
-    V2Service service, IConsensusStatus status, V2Authorizer authorizer, GrpcTransport transport, TimeProvider time,
-    V2HttpMetrics metrics, CancellationToken stopping)
+    V2Service service, IConsensusStatus status, V2Authorizer authorizer, TimeProvider time, V2HttpMetrics metrics,
+    CancellationToken stopping)
 {
     // The largest form body that Go's HTTP server parses.
     private const int FormBytesMax = 10 << 20;
@@ -137,8 +135,7 @@ internal sealed class KeysEndpoint(
             await context.Memory().GrowToAsync(bytes, context.RequestAborted).ConfigureAwait(false);
         }
         V2Result? result = access == V2KeyAccess.Granted
-            ? await service.DoAsync(request, new WaitingWriter(transport.CurrentQueues), context.RequestAborted)
-                .ConfigureAwait(false)
+            ? await service.DoAsync(request, context.RequestAborted).ConfigureAwait(false)
             : await WriteDirectoryAsync(request, context.RequestAborted).ConfigureAwait(false);
         if (result is not null && Permits(access, request, result.Event))
             await RespondAsync(context, result, omitsNodes, admission).ConfigureAwait(false);

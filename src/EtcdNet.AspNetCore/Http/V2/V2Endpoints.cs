@@ -46,7 +46,7 @@ internal sealed class V2Endpoints
         // The source is not disposed, because it lives as long as the member and the listener.
         CancellationToken ended =
             CancellationTokenSource.CreateLinkedTokenSource(stopping, member.Divergence.Found).Token;
-        _keys = new KeysEndpoint(member.V2, member.Status, authorizer, options.Transport, time, metrics, ended)
+        _keys = new KeysEndpoint(member.V2, member.Status, authorizer, time, metrics, ended)
         {
             Limits = limits,
         };

@@ -16,13 +16,13 @@ internal static class FieldRules
         name.Length > 0 && !name.AsSpan(name[0] == ':' ? 1 : 0).ContainsAnyExcept(s_nameCharacters);
 
     /// <summary>Whether a value is free of NUL, CR and LF.</summary>
-    public static bool IsValidValue(string? value) => !value.AsSpan().ContainsAny('\r', '\n', '\0');
+    public static bool IsValidValue(string value) => !value.AsSpan().ContainsAny('\r', '\n', '\0');
 
     /// <summary>Whether a text is a token, such as a method (RFC 9110, section 5.6.2).</summary>
     public static bool IsToken(string text) => text.Length > 0 && !text.AsSpan().ContainsAnyExcept(s_tokenCharacters);
 
     /// <summary>Whether a field controls an HTTP/1.1 connection, and so must not appear in HTTP/2.</summary>
-    public static bool IsConnectionSpecific(string name) => name.Length switch
+    private static bool IsConnectionSpecific(string name) => name.Length switch
     {
         7 => Is(name, "upgrade"),
         10 => Is(name, "connection") || Is(name, "keep-alive"),

@@ -18,12 +18,6 @@ internal sealed class HeaderDecoder
     private readonly HeaderTable _table = new();
     private readonly HeaderStringCache _repeated = new();
 
-    /// <summary>
-    /// The version of the dynamic table. While it is unchanged, the same block decodes to the same headers. A block
-    /// that adds an entry or sets the table size changes it.
-    /// </summary>
-    public long TableVersion => _table.Version;
-
     /// <summary>The start of the name of the last field that had an invalid name or value.</summary>
     public string? LastInvalidName { get; private set; }
 

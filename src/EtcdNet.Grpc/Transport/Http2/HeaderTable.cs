@@ -5,10 +5,8 @@ namespace EtcdNet.Grpc.Transport.Http2;
 /// <summary>An entry of the HPACK table. It is validated once, however often a client refers to it.</summary>
 internal sealed record HeaderField(string Name, string Value, bool HasValidName = true, bool HasValidValue = true)
 {
-    public int Size => SizeOf(Name, Value);
-
-    /// <summary>Returns the size of a field as HPACK counts it (RFC 7541, section 4.1).</summary>
-    public static int SizeOf(string name, string value) => name.Length + value.Length + 32;
+    /// <summary>The size of the field as HPACK counts it (RFC 7541, section 4.1).</summary>
+    public int Size => Name.Length + Value.Length + 32;
 }
 
 /// <summary>
@@ -28,9 +26,6 @@ internal sealed class HeaderTable
     private int _size;
     private int _limit = SizeMax;
 
-    /// <summary>Counts the changes to the table. While it is unchanged, every index keeps its meaning.</summary>
-    public long Version { get; private set; }
-
     /// <summary>Returns the entry at an index, or null if the index is out of range.</summary>
     public HeaderField? Find(int number)
     {
@@ -42,7 +37,6 @@ internal sealed class HeaderTable
 
     public void Add(HeaderField field)
     {
-        Version++;
         // A field that is larger than the table empties it.
         Shrink(_limit - field.Size);
         if (field.Size > _limit)
@@ -60,7 +54,6 @@ internal sealed class HeaderTable
     {
         if (limit > SizeMax)
             return false;
-        Version++;
         _limit = limit;
         Shrink(limit);
         return true;

@@ -4,8 +4,8 @@ namespace EtcdNet.Grpc.Transport.Http2;
 
 /// <summary>
 /// Collects the fields that control a request, and checks that the request is well-formed (RFC 9113, sections 8.2, 8.3
-/// and 8.5). Both transports use it, so that they accept the same requests. Like grpc-go, it ignores the fields that a
-/// proxy may have copied from another request and that a call does not need.
+/// and 8.5). Like grpc-go, it ignores the fields that a proxy may have copied from another request and that a call does
+/// not need.
 /// </summary>
 internal struct RequestHead
 {
@@ -71,8 +71,7 @@ internal struct RequestHead
     /// <summary>Checks the request after its last field, and sets <see cref="Problem"/>.</summary>
     /// <param name="invalidName">The name of a field that has an invalid character, or null.</param>
     /// <param name="hasBody">Whether the stream stays open after the headers.</param>
-    /// <param name="allowsProtocol">Whether the server supports extended CONNECT.</param>
-    public void Complete(string? invalidName, bool hasBody, bool allowsProtocol)
+    public void Complete(string? invalidName, bool hasBody)
     {
         if (invalidName is not null)
             Problem = $"the name or value of the field {Quote(invalidName)} has an invalid character";
@@ -85,7 +84,7 @@ internal struct RequestHead
             if (!isNumber || _hasTwoLengths || (!hasBody && bytes > 0))
                 Problem ??= "the field \"content-length\" is invalid";
         }
-        Problem ??= FindTargetProblem(allowsProtocol);
+        Problem ??= FindTargetProblem();
     }
 
     /// <summary>Whether a content type is that of gRPC, with or without a subtype or parameters.</summary>
@@ -116,11 +115,11 @@ internal struct RequestHead
         Scheme = Scheme == "https" ? Scheme : "http";
     }
 
-    private readonly string? FindTargetProblem(bool allowsProtocol)
+    private readonly string? FindTargetProblem()
     {
         if (Method is null || !FieldRules.IsToken(Method))
             return "the field \":method\" is missing or invalid";
-        if (Protocol is not null && !(allowsProtocol && Method == "CONNECT"))
+        if (Protocol is not null && Method != "CONNECT")
             return "the field \":protocol\" is not allowed in this request";
         if (Method == "CONNECT" && Protocol is null)
             return _authority is null || Scheme is not null || Target is not null ? "invalid CONNECT request" : null;

@@ -53,7 +53,7 @@ internal sealed class RequestTranscoder : IHeaderReceiver
     public void Decode(ReadOnlySpan<byte> block, bool hasBody)
     {
         bool isValid = _decoder.Decode(block, this);
-        _head.Complete(isValid ? null : _decoder.LastInvalidName, hasBody, allowsProtocol: true);
+        _head.Complete(isValid ? null : _decoder.LastInvalidName, hasBody);
     }
 
     /// <summary>Writes the frames of the decoded request, which must be valid.</summary>

@@ -18,7 +18,7 @@ internal sealed class GatewayServer : IAsyncDisposable
     private readonly GrpcHost _host;
     private readonly HttpClient _client;
 
-    private GatewayServer(Func<GrpcCall, Task> respond, ILogger log, GrpcTransport transport, TimeSpan closeTimeout)
+    private GatewayServer(Func<GrpcCall, Task> respond, ILogger log, TimeSpan closeTimeout)
     {
         GrpcMethod[] methods =
         [
@@ -36,7 +36,7 @@ internal sealed class GatewayServer : IAsyncDisposable
         _certificate = X509Certificate2.CreateFromPemFile(certificateFile, keyFile);
         var tls = new HttpsConnectionAdapterOptions { ServerCertificate = _certificate };
         _host = new GrpcHost(
-            new GrpcServerOptions { Transport = transport, ShutdownGrace = TimeSpan.Zero },
+            new GrpcServerOptions { ShutdownGrace = TimeSpan.Zero },
             [
                 new GrpcEndpoint { Address = new IPEndPoint(IPAddress.Loopback, 0) },
                 new GrpcEndpoint { Address = new IPEndPoint(IPAddress.Loopback, 0), Tls = tls },
@@ -53,12 +53,10 @@ internal sealed class GatewayServer : IAsyncDisposable
     public IPEndPoint Cleartext => (IPEndPoint)_host.BoundEndPoints[0];
 
     public static async Task<GatewayServer> StartAsync(
-        Func<GrpcCall, Task> respond, ILogger? log = null, GrpcTransport? transport = null,
-        TimeSpan? closeTimeout = null)
+        Func<GrpcCall, Task> respond, ILogger? log = null, TimeSpan? closeTimeout = null)
     {
         var server = new GatewayServer(
-            respond, log ?? Serilog.Core.Logger.None, transport ?? TestTransport.Current,
-            closeTimeout ?? Timeout.InfiniteTimeSpan);
+            respond, log ?? Serilog.Core.Logger.None, closeTimeout ?? Timeout.InfiniteTimeSpan);
         await server._host.StartAsync();
         return server;
     }

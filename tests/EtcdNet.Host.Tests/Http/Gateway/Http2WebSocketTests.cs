@@ -1,6 +1,5 @@
 using System.Net.WebSockets;
 using System.Text;
-using EtcdNet.Grpc;
 using EtcdNet.Protocol.Etcdserverpb;
 
 namespace EtcdNet.Host.Tests.Http.Gateway;
@@ -12,8 +11,7 @@ public sealed class Http2WebSocketTests
     public async Task A_watch_is_served_through_extended_connect()
     {
         await using GatewayServer server = await GatewayServer.StartAsync(
-            static call => call.Output.WriteAsync(new WatchResponse { WatchId = 7 }, call.Cancellation).AsTask(),
-            transport: GrpcTransport.Kestrel);
+            static call => call.Output.WriteAsync(new WatchResponse { WatchId = 7 }, call.Cancellation).AsTask());
         using ClientWebSocket socket = await server.ConnectAsync("/v3/watch", isHttp2: true);
         using var limit = new CancellationTokenSource(TimeSpan.FromSeconds(30));
         byte[] buffer = new byte[1024];

@@ -1,7 +1,6 @@
 using System.Net.Sockets;
 using System.Net.WebSockets;
 using System.Text;
-using EtcdNet.Grpc;
 
 namespace EtcdNet.Host.Tests.Http.Gateway;
 
@@ -13,13 +12,11 @@ public sealed class WebSocketCloseTests : IDisposable
     public void Dispose() => _limit.Dispose();
 
     [Theory]
-    [InlineData("/v3/watch", false)]
-    [InlineData("/v3/watch", true)]
-    [InlineData("/v3/unknown", false)]
-    public async Task Input_is_discarded_until_the_client_closes(string path, bool usesKestrel)
+    [InlineData("/v3/watch")]
+    [InlineData("/v3/unknown")]
+    public async Task Input_is_discarded_until_the_client_closes(string path)
     {
-        await using GatewayServer server = await GatewayServer.StartAsync(
-            static _ => Task.CompletedTask, transport: usesKestrel ? GrpcTransport.Kestrel : null);
+        await using GatewayServer server = await GatewayServer.StartAsync(static _ => Task.CompletedTask);
         using ClientWebSocket socket = await server.ConnectAsync(path).WaitAsync(_limit.Token);
         byte[] buffer = new byte[1 << 20];
         while (socket.State == WebSocketState.Open)
@@ -33,10 +30,8 @@ public sealed class WebSocketCloseTests : IDisposable
         Assert.Equal((WebSocketState.Closed, WebSocketCloseStatus.NormalClosure), (socket.State, socket.CloseStatus));
     }
 
-    [Theory]
-    [InlineData(false)]
-    [InlineData(true)]
-    public async Task A_close_frame_from_the_client_is_acknowledged_and_ends_the_call(bool usesKestrel)
+    [Fact]
+    public async Task A_close_frame_from_the_client_is_acknowledged_and_ends_the_call()
     {
         TaskCompletionSource started = new(), canceled = new();
         await using GatewayServer server = await GatewayServer.StartAsync(
@@ -45,8 +40,7 @@ public sealed class WebSocketCloseTests : IDisposable
                 call.Cancellation.Register(canceled.SetResult);
                 started.SetResult();
                 return canceled.Task;
-            },
-            transport: usesKestrel ? GrpcTransport.Kestrel : null);
+            });
         using ClientWebSocket socket = await server.ConnectAsync("/v3/watch").WaitAsync(_limit.Token);
         await started.Task.WaitAsync(_limit.Token);
 

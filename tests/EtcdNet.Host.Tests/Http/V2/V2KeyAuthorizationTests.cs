@@ -5,7 +5,6 @@ using EtcdNet.AspNetCore.Http.V2.Auth;
 using EtcdNet.Core;
 using EtcdNet.Core.Metrics;
 using EtcdNet.Core.Options;
-using EtcdNet.Grpc;
 using EtcdNet.Memory;
 using EtcdNet.Storage.Faster;
 using EtcdNet.Testing.Processes;
@@ -131,7 +130,7 @@ public sealed class V2KeyAuthorizationTests
     {
         var authorizer = new V2Authorizer(member.V2, clientCertAuth, bcryptCost: 4, Logger.None) { Limits = null };
         return new KeysEndpoint(
-            member.V2, member.Status, authorizer, GrpcTransport.Kestrel, TimeProvider.System,
+            member.V2, member.Status, authorizer, TimeProvider.System,
             new V2HttpMetrics(new Prometheus.CollectorRegistry().Factory()), CancellationToken.None);
     }
 

@@ -1,9 +1,10 @@
 using System.Net;
 using System.Net.Sockets;
-using EtcdNet.Grpc.Transport.Kestrel;
+using EtcdNet.Peer.Tests.Support;
+using EtcdNet.Peer.Transport;
 using EtcdNet.Testing;
 
-namespace EtcdNet.Grpc.Tests.Transport.Kestrel;
+namespace EtcdNet.Peer.Tests.Transport;
 
 public sealed class ReaderThreadStreamTests : IDisposable
 {
@@ -54,7 +55,7 @@ public sealed class ReaderThreadStreamTests : IDisposable
         Assert.IsAssignableFrom(
             cancels ? typeof(OperationCanceledException) : typeof(IOException),
             await Record.ExceptionAsync(() => read.WaitAsync(s_limit)));
-        await Eventually.TrueAsync(() => !thread.IsAlive, "the thread ends");
+        await Wait.UntilAsync(() => !thread.IsAlive);
     }
 
     public void Dispose()

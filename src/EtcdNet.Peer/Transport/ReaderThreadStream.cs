@@ -1,14 +1,14 @@
 using System.Net.Sockets;
 using System.Threading.Tasks.Sources;
 
-namespace EtcdNet.Grpc.Transport.Kestrel;
+namespace EtcdNet.Peer.Transport;
 
 /// <summary>
 /// A network stream whose reads block on a dedicated thread, which also runs their continuations. An ordinary
 /// asynchronous read wakes up to three threads, and waits behind client requests in the thread pool. This suits a few
 /// connections that send one small request and then receive many messages. Cancelling a read closes the stream.
 /// </summary>
-internal sealed class ReaderThreadStream : NetworkStream, IValueTaskSource<int>
+public sealed class ReaderThreadStream : NetworkStream, IValueTaskSource<int>
 {
     private readonly object _gate = new();
     private ManualResetValueTaskSourceCore<int> _result;
