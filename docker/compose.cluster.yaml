@@ -65,8 +65,6 @@ x-etcd-environment: &environment
   ETCDCTL_USER: "${ETCD_ROOT_USER:-root}:${ETCD_ROOT_PASSWORD:-}"
   ETCD_METRICS: ${ETCD_METRICS:-basic}
   ETCD_LOG_LEVEL: ${ETCD_LOG_LEVEL:-info}
-  # The HTTP/2 server, whatever the memory limit. As a default, it yields to a flag or variable that you add.
-  ETCDNET_DEFAULT_TRANSPORT: ${ETCD_ETCDNET_TRANSPORT:-kestrel}
 services:
   etcd1:
     <<: *etcd

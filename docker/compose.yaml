@@ -50,8 +50,6 @@ services:
       ETCDCTL_USER: "${ETCD_ROOT_USER:-root}:${ETCD_ROOT_PASSWORD:-}"
       ETCD_METRICS: ${ETCD_METRICS:-basic}
       ETCD_LOG_LEVEL: ${ETCD_LOG_LEVEL:-info}
-      # The HTTP/2 server, whatever the memory limit. As a default, it yields to a flag or variable that you add.
-      ETCDNET_DEFAULT_TRANSPORT: ${ETCD_ETCDNET_TRANSPORT:-kestrel}
     volumes:
       - etcd-data:/var/lib/etcd
       - ${ETCD_TLS_DIR:-/dev/null}:/tls:ro

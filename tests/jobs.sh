@@ -45,17 +45,6 @@ job embedded Embedded.Tests 8 online
 job windows Windows.Tests 6
 job overload Cluster.Tests alone Overload.
 
-if [ -z "${ETCDNET_TRANSPORT:-}" ]; then
-  extra_job grpc-epoll Grpc.Tests 7 ETCDNET_TRANSPORT=epoll
-  # The tests with this trait cover each feature that depends on the transport.
-  if ! is_selection; then
-    extra_job epoll Conformance 8 threads=2 ETCDNET_TRANSPORT=epoll only=repeat=epoll \
-      Authentication. Coordination. EtcdCtl. Gateway. LanguageClients. Protocol. Semantics. Tls. V2.
-    extra_job cluster-epoll Cluster.Tests 8 threads=1 ETCDNET_TRANSPORT=epoll only=repeat=epoll \
-      Faults. Growth. Joining. Mixed.
-  fi
-fi
-
 # The release tier runs these after all jobs above have ended.
 [ "$tier" = release ] || return 0
 barrier

@@ -4,8 +4,8 @@ using EtcdNet.Testing.Processes;
 namespace EtcdNet.Benchmarks;
 
 /// <summary>
-/// Runs the fault matrix on etcd and on both transports of EtcdNet, and prints Markdown tables. The load is light, so
-/// all three clusters run each row at the same time.
+/// Runs the fault matrix on etcd and on EtcdNet, and prints Markdown tables. The load is light, so both clusters run
+/// each row at the same time.
 /// </summary>
 internal static class FaultComparison
 {
@@ -27,19 +27,14 @@ internal static class FaultComparison
             return 2;
         }
 
-        ServerTarget[] servers =
-        [
-            ServerTarget.Baseline,
-            ServerTarget.EtcdNet with { Transport = "kestrel" },
-            ServerTarget.EtcdNet with { Transport = "epoll" },
-        ];
+        ServerTarget[] servers = [ServerTarget.Baseline, ServerTarget.EtcdNet];
         bool isComplete = true;
         foreach (IGrouping<bool, MatrixRow> table in rows.GroupBy(static row => row.Scope == FaultScope.All))
         {
             Console.WriteLine(table.Key
-                ? "\n| Condition | New terms: etcd / kestrel / epoll | Rejected calls | Lost leases | Lost watches |\n"
+                ? "\n| Condition | New terms: etcd / EtcdNet | Rejected calls | Lost leases | Lost watches |\n"
                     + "|---|---:|---:|---:|---:|"
-                : "\n| Fault | On | Outage in s: etcd / kestrel / epoll | Lost leases | Lost watches |\n"
+                : "\n| Fault | On | Outage in s: etcd / EtcdNet | Lost leases | Lost watches |\n"
                     + "|---|---|---:|---:|---:|");
             foreach (MatrixRow row in table)
             {

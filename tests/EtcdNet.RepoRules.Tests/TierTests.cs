@@ -15,15 +15,6 @@ public sealed partial class TierTests
         ],
         FilesWith("tier", "default").Order());
 
-    /// <summary>Otherwise a folder would not run on epoll, or a trait would have no effect.</summary>
-    [Fact]
-    public void The_folders_that_jobs_repeat_on_epoll_are_those_with_the_trait() => Assert.Equal(
-        (from job in Jobs()
-         where job.Value.Contains("only=repeat=epoll")
-         from name in job.Groups["class"].Captures
-         select $"tests/EtcdNet.{job.Groups["project"]}/{name.Value.TrimEnd('.')}").Order(),
-        FilesWith("repeat", "epoll").Select(static path => string.Join('/', path.Split('/')[..3])).Distinct().Order());
-
     [Fact]
     public void Tests_name_only_known_tiers() => Assert.Equal(
         ["default", "full", "release"],

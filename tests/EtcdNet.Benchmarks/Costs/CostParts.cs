@@ -16,7 +16,7 @@ internal static class CostParts
         ("kernel: waking and switching threads", ["epoll_wait", "do_futex", "eventfd_", "syscall", "__x64_sys_sched_yield", "asm_sysvec_reschedule"]),
         ("allocation, garbage collector", ["WKS::", "RhpNew"]),
         ("HTTP, sockets",
-            ["EtcdNet_Epoll_", "EtcdNet_Grpc_EtcdNet_Grpc_Transport", "Microsoft_AspNetCore_Server", "System_Net_"]),
+            ["EtcdNet_Grpc_EtcdNet_Grpc_Transport", "Microsoft_AspNetCore_Server", "System_Net_"]),
         // The statistics are partly inlined into the observer, so its other work is counted with them.
         ("client statistics, call observer", [Rpc + "ClientRegistry", Rpc + "ConnectedClient", Rpc + "CallObserver"]),
         ("running a call, JSON, metrics",

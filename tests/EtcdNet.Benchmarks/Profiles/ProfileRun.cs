@@ -5,7 +5,7 @@ namespace EtcdNet.Benchmarks.Profiles;
 
 /// <summary>
 /// Generates the PGO profile for the native compiler by running most benchmark rows against an instrumented managed
-/// build, with both transports. Argument: the output file.
+/// build. Argument: the output file.
 /// </summary>
 internal static class ProfileRun
 {
@@ -28,13 +28,12 @@ internal static class ProfileRun
         // Precompiled code is not instrumented.
         Environment.SetEnvironmentVariable("DOTNET_ReadyToRun", "0");
         Environment.SetEnvironmentVariable("DOTNET_TieredPGO_InstrumentOnlyHotCode", "0");
-        foreach ((Row row, string transport) in RowList.Possible(static row => _rows.Contains(row.Word), Console.Error)
-            .SelectMany(static row => new[] { (row, "kestrel"), (row, "epoll") }))
+        foreach (Row row in RowList.Possible(static row => _rows.Contains(row.Word), Console.Error))
         {
-            Console.WriteLine($"{row.Title}, {transport}");
-            string file = counted.At($"{row.Word}-{transport}");
+            Console.WriteLine(row.Title);
+            string file = counted.At(row.Word);
             Environment.SetEnvironmentVariable("DOTNET_PGODataPath", file);
-            await using Fleet fleet = await Fleet.StartAsync(ServerTarget.EtcdNet with { Transport = transport }, row);
+            await using Fleet fleet = await Fleet.StartAsync(ServerTarget.EtcdNet, row);
             await row.Prepare(fleet);
             await row.RunAsync(fleet, 0, row.Requests);
             await fleet.StopAsync();

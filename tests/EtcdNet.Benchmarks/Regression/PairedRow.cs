@@ -11,7 +11,7 @@ namespace EtcdNet.Benchmarks.Regression;
 internal sealed class PairedRow(string word, ServerTarget previous, ServerTarget current, RunPlan plan)
 {
     public const string Heading =
-        "| Row | Transport | Figure | Previous | This build | Ratio | Pairs | |\n|---|---|---|---:|---:|---:|---:|---|";
+        "| Row | Figure | Previous | This build | Ratio | Pairs | |\n|---|---|---:|---:|---:|---:|---|";
 
     private readonly Row _row = RowList.All.Single(row => row.Word == word);
     private readonly List<(List<Measurement> Previous, List<Measurement> Current)> _pairs = [];
@@ -33,7 +33,7 @@ internal sealed class PairedRow(string word, ServerTarget previous, ServerTarget
     public void Print(Figure figure, string remark)
     {
         (double Previous, double Current)[] figures = FiguresOf(figure);
-        Console.WriteLine($"| {word} | {current.Transport ?? "default"} | {figure.Name} | "
+        Console.WriteLine($"| {word} | {figure.Name} | "
             + $"{Format(RegressionRules.Median(figures.Select(static pair => pair.Previous)))} | "
             + $"{Format(RegressionRules.Median(figures.Select(static pair => pair.Current)))} | "
             + $"{RatioOf(figure):0.000} | {_pairs.Count} | {remark} |");

@@ -40,12 +40,11 @@ internal static class RegressionCheck
     {
         if (Environment.GetEnvironmentVariables().Keys.Cast<string>().FirstOrDefault(IsRuntimeSetting) is { } variable)
             return Refuse($"unset {variable}, which would override the defaults of both builds");
-        ServerTarget current = ServerTarget.EtcdNet with { Transport = null };
+        ServerTarget current = ServerTarget.EtcdNet;
         if (await FindPreviousAsync(IsNative(current)) is not { } previous)
             return Refuse("the previous release is missing; set ETCDNET_BASELINE to its executable");
         if (IsNative(previous) != IsNative(current))
             return Refuse($"{previous.Binary} and {current.Binary} must both be native or both be managed");
-        previous = previous with { Transport = null };
 
         Report report = Report.Empty(previous, current);
         Console.WriteLine($"- {report.Machine}\n- {report.Etcd}\n- {report.EtcdNet}\n"
@@ -73,12 +72,7 @@ internal static class RegressionCheck
     {
         var plan = new RunPlan(Rounds: 1, Divisor: 1) { Counts = true, CountsSystemCalls = countsSystemCalls };
         (PairedRow Row, Figure[] Figures)[] rows =
-        [
-            .. new[] { null, "epoll" }.SelectMany(transport => s_counts.Select(count => (
-                new PairedRow(
-                    count.Row, previous with { Transport = transport }, current with { Transport = transport }, plan),
-                count.Figures))),
-        ];
+            [.. s_counts.Select(count => (new PairedRow(count.Row, previous, current, plan), count.Figures))];
         await MeasureAsync("counts", [.. rows.Select(static one => one.Row)], CountPairs);
         Console.WriteLine($"Counts per request, limit {RegressionRules.CountMax:0.00}:\n\n{PairedRow.Heading}");
         bool passes = true;

@@ -28,11 +28,10 @@ internal sealed record Figure(string Name, Func<Measurement, double> Read, bool 
     public static Figure Anonymous { get; } = new("anonymous, MiB", static run => run.PrivateMebibytes);
 }
 
-/// <summary>
-/// Targets for the ratio of EtcdNet's result to etcd's. A target is a maximum, or a minimum if higher values are
-/// better. Null means no target.
-/// </summary>
+/// <summary>A figure that a row reports.</summary>
 /// <param name="Figure">What is measured.</param>
-/// <param name="Ratio">The target for the epoll transport.</param>
-/// <param name="KestrelRatio">The target for the kestrel transport.</param>
-internal sealed record Bound(Figure Figure, double? Ratio, double? KestrelRatio = null);
+/// <param name="Ratio">
+/// The target for the ratio of EtcdNet's result to etcd's, or null. It is a maximum, or a minimum if higher values are
+/// better.
+/// </param>
+internal sealed record Bound(Figure Figure, double? Ratio = null);

@@ -4,9 +4,7 @@ using System.Text;
 
 namespace EtcdNet.Benchmarks.Rows;
 
-/// <summary>
-/// Renders a report as an SVG chart with one bar per result and transport. Shorter bars are better.
-/// </summary>
+/// <summary>Renders a report as an SVG chart with one bar per result. Shorter bars are better.</summary>
 internal static class ReportChart
 {
     private const int LabelWidth = 420;
@@ -19,13 +17,13 @@ internal static class ReportChart
     /// <summary>Returns the SVG document.</summary>
     public static string Of(Report report)
     {
-        Result[] results = [.. report.Results.Where(static result => result is { Bound: not null, IsMemory: false })];
+        Result[] results = [.. report.Results.Where(static result => !result.IsMemory)];
         int height = HeadHeight + (results.Length * LineHeight) + 10;
         var svg = new StringBuilder(Line($"<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"{Width}\" height=\"{height}\" font-family=\"sans-serif\" font-size=\"12\">"));
         svg.Append(Line($"<rect width=\"{Width}\" height=\"{height}\" fill=\"#fff\"/>"));
         string[] head =
         [
-            $"Ratios to etcd of kestrel (blue) and epoll (gray); shorter is better. {report.Machine}",
+            $"Ratios to etcd; shorter is better. {report.Machine}",
             report.EtcdNet, report.Etcd,
         ];
         for (int i = 0; i < head.Length; i++)
@@ -45,15 +43,10 @@ internal static class ReportChart
     {
         string label = $"{result.Title}: {result.Figure}{(result.MoreIsBetter ? " (inverse)" : "")}";
         svg.Append(Text(LabelWidth - 8, top + 15, "end", label));
-        (double kestrel, double epoll) =
-            result.MoreIsBetter ? (1 / result.KestrelRatio, 1 / result.Ratio) : (result.KestrelRatio, result.Ratio);
-        svg.Append(Bar(kestrel, top + 7, "#2563a8")).Append(Bar(epoll, top + 15, "#999"));
-        string ratios = $"{ReportTable.Format(kestrel)} / {ReportTable.Format(epoll)}";
-        svg.Append(Text(X(Math.Max(kestrel, epoll)) + 5, top + 15, "start", ratios));
+        double ratio = result.MoreIsBetter ? 1 / result.Ratio : result.Ratio;
+        svg.Append(Line($"<path d=\"M{LabelWidth} {top + 11}H{X(ratio):0.#}\" stroke=\"#2563a8\" stroke-width=\"14\"/>"));
+        svg.Append(Text(X(ratio) + 5, top + 15, "start", ReportTable.Format(ratio)));
     }
-
-    private static string Bar(double ratio, int y, string color) =>
-        Line($"<path d=\"M{LabelWidth} {y}H{X(ratio):0.#}\" stroke=\"{color}\" stroke-width=\"7\"/>");
 
     private static double X(double ratio) => LabelWidth + (Math.Min(ratio, RatioMax) * UnitWidth);
 

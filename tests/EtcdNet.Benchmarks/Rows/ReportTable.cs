@@ -10,12 +10,12 @@ internal static class ReportTable
     public static string Of(Report report)
     {
         var text = new StringBuilder($"- {report.Machine}\n- {report.Etcd}\n- {report.EtcdNet}\n");
-        Add(text, "work", report.Results.Where(static result => result is { IsMemory: false } and ({ Bound: not null } or { Scale: null })));
+        Add(text, "work", report.Results.Where(static result => !result.IsMemory));
         Add(text, "memory under it", report.Results.Where(static result => result.IsMemory));
         Result[] steps = [.. report.Results.Where(static result => result.Scale is not null && result.Figure == Figure.Cpu.Name)];
         if (steps.Length > 0)
             text.Append(
-                "\n| growth | figure | etcd | epoll | ratio | epoll grew | log n grew | reached |\n"
+                "\n| growth | figure | etcd | EtcdNet | ratio | EtcdNet grew | log n grew | reached |\n"
                 + "|---|---|---|---|---|---|---|---|\n");
         foreach (IGrouping<string, Result> growth in steps.GroupBy(static result => result.Scale!.Of))
             AddGrowth(text, [.. growth.OrderBy(static step => step.Scale!.Size)]);
@@ -27,23 +27,18 @@ internal static class ReportTable
         Result[] rows = [.. results];
         if (rows.Length == 0)
             return;
-        text.Append($"\n| {what} | figure | etcd | kestrel | ratio | target | epoll | ratio | target |\n");
-        text.Append("|---|---|---|---|---|---|---|---|---|\n");
+        text.Append($"\n| {what} | figure | etcd | EtcdNet | ratio | target |\n");
+        text.Append("|---|---|---|---|---|---|\n");
         foreach (Result row in rows)
         {
             text.Append($"| {row.Title} | {row.Figure} | {Format(row.Etcd)} | ");
-            text.Append($"{Cells(row, row.Kestrel, row.KestrelBound)} | {Cells(row, row.EtcdNet, row.Bound)} |\n");
+            text.Append($"{Format(row.EtcdNet)} | {Format(row.Ratio)} | {Target(row)} |\n");
         }
     }
 
-    /// <summary>Formats one transport's result, ratio and target.</summary>
-    private static string Cells(Result row, double figure, double? bound)
-    {
-        double ratio = figure / row.Etcd;
-        string missed = (row.MoreIsBetter ? ratio < bound : ratio > bound) ? " **missed**" : "";
-        string target = bound is { } limit ? $"{(row.MoreIsBetter ? '≥' : '≤')} {Format(limit)}{missed}" : "";
-        return $"{Format(figure)} | {Format(ratio)} | {target}";
-    }
+    private static string Target(Result row) => row.Bound is { } limit
+        ? $"{(row.MoreIsBetter ? '≥' : '≤')} {Format(limit)}{(row.IsReached is false ? " **missed**" : "")}"
+        : "";
 
     /// <summary>
     /// Compares each scaling step with the previous one. The cost may grow at most with the logarithm of the size.

@@ -5,22 +5,13 @@ namespace EtcdNet.Benchmarks.Rows;
 /// <param name="Title">The row's title.</param>
 /// <param name="Figure">The metric, with its unit.</param>
 /// <param name="Etcd">The baseline server's median.</param>
-/// <param name="EtcdNet">EtcdNet's median with the epoll transport.</param>
+/// <param name="EtcdNet">EtcdNet's median.</param>
 /// <param name="Bound">The target ratio, or null.</param>
 /// <param name="MoreIsBetter">Whether the target is a minimum.</param>
 /// <param name="Rounds">The number of runs.</param>
 /// <param name="Scale">The row's position in a scaling series, if any.</param>
 internal sealed record Result(string Row, string Title, string Figure, double Etcd, double EtcdNet, double? Bound, bool MoreIsBetter, int Rounds, Scale? Scale)
 {
-    /// <summary>The figure of EtcdNet with the kestrel transport.</summary>
-    public double Kestrel { get; init; }
-
-    /// <summary>The target for <see cref="KestrelRatio"/>, or null.</summary>
-    public double? KestrelBound { get; init; }
-
-    /// <summary><see cref="Kestrel"/> divided by etcd's figure.</summary>
-    public double KestrelRatio => Kestrel / Etcd;
-
     /// <summary>EtcdNet's result divided by etcd's.</summary>
     public double Ratio => EtcdNet / Etcd;
 
@@ -32,14 +23,9 @@ internal sealed record Result(string Row, string Title, string Figure, double Et
 
     /// <summary>Creates a result from the medians of the rounds.</summary>
     public static Result Of(
-        Row row, Bound bound, IReadOnlyCollection<Measurement> etcd, IReadOnlyCollection<Measurement> epoll,
-        IReadOnlyCollection<Measurement> kestrel) => new(
-        row.Word, row.Title, bound.Figure.Name, Median(etcd, bound.Figure), Median(epoll, bound.Figure), bound.Ratio,
-        bound.Figure.MoreIsBetter, etcd.Count, row.Scale)
-        {
-            Kestrel = Median(kestrel, bound.Figure),
-            KestrelBound = bound.KestrelRatio,
-        };
+        Row row, Bound bound, IReadOnlyCollection<Measurement> etcd, IReadOnlyCollection<Measurement> etcdNet) => new(
+        row.Word, row.Title, bound.Figure.Name, Median(etcd, bound.Figure), Median(etcdNet, bound.Figure), bound.Ratio,
+        bound.Figure.MoreIsBetter, etcd.Count, row.Scale);
 
     public static double Median(IReadOnlyCollection<Measurement> rounds, Figure figure)
     {

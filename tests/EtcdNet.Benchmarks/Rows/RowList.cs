@@ -30,17 +30,17 @@ internal static class RowList
     private static IEnumerable<Row> Requests() =>
     [
         new UnaryRow("put-10x10", "Put of 256 B", 30_000, _tenTimesTen, Calls.Put)
-            { Bounds = Cpu(0.20, kestrel: 0.55) },
+            { Bounds = Cpu(0.55) },
         new UnaryRow("put-100x1", "Put of 256 B", 20_000, _hundred, Calls.Put)
-            { Bounds = Cpu(0.30, kestrel: 0.55), Scale = Connections(100) },
+            { Bounds = Cpu(0.55), Scale = Connections(100) },
         new UnaryRow("put-100x10", "Put of 256 B", 30_000, new Clients(100, 10), Calls.Put) { Bounds = Cpu() },
         new UnaryRow("put-one", "Put of 256 B", 3_000, _one, Calls.Put)
-            { Bounds = [.. Cpu(), new Bound(Figure.P50, 0.9)], Scale = Connections(1) },
-        new UnaryRow("put-busy", "Put of 256 B beside four busy loops", 500, _one, Calls.Put) { BusyLoops = 4, Bounds = [new Bound(Figure.P50, 1.0)] },
+            { Bounds = [.. Cpu(), new Bound(Figure.P50)], Scale = Connections(1) },
+        new UnaryRow("put-busy", "Put of 256 B beside four busy loops", 500, _one, Calls.Put) { BusyLoops = 4, Bounds = [new Bound(Figure.P50)] },
         new UnaryRow("put-10x1", "Put of 256 B", 10_000, _ten, Calls.Put) { Bounds = Cpu(), Scale = Connections(10) },
         new UnaryRow("put-1000x1", "Put of 256 B", ThousandClientsRequests, new Clients(1000, 1), Calls.Put)
         {
-            Bounds = [.. Cpu(), new Bound(Figure.P99, 0.5), new Bound(Figure.Rate, 2.5)], Scale = Connections(1000),
+            Bounds = [.. Cpu(), new Bound(Figure.P99), new Bound(Figure.Rate)], Scale = Connections(1000),
         },
         new UnaryRow("txn-10x10", "Txn with a compare and a put", 20_000, _tenTimesTen, Calls.Txn) { Bounds = Cpu() },
     ];
@@ -48,9 +48,9 @@ internal static class RowList
     private static IEnumerable<Row> Ranges() =>
     [
         new UnaryRow("range-10x10", "Range of one key", 50_000, _tenTimesTen, Calls.Get)
-            { Prepare = Calls.Keys(1), Bounds = Cpu(0.15, kestrel: 0.55) },
+            { Prepare = Calls.Keys(1), Bounds = Cpu(0.55) },
         new UnaryRow("range-100x1", "Range of one key", 30_000, _hundred, Calls.Get)
-            { Prepare = Calls.Keys(1), Bounds = Cpu(0.25, kestrel: 0.55) },
+            { Prepare = Calls.Keys(1), Bounds = Cpu(0.55) },
         new UnaryRow("range-one", "Range of one key", 6_000, _one, Calls.Get)
             { Prepare = Calls.Keys(1), Bounds = Cpu() },
         new UnaryRow("range-100-pairs", "Range of 100 pairs", 8_000, _ten, Calls.List(100))
@@ -65,13 +65,13 @@ internal static class RowList
 
     private static IEnumerable<Row> Clusters() =>
     [
-        new UnaryRow("cluster-put-leader", "three members, Put to the leader", 15_000, _tenTimesTen, Calls.Put) { Members = 3, Bounds = Cpu(0.30) },
-        new UnaryRow("cluster-put-all", "three members, Put to each", 15_000, _tenTimesTen, Calls.Put) { Members = 3, AsksAll = true, Bounds = Cpu(0.30) },
+        new UnaryRow("cluster-put-leader", "three members, Put to the leader", 15_000, _tenTimesTen, Calls.Put) { Members = 3, Bounds = Cpu() },
+        new UnaryRow("cluster-put-all", "three members, Put to each", 15_000, _tenTimesTen, Calls.Put) { Members = 3, AsksAll = true, Bounds = Cpu() },
         new UnaryRow("cluster-range-all", "three members, Range at each", 30_000, _tenTimesTen, Calls.Get)
         {
-            Members = 3, AsksAll = true, Prepare = Calls.Keys(1), Bounds = Cpu(0.30),
+            Members = 3, AsksAll = true, Prepare = Calls.Keys(1), Bounds = Cpu(),
         },
-        new StreamRow("cluster-idle", "three members, idle: each of them", 4, StreamRow.IdleAsync) { Members = 3, Bounds = [new Bound(Figure.IdleCpu, 1.0)] },
+        new StreamRow("cluster-idle", "three members, idle: each of them", 4, StreamRow.IdleAsync) { Members = 3, Bounds = [new Bound(Figure.IdleCpu)] },
     ];
 
     private static IEnumerable<Row> Streams() =>
@@ -95,9 +95,9 @@ internal static class RowList
         new UnaryRow("json-put", "Put through the JSON gateway", 5_000, _ten, Calls.PutJson) { Bounds = Cpu() },
         new UnaryRow("json-range", "Range through the JSON gateway", 5_000, _ten, Calls.GetJson)
             { Prepare = Calls.Keys(1), Bounds = Cpu() },
-        new UnaryRow("v2-set", "v2 set", 10_000, _ten, Calls.SetV2) { Flags = ["--enable-v2"], Bounds = Cpu(0.5) },
+        new UnaryRow("v2-set", "v2 set", 10_000, _ten, Calls.SetV2) { Flags = ["--enable-v2"], Bounds = Cpu() },
         new UnaryRow("v2-get", "v2 get", 20_000, _ten, Calls.GetV2)
-            { Flags = ["--enable-v2"], Prepare = Calls.SetV2Async, Bounds = Cpu(0.5) },
+            { Flags = ["--enable-v2"], Prepare = Calls.SetV2Async, Bounds = Cpu() },
         new UnaryRow("large-put", "Put of 1.5 MB", 80, new Clients(4, 1), Calls.PutLarge) { Bounds = Cpu() },
         new UnaryRow("large-get", "Range of one value of 1.5 MB", 400, new Clients(4, 1), Calls.Get)
             { Prepare = Calls.PutLargeAsync, Bounds = Cpu() },
@@ -109,12 +109,12 @@ internal static class RowList
     [
         new LoadToolRow("tool-put", "Put of 256 B", ThousandClientsRequests, new Clients(100, 10), "put", "--val-size", "256", "--key-space-size", "10000")
         {
-            Bounds = [.. Cpu(), new Bound(Figure.P99, 0.5), new Bound(Figure.Rate, 2.5)],
+            Bounds = [.. Cpu(), new Bound(Figure.P99), new Bound(Figure.Rate)],
         },
         // The server has almost no work here, so the rate shows the tool's own limit.
         new LoadToolRow("tool-limit", "Range of a missing key", ThousandClientsRequests, new Clients(100, 10), "range", "missing")
         {
-            Bounds = [.. Cpu(), new Bound(Figure.Rate, null)],
+            Bounds = [.. Cpu(), new Bound(Figure.Rate)],
         },
         new LoadToolRow("tool-range", "Range of one key", 30_000, _tenTimesTen, "range", Filler.Key(0).ToStringUtf8())
             { Prepare = Calls.Keys(1), Bounds = Cpu() },
@@ -129,6 +129,5 @@ internal static class RowList
 
     private static Scale Connections(int count) => new("connections", count);
 
-    /// <summary>Returns a CPU time target. With epoll, no row may exceed the default ratio.</summary>
-    private static Bound[] Cpu(double epoll = 0.7, double? kestrel = null) => [new Bound(Figure.Cpu, epoll, kestrel)];
+    private static Bound[] Cpu(double? ratioMax = null) => [new Bound(Figure.Cpu, ratioMax)];
 }

@@ -3,15 +3,13 @@ using EtcdNet.Testing.Processes;
 namespace EtcdNet.Benchmarks.Rows;
 
 /// <summary>
-/// Runs each workload against etcd and against EtcdNet with both transports. Each row gets fresh servers that receive
-/// the same load alternately. Only the servers' CPU time and memory are counted. See <see cref="RowsOptions"/> for the
-/// arguments.
+/// Runs each workload against etcd and against EtcdNet. Each row gets fresh servers that receive the same load
+/// alternately. Only the servers' CPU time and memory are counted. See <see cref="RowsOptions"/> for the arguments.
 /// </summary>
 internal static class RowsComparison
 {
     private const int QuickShare = 10;
     private const int WarmingShare = 4;
-    private const double MemoryRatioMax = 1.5;
 
     /// <summary>Measures the rows, saves after each, and prints the tables.</summary>
     /// <returns>The exit code: 2 for bad arguments.</returns>
@@ -31,8 +29,7 @@ internal static class RowsComparison
             {
                 Console.Error.WriteLine(string.Join(", ", results.Select(static result =>
                     $"{result.Figure} {ReportTable.Format(result.Etcd)} → {ReportTable.Format(result.EtcdNet)} "
-                    + $"({ReportTable.Format(result.Ratio)})"
-                    + $", kestrel {ReportTable.Format(result.Kestrel)} ({ReportTable.Format(result.KestrelRatio)})")));
+                    + $"({ReportTable.Format(result.Ratio)})")));
                 report = report.With(row, results);
             }
 
@@ -53,12 +50,11 @@ internal static class RowsComparison
     private static async Task<Result[][]> MeasureAsync(Row[] rows, ServerTarget etcd, ServerTarget etcdNet, RowsOptions options)
     {
         List<Measurement>[] runs = await AlternateAsync(
-            rows, [etcd, etcdNet with { Transport = "epoll" }, etcdNet with { Transport = "kestrel" }],
-            new RunPlan(options.Rounds, options.IsQuick ? QuickShare : 1));
+            rows, [etcd, etcdNet], new RunPlan(options.Rounds, options.IsQuick ? QuickShare : 1));
         List<Measurement> Rounds(int server, int row) => runs[(server * rows.Length) + row];
-        Bound[] memory = [new(Figure.Resident, MemoryRatioMax), new(Figure.Anonymous, null)];
+        Bound[] memory = [new(Figure.Resident), new(Figure.Anonymous)];
         return [.. rows.Select((row, i) => row.Bounds.Concat(memory)
-            .Select(bound => Result.Of(row, bound, Rounds(0, i), Rounds(1, i), Rounds(2, i))).ToArray())];
+            .Select(bound => Result.Of(row, bound, Rounds(0, i), Rounds(1, i))).ToArray())];
     }
 
     /// <summary>Runs the rows on fresh servers in turn. Returns the rounds by server, and then by row.</summary>

@@ -31,37 +31,6 @@ public sealed partial class EntryPointTests : IDisposable
     }
 
     [Theory]
-    [InlineData("compose.yaml", "etcd", "", "kestrel")]
-    [InlineData("compose.yaml", "etcd", "epoll", "epoll")]
-    [InlineData("compose.cluster.yaml", "etcd1 etcd2 etcd3", "", "kestrel")]
-    public async Task Members_use_Kestrel_within_the_memory_limit_unless_the_user_chooses(
-        string file, string services, string chosen, string expected)
-    {
-        string[] names = services.Split(' ');
-        var variables = new Dictionary<string, string> { ["ETCD_ETCDNET_TRANSPORT"] = chosen };
-        await using NamespaceNetwork network = await NamespaceNetwork.CreateAsync(names.Length);
-        network.Name(names);
-        ComposedService[] members = [.. names.Select((name, number) => Service(file, network.PlaceOf(number, name)))];
-        try
-        {
-            // The heap limit in a container of 1 GiB, at which a member would choose epoll by itself.
-            Assert.Contains(("ETCD_MEMORY_LIMIT", "1G"), DockerFolder.VariablesOf(file));
-            Array.ForEach(members, static member => member.Overrides["DOTNET_GCHeapHardLimit"] = "30000000");
-            await Task.WhenAll(members.Select(member => member.UpAsync(variables)));
-            await Task.WhenAll(members.Select(static member => member.UntilHealthyAsync()));
-            Assert.Equal("OK\n", (await members[0].ExecAsync("etcdctl", "put", "a", "b")).Output);
-            Assert.All(
-                await Task.WhenAll(members.Select(static member => member.StopAsync())),
-                log => Assert.Contains($"\"etcdnet-transport\":\"{expected}\"", log, StringComparison.Ordinal));
-        }
-        finally
-        {
-            foreach (ComposedService member in members)
-                await member.DisposeAsync();
-        }
-    }
-
-    [Theory]
     [InlineData("", "", "http://etcd:2380")]
     [InlineData("etcd-node=http://localhost:2380", "", "http://localhost:2380")]
     [InlineData("etcd-node=http://etcd:2380", "", "http://etcd:2380")]

@@ -16,7 +16,6 @@ public sealed class FaultMatrixTests(ITestOutputHelper output)
     private static readonly TimeSpan s_duration = TimeSpan.FromSeconds(6);
 
     [Fact]
-    [Trait("repeat", "epoll")]
     public Task Clients_keep_working_and_health_checks_agree_with_them() =>
         RunAsync("frozen-wal-leader,partition-follower,wrong-mtu-leader,all-paused", redirectsEarly: true);
 

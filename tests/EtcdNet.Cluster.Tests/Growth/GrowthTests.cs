@@ -12,7 +12,6 @@ namespace EtcdNet.Cluster.Tests.Growth;
 /// <summary>
 /// Grows a cluster from one member to five and shrinks it to three with etcdctl, while clients read, write and watch.
 /// </summary>
-[Trait("repeat", "epoll")]
 public sealed partial class GrowthTests(ITestOutputHelper output)
 {
     [Fact]

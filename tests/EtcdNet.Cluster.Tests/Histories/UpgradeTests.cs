@@ -84,6 +84,26 @@ public sealed class UpgradeTests
         await clients.VerifyAsync(CancellationToken.None);
     }
 
+    /// <summary>In 0.4.0, a small member with a cleartext client URL chose its own HTTP/2 server.</summary>
+    [Fact]
+    public async Task Members_that_ran_on_epoll_are_upgraded_under_load()
+    {
+        await using ProcessCluster cluster = await ProcessCluster.StartAsync(new()
+        {
+            Target = ServerTarget.ReleasedAt(PreviousRelease), HeapMebibytes = 384, Flags = ["--enable-v2"],
+        });
+        Assert.All(cluster.Members, static member => Assert.Contains("\"etcdnet-transport\":\"epoll\"", member.Log));
+        await GrantLeaseAsync(cluster);
+        var data = new LoadData();
+        await data.CreateAsync(cluster.RootEndpoints);
+        await using var clients = new SteadyClients(cluster.RootEndpoints, new CallLog());
+        await clients.StartAsync(data);
+
+        await SwitchToAsync(cluster, ServerTarget.EtcdNet, isPlanned: true);
+        await clients.CheckAsync();
+        await clients.VerifyAsync(CancellationToken.None);
+    }
+
     [Theory]
     [InlineData(nameof(InstallerSetups.Kubeadm))]
     [InlineData(nameof(InstallerSetups.Pigsty))]

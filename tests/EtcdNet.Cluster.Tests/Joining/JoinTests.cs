@@ -33,7 +33,6 @@ public sealed class JoinTests
     }
 
     [Fact]
-    [Trait("repeat", "epoll")]
     public async Task A_lost_volume_is_replaced_with_mutual_TLS_and_a_password()
     {
         await using var cluster = await ProcessCluster.CreateAsync(new() { JoinListSize = 3, HasTls = true });

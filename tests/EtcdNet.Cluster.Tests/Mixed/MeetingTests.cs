@@ -8,7 +8,6 @@ namespace EtcdNet.Cluster.Tests.Mixed;
 /// <summary>
 /// Checks that EtcdNet either joins an etcd cluster or exits with an explanation and leaves the cluster unchanged.
 /// </summary>
-[Trait("repeat", "epoll")]
 public sealed class MeetingTests
 {
     private static readonly TimeSpan _limit = TimeSpan.FromSeconds(60);

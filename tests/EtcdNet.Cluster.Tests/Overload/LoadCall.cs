@@ -95,7 +95,6 @@ internal sealed class LoadCall(LoadRequest request, LoadConnection connection, P
     {
         using var socket = new ClientWebSocket();
         socket.Options.HttpVersion = connection.Version;
-        // The epoll transport has no WebSockets over HTTP/2.
         socket.Options.HttpVersionPolicy = HttpVersionPolicy.RequestVersionOrLower;
         foreach ((string name, string value) in Headers())
             socket.Options.SetRequestHeader(name, value);

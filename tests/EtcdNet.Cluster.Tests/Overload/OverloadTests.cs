@@ -15,10 +15,6 @@ public sealed class OverloadTests(ITestOutputHelper output)
     private const int UsualClients = 2000;
     private const int UsualSeconds = 20;
 
-    /// <summary>Both transports, beginning with the one under test.</summary>
-    private static readonly string[] s_transports =
-        ServerTarget.UnderTest.Transport == "epoll" ? ["epoll", "kestrel"] : ["kestrel", "epoll"];
-
     private readonly int _clients = TestSeed.Setting("ETCDNET_OVERLOAD_CLIENTS", UsualClients);
     private readonly int _seconds = TestSeed.Setting("ETCDNET_OVERLOAD_SECONDS", UsualSeconds);
     private readonly string[] _kinds = (Environment.GetEnvironmentVariable("ETCDNET_OVERLOAD_KINDS") ?? "")
@@ -37,23 +33,18 @@ public sealed class OverloadTests(ITestOutputHelper output)
             .Select(static request => request.Path).Distinct().Order());
 
     [Fact]
-    public Task Members_survive_in_the_smallest_container() => OverloadAsync(128, s_transports[0]);
+    public Task Members_survive_in_the_smallest_container() => OverloadAsync(128);
 
-    [Theory]
-    [InlineData(128, true)]
-    [InlineData(256, false)]
-    [InlineData(256, true)]
-    public Task Members_survive_and_serve_steady_clients(int mebibytes, bool usesOtherTransport) =>
-        OverloadAsync(mebibytes, s_transports[usesOtherTransport ? 1 : 0]);
+    [Fact]
+    public Task Members_survive_and_serve_steady_clients() => OverloadAsync(256);
 
-    private async Task OverloadAsync(int mebibytes, string transport)
+    private async Task OverloadAsync(int mebibytes)
     {
         ServerTarget.RequireNative();
-        int seed = TestSeed.Next($"{mebibytes} {transport}");
+        int seed = TestSeed.Next($"{mebibytes}");
         output.WriteLine($"seed {seed}");
         await using var cluster = await ProcessCluster.StartAsync(new()
         {
-            Target = ServerTarget.UnderTest with { Transport = transport },
             HasTls = true, HasAuthentication = true, MemoryMebibytes = mebibytes,
             Flags = ["--enable-v2", "--election-timeout=5000", $"--quota-backend-bytes={8L << 30}"],
         });

@@ -10,7 +10,6 @@ namespace EtcdNet.Conformance.Authentication;
 /// Tests authentication outside gRPC: health checks, the JSON gateway, restarts and files. Scripts/auth.txt covers the
 /// RPCs.
 /// </summary>
-[Trait("repeat", "epoll")]
 public sealed class AuthenticationTests : IDisposable
 {
     private const string Password = "correct-horse-battery";

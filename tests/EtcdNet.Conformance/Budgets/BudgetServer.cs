@@ -9,9 +9,7 @@ namespace EtcdNet.Conformance.Budgets;
 /// <summary>
 /// A server pinned to one CPU with fsync disabled, so that its threads run in the same order under any machine load.
 /// </summary>
-/// <param name="transport">The transport, or null for the default one. ETCDNET_TRANSPORT has no effect.</param>
-/// <param name="socketThread">The name of the thread that reads from all connections.</param>
-public abstract class BudgetServer(string? transport, string socketThread) : IAsyncLifetime
+public sealed class BudgetServer : IAsyncLifetime
 {
     private const string PoolThread = ".NET TP Worker";
     private const int WarmingRequests = 3000;
@@ -30,9 +28,6 @@ public abstract class BudgetServer(string? transport, string socketThread) : IAs
 
     private ServerProcess? _server;
 
-    /// <summary>The name of the thread that reads from all connections.</summary>
-    public string SocketThread => socketThread;
-
     private ServerProcess Server => _server ?? throw new InvalidOperationException("the server is not started yet");
 
     /// <inheritdoc/>
@@ -40,8 +35,7 @@ public abstract class BudgetServer(string? transport, string socketThread) : IAs
     {
         ServerTarget.RequireNative(); // A Debug build allocates more.
         ServerPlace place = ServerPlace.OnLoopback("default").OnOneProcessor();
-        ServerTarget target = ServerTarget.EtcdNet with { Transport = transport };
-        _server = ServerProcess.Create(target, place, null, "--unsafe-no-fsync");
+        _server = ServerProcess.Create(ServerTarget.EtcdNet, place, null, "--unsafe-no-fsync");
         await _server.StartAsync();
         foreach (string method in (string[])["Put", "Txn", "Range"])
             await SendAsync(method, WarmingRequests);
@@ -93,9 +87,3 @@ public abstract class BudgetServer(string? transport, string socketThread) : IAs
         return [.. ThreadSwitches.Of(Server.Id).Select(thread => thread.Value.Since(before.GetValueOrDefault(thread.Key))).Where(static thread => thread.Name != PoolThread)];
     }
 }
-
-/// <summary>A <see cref="BudgetServer"/> with the default transport.</summary>
-public sealed class DefaultBudgetServer() : BudgetServer(transport: null, socketThread: ".NET Sockets");
-
-/// <summary>A <see cref="BudgetServer"/> with the epoll transport.</summary>
-public sealed class EpollBudgetServer() : BudgetServer("epoll", socketThread: "sockets");

@@ -7,12 +7,9 @@ namespace EtcdNet.Conformance.Budgets;
 /// Limits the allocated bytes and thread wakeups per request. Unlike timings, these counts barely depend on machine
 /// load. Lower a budget whenever a change reduces the cost.
 /// </summary>
-public sealed class RequestBudgetTests(DefaultBudgetServer byDefault, EpollBudgetServer epoll, ITestOutputHelper output)
-    : IClassFixture<DefaultBudgetServer>, IClassFixture<EpollBudgetServer>
+public sealed class RequestBudgetTests(BudgetServer server, ITestOutputHelper output) : IClassFixture<BudgetServer>
 {
-    private const string Default = "default";
-    private const string Epoll = "epoll";
-    private const string SocketThread = "the socket's thread";
+    private const string SocketThread = ".NET Sockets";
     private const int Requests = 3000;
     // Enough requests to amortize occasional allocations, such as those for a new WAL segment.
     private const int RequestsThatAllocate = 9000;
@@ -35,17 +32,12 @@ public sealed class RequestBudgetTests(DefaultBudgetServer byDefault, EpollBudge
     };
 
     [Theory]
-    [InlineData(Default, "Put", 5700)]
-    [InlineData(Default, "Txn", 7000)]
-    [InlineData(Default, "Update", 9400)]
-    [InlineData(Default, "Range", 2100)]
-    [InlineData(Epoll, "Put", 5400)]
-    [InlineData(Epoll, "Txn", 6400)]
-    [InlineData(Epoll, "Update", 8500)]
-    [InlineData(Epoll, "Range", 1800)]
-    public async Task A_request_allocates_no_more_than_its_budget(string transport, string method, double budget)
+    [InlineData("Put", 5700)]
+    [InlineData("Txn", 7000)]
+    [InlineData("Update", 9400)]
+    [InlineData("Range", 2100)]
+    public async Task A_request_allocates_no_more_than_its_budget(string method, double budget)
     {
-        BudgetServer server = ServerOf(transport);
         double first = await server.AllocatedAsync();
         double before = await server.AllocatedAsync();
         await (method == "Update"
@@ -61,20 +53,12 @@ public sealed class RequestBudgetTests(DefaultBudgetServer byDefault, EpollBudge
 
     // A Put costs four wakeups, and a fifth about half of the time for the Raft loop. One more exceeds the total.
     [Theory]
-    [InlineData(Default, "Put", 5.3)]
-    [InlineData(Default, "Range", 1.3)]
-    [InlineData(Epoll, "Put", 5.3)]
-    [InlineData(Epoll, "Range", 1.3)]
-    public async Task A_request_wakes_threads_no_more_often_than_its_budget(
-        string transport, string method, double total)
+    [InlineData("Put", 5.3)]
+    [InlineData("Range", 1.3)]
+    public async Task A_request_wakes_threads_no_more_often_than_its_budget(string method, double total)
     {
-        BudgetServer server = ServerOf(transport);
         Dictionary<string, double> budget = _wakes[method];
-        ThreadSwitches[] threads =
-        [
-            .. (await server.SwitchesAsync(method, Requests))
-                .Select(thread => thread.Name == server.SocketThread ? thread with { Name = SocketThread } : thread),
-        ];
+        ThreadSwitches[] threads = await server.SwitchesAsync(method, Requests);
         Dictionary<string, double> wakes = threads
             .GroupBy(thread => budget.ContainsKey(thread.Name) ? thread.Name : OtherThreads)
             .ToDictionary(static group => group.Key, static group => group.Sum(static thread => thread.Waits) / (double)Requests);
@@ -87,6 +71,4 @@ public sealed class RequestBudgetTests(DefaultBudgetServer byDefault, EpollBudge
             .Sum(static thread => thread.Waits + thread.Preemptions);
         Assert.True(turns > Requests / 2, $"{Requests} requests did not reach the threads that were looked at: they ran {turns} times");
     }
-
-    private BudgetServer ServerOf(string transport) => transport == Epoll ? epoll : byDefault;
 }

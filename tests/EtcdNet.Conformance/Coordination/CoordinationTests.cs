@@ -10,7 +10,6 @@ namespace EtcdNet.Conformance.Coordination;
 /// <summary>
 /// Tests blocking lock and election calls, which the scripts cannot express. Each test uses its own names and leases.
 /// </summary>
-[Trait("repeat", "epoll")]
 public sealed class CoordinationTests(ServerFixture fixture) : IClassFixture<ServerFixture>, IDisposable
 {
     private readonly EtcdClient _client = new(fixture.Server.ClientUrl);

@@ -16,14 +16,11 @@ public sealed class DoctorSaturationTests
     private const string Put = "/etcdserverpb.KV/Put";
     private static readonly PutRequest s_put = new() { Key = ByteString.CopyFromUtf8("key") };
 
-    [Theory]
-    [InlineData("kestrel", "more cores.*epoll.*replicas")]
-    [InlineData("epoll", "more cores(?!.*epoll).*replicas")]
-    public async Task An_overloaded_member_says_so_and_then_returns_to_its_earlier_latency(
-        string transport, string remedies)
+    [Fact]
+    public async Task An_overloaded_member_says_so_and_then_returns_to_its_earlier_latency()
     {
         Require.Probe("needs the scheduler's statistics", "grep -qv '^0 0 0' /proc/1/schedstat");
-        await using ServerProcess server = Create(transport), control = Create(transport);
+        await using ServerProcess server = Create(), control = Create();
         await Task.WhenAll(server.StartAsync(), control.StartAsync());
         var doctor = DoctorClient.Of(server, "--command-timeout=30s");
         await doctor.UntilAsync("cpu", "ok");
@@ -36,8 +33,8 @@ public sealed class DoctorSaturationTests
         await Deadline.UntilAsync(() => Task.FromResult(Warnings(server) > 0 || load.IsCompleted), DoctorClient.Limit);
         await doctor.CureAsync("cpu-saturated", async fix =>
         {
-            Assert.Matches(remedies, fix.Finding.Fix);
-            Assert.Contains($"\netcdnet_server_cpu_saturated{{transport=\"{transport}\"}} 1\n", await MetricsAsync());
+            Assert.Matches("more cores.*replicas", fix.Finding.Fix);
+            Assert.Contains("\netcdnet_server_cpu_saturated 1\n", await MetricsAsync());
             await ended.CancelAsync();
             answered = (await load.WaitAsync(DoctorClient.Limit)).Length;
             await fix.RunAsync();
@@ -58,9 +55,8 @@ public sealed class DoctorSaturationTests
         }
     }
 
-    private static ServerProcess Create(string transport) => ServerProcess.Create(
-        ServerTarget.EtcdNet with { Transport = transport }, ServerPlace.OnLoopback("default").OnOneProcessor(), null,
-        "--unsafe-no-fsync");
+    private static ServerProcess Create() => ServerProcess.Create(
+        ServerTarget.EtcdNet, ServerPlace.OnLoopback("default").OnOneProcessor(), null, "--unsafe-no-fsync");
 
     private static int Warnings(ServerProcess server) => Regex.Count(server.Log, "member lacks CPU time");
 

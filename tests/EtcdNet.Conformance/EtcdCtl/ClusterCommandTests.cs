@@ -166,6 +166,5 @@ public abstract class ClusterCommandTests(ServerFixture fixture, string program)
     public sealed class Debian(ServerFixture fixture) : ClusterCommandTests(fixture, EtcdCtlPrograms.Debian);
 
     /// <summary>Runs the tests with the newer etcdctl.</summary>
-    [Trait("repeat", "epoll")]
     public sealed class Newer(ServerFixture fixture) : ClusterCommandTests(fixture, EtcdCtlPrograms.Newer);
 }

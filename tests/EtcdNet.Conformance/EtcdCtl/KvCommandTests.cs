@@ -168,6 +168,5 @@ public abstract class KvCommandTests(ServerFixture fixture, string program) : IC
     public sealed class Debian(ServerFixture fixture) : KvCommandTests(fixture, EtcdCtlPrograms.Debian);
 
     /// <summary>Runs the tests with the newer etcdctl.</summary>
-    [Trait("repeat", "epoll")]
     public sealed class Newer(ServerFixture fixture) : KvCommandTests(fixture, EtcdCtlPrograms.Newer);
 }

@@ -21,7 +21,6 @@ public sealed partial class LinkCheckTests
         """;
 
     [Theory]
-    [Trait("repeat", "epoll")]
     [InlineData("etcdctl check perf --load huge", 4)]
     [InlineData("etcdctl check datascale --load ''", 4)]
     [InlineData("etcdctl put /p/a 1; etcdctl check --prefix /p/ perf ignored; echo $?; left", 0)]
@@ -38,7 +37,6 @@ public sealed partial class LinkCheckTests
         CompareAsync(ServerTarget.EtcdNet, "etcdctl check datascale", 1, "--max-request-bytes=900");
 
     [Fact]
-    [Trait("repeat", "epoll")]
     public Task An_interrupted_check_reports_and_cleans_up() => CompareAsync(
         ServerTarget.EtcdNet, "stopped INT etcdctl check perf --auto-defrag; echo \"exit $?\"; left", 0);
 

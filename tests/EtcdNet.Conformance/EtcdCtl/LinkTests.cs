@@ -70,7 +70,6 @@ public sealed partial class LinkTests
 
     /// <summary>Debian builds etcdctl 3.5 with other table borders than etcd's releases, but not etcdctl 3.4.</summary>
     [Fact]
-    [Trait("repeat", "epoll")]
     public async Task A_table_has_the_borders_of_etcds_releases()
     {
         ServerTarget.RequireEtcdNet();

@@ -22,7 +22,6 @@ public sealed class UndoTests : IAsyncLifetime, IDisposable
 
     [Theory]
     [MemberData(nameof(Servers))]
-    [Trait("repeat", "epoll")]
     public async Task A_revert_restores_only_its_prefix_and_prints_its_own_undo(bool isEtcd)
     {
         await StartAsync(isEtcd);

@@ -108,6 +108,5 @@ public abstract class WatchCommandTests(ServerFixture fixture, string program) :
     public sealed class Debian(ServerFixture fixture) : WatchCommandTests(fixture, EtcdCtlPrograms.Debian);
 
     /// <summary>Runs the tests with the newer etcdctl.</summary>
-    [Trait("repeat", "epoll")]
     public sealed class Newer(ServerFixture fixture) : WatchCommandTests(fixture, EtcdCtlPrograms.Newer);
 }

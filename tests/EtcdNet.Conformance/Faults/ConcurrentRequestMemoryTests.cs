@@ -12,12 +12,10 @@ public sealed class ConcurrentRequestMemoryTests
     private const int Keys = 3;
     private static readonly ByteString s_value = ByteString.CopyFrom(new byte[1_000_000]);
 
-    [Theory]
-    [InlineData("epoll")]
-    [InlineData("kestrel")]
-    public async Task Every_kind_of_large_response_waits_or_is_rejected_with_a_retriable_error(string transport)
+    [Fact]
+    public async Task Every_kind_of_large_response_waits_or_is_rejected_with_a_retriable_error()
     {
-        await using ServerProcess server = await StartAsync(transport: transport);
+        await using ServerProcess server = await StartAsync();
         using var client = new EtcdClient(server.ClientUrl);
         for (int i = 0; i < Keys; i++)
             _ = (await client.PutAsync(new PutRequest { Key = Text($"k{i}"), Value = s_value })).Answer;
@@ -108,7 +106,7 @@ public sealed class ConcurrentRequestMemoryTests
         Assert.Contains(GrpcStatus.OK, results);
     }
 
-    private static async Task<ServerProcess> StartAsync(string flag = "--unsafe-no-fsync", string? transport = null)
+    private static async Task<ServerProcess> StartAsync(string flag = "--unsafe-no-fsync")
     {
         // A small container without a CPU limit gets a thread for each of the host's processors.
         var environment = new Dictionary<string, string>
@@ -116,8 +114,6 @@ public sealed class ConcurrentRequestMemoryTests
             ["DOTNET_GCHeapHardLimit"] = "6000000",
             ["DOTNET_PROCESSOR_COUNT"] = "64",
         };
-        if (transport is not null)
-            environment["ETCD_ETCDNET_TRANSPORT"] = transport;
         var place = ServerPlace.OnLoopback("default") with { Environment = environment };
         var server = ServerProcess.Create(ServerTarget.EtcdNet, place, null, flag);
         await server.StartAsync();

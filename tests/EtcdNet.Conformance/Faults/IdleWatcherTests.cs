@@ -15,16 +15,13 @@ public sealed class IdleWatcherTests
     private static readonly ByteString s_key = ByteString.CopyFromUtf8("idle");
 
     [Theory]
-    [InlineData(256, 600, 1, "epoll")]
-    [InlineData(256, 800, 1, "kestrel")]
-    [InlineData(128, 1, 20_000, null)]
-    public async Task Every_watcher_that_fits_in_memory_gets_its_event(
-        int mebibytes, int connections, int watchers, string? transport)
+    [InlineData(256, 800, 1)]
+    [InlineData(128, 1, 20_000)]
+    public async Task Every_watcher_that_fits_in_memory_gets_its_event(int mebibytes, int connections, int watchers)
     {
         ServerTarget.RequireNative();
         await using ProcessCluster cluster = await ProcessCluster.StartAsync(new()
         {
-            Target = ServerTarget.UnderTest with { Transport = transport ?? ServerTarget.UnderTest.Transport },
             HasTls = true, HasAuthentication = true, MemoryMebibytes = mebibytes,
         });
         ClusterMember member = cluster.Members[0];

@@ -5,7 +5,6 @@ using EtcdNet.Testing.Processes;
 namespace EtcdNet.Conformance.Gateway;
 
 /// <summary>Tests the gateway's extensions over etcd, its limits and the flag that disables it.</summary>
-[Trait("repeat", "epoll")]
 public sealed class GatewayTests
 {
     [Fact]

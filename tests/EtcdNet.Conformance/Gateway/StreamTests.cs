@@ -12,7 +12,6 @@ using EtcdNet.Testing.Processes;
 namespace EtcdNet.Conformance.Gateway;
 
 /// <summary>Tests streaming through the gateway: unbuffered JSON lines and WebSockets.</summary>
-[Trait("repeat", "epoll")]
 public sealed class StreamTests(ServerFixture fixture) : IClassFixture<ServerFixture>, IDisposable
 {
     private const string Header = "\"header\":{\"cluster_id\":\"#\",\"member_id\":\"#\",";

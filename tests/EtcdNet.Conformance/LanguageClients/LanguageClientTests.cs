@@ -5,7 +5,6 @@ namespace EtcdNet.Conformance.LanguageClients;
 /// <summary>
 /// Runs a script for each non-.NET client library and compares its complete output with the expected text.
 /// </summary>
-[Trait("repeat", "epoll")]
 public sealed class LanguageClientTests(ServerFixture fixture) : IClassFixture<ServerFixture>
 {
     private static readonly string _clients = Path.Combine(AppContext.BaseDirectory, "clients");

@@ -8,7 +8,6 @@ using Google.Protobuf;
 namespace EtcdNet.Conformance.Protocol;
 
 /// <summary>Tests the gRPC layer with malformed requests, and the protocol behavior that all clients rely on.</summary>
-[Trait("repeat", "epoll")]
 public sealed class GrpcProtocolTests(ServerFixture fixture) : IClassFixture<ServerFixture>, IDisposable
 {
     private const string Put = "/etcdserverpb.KV/Put";

@@ -9,7 +9,6 @@ using Google.Protobuf;
 namespace EtcdNet.Conformance.Protocol;
 
 /// <summary>Tests HTTP/1.1 on the client port, and server shutdown.</summary>
-[Trait("repeat", "epoll")]
 public sealed class HttpTests(ServerFixture fixture) : IClassFixture<ServerFixture>, IDisposable
 {
     private readonly HttpClient _http = new() { BaseAddress = fixture.Server.ClientUrl };

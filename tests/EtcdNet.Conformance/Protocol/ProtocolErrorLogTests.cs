@@ -9,7 +9,6 @@ public sealed class ProtocolErrorLogTests(ServerFixture fixture) : IClassFixture
     private const byte Headers = 1, Settings = 4, EndHeaders = 4;
 
     [Fact]
-    [Trait("repeat", "epoll")]
     public async Task Rejected_requests_and_closed_connections_are_logged_with_the_address_at_a_limited_rate()
     {
         ServerTarget.RequireEtcdNet();

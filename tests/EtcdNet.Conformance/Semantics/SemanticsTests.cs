@@ -3,7 +3,6 @@ using EtcdNet.Testing.Processes;
 namespace EtcdNet.Conformance.Semantics;
 
 /// <summary>Runs each script in Scripts/ on a fresh server and checks every response.</summary>
-[Trait("repeat", "epoll")]
 public sealed class SemanticsTests
 {
     private static readonly string _folder = Path.Combine(AppContext.BaseDirectory, "Scripts");

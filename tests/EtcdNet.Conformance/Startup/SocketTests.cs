@@ -7,13 +7,11 @@ namespace EtcdNet.Conformance.Startup;
 /// <summary>Checks the address forms and socket options that etcd gets from Go, in a network namespace.</summary>
 public sealed partial class SocketTests
 {
-    [Theory]
-    [InlineData("epoll")]
-    [InlineData("kestrel")]
-    public async Task The_wildcard_serves_both_families_with_keep_alives(string transport)
+    [Fact]
+    public async Task The_wildcard_serves_both_families_with_keep_alives()
     {
         await using NamespaceNetwork network = await NamespaceNetwork.CreateAsync(1);
-        await using ServerProcess server = Create(network, transport, "http://0.0.0.0:2379");
+        await using ServerProcess server = Create(network, "http://0.0.0.0:2379");
         await server.StartAsync();
         await network.RunAsync(0, "ip", "addr", "add", "fe80::1/64", "dev", "eth0", "nodad");
 
@@ -35,7 +33,7 @@ public sealed partial class SocketTests
     {
         await using NamespaceNetwork network = await NamespaceNetwork.CreateAsync(1);
         await network.RunAsync(0, "sh", "-c", $"echo {(hasIPv6 ? 0 : 1)} > /proc/sys/net/ipv6/conf/all/disable_ipv6");
-        await using ServerProcess server = Create(network, null, urls);
+        await using ServerProcess server = Create(network, urls);
         await server.StartAsync();
 
         await PutAsync(network, "127.0.0.1");
@@ -55,14 +53,12 @@ public sealed partial class SocketTests
         Assert.Contains("the connection timed out. Check --endpoints and firewalls", output);
     }
 
-    [Theory]
-    [InlineData("epoll")]
-    [InlineData("kestrel")]
-    public async Task Only_connections_between_members_retransmit_early(string transport)
+    [Fact]
+    public async Task Only_connections_between_members_retransmit_early()
     {
         Skip.IfNot(Environment.OSVersion.Version >= new Version(6, 15), "needs Linux 6.15");
         await using ProcessCluster cluster = await ProcessCluster.StartAsync(
-            new() { Size = 2, HasNamespaces = true, Target = ServerTarget.EtcdNet with { Transport = transport } });
+            new() { Size = 2, HasNamespaces = true, Target = ServerTarget.EtcdNet });
 
         foreach (string side in (string[])["sport", "dport"])
         {
@@ -80,9 +76,9 @@ public sealed partial class SocketTests
     [GeneratedRegex(@" rto:1?\d?\d\b")]
     private static partial Regex ShortTimeout();
 
-    private static ServerProcess Create(NamespaceNetwork network, string? transport, string clientUrls) =>
+    private static ServerProcess Create(NamespaceNetwork network, string clientUrls) =>
         ServerProcess.Create(
-            ServerTarget.EtcdNet with { Transport = transport },
+            ServerTarget.EtcdNet,
             network.PlaceOf(0, "m") with { Launcher = network.NetworkOnlyLauncher(0) }, null,
             "--listen-client-urls", clientUrls, "--listen-peer-urls=http://0.0.0.0:2380",
             "--listen-metrics-urls=http://0.0.0.0:2381");

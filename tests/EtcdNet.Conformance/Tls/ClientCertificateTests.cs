@@ -4,7 +4,6 @@ using EtcdNet.Testing.Processes;
 namespace EtcdNet.Conformance.Tls;
 
 /// <summary>Compares which certificates a real etcd and EtcdNet accept on the client and peer listeners.</summary>
-[Trait("repeat", "epoll")]
 public sealed class ClientCertificateTests : IDisposable
 {
     private readonly TestCertificates _root = new("root");

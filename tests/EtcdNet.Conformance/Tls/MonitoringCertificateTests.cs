@@ -8,7 +8,6 @@ using EtcdNet.Testing.Requests;
 namespace EtcdNet.Conformance.Tls;
 
 /// <summary>The certificate for Prometheus reads metrics and health, and nothing else.</summary>
-[Trait("repeat", "epoll")]
 public sealed class MonitoringCertificateTests
 {
     private const string Denial = "the certificate _prometheus can read only metrics and health";

@@ -6,7 +6,6 @@ using EtcdNet.Testing.Processes;
 namespace EtcdNet.Conformance.Tls;
 
 /// <summary>Tests a cluster whose members use mutual TLS.</summary>
-[Trait("repeat", "epoll")]
 public sealed class SecureClusterTests
 {
     [Fact]

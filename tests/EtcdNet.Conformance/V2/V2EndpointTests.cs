@@ -4,7 +4,6 @@ using EtcdNet.Testing.Processes;
 namespace EtcdNet.Conformance.V2;
 
 /// <summary>Tests expiry, limits and the endpoints other than /v2/keys. Response formats are etcd 3.5's.</summary>
-[Trait("repeat", "epoll")]
 public sealed class V2EndpointTests(V2ServerFixture fixture) : IClassFixture<V2ServerFixture>
 {
     private const string JsonType = "application/json";

@@ -40,7 +40,7 @@ public sealed class FaultMatrix(ServerTarget target, int seed) : IAsyncDisposabl
     /// <summary>Returns the directory with the logs of the members and the clients during a row.</summary>
     public string LogsOf(MatrixRow row) =>
         Path.Combine(
-            ServerTarget.Artifacts(), "cluster-logs", $"matrix-{target.Name.Split(' ')[0]}", target.Transport ?? "",
+            ServerTarget.Artifacts(), "cluster-logs", $"matrix-{target.Name.Split(' ')[0]}",
             RedirectsEarly ? $"{row.Name}-early-redirect" : row.Name);
 
     /// <summary>Runs a row, with a fault that lasts for at least the given time.</summary>

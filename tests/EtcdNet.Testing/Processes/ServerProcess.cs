@@ -170,8 +170,6 @@ public sealed partial class ServerProcess : IAsyncDisposable
         string[] commandLine = [.. _place.Launcher, Target.Binary, .. Arguments];
         var start = new ProcessStartInfo(commandLine[0], commandLine[1..]) { RedirectStandardOutput = true, RedirectStandardError = true };
         InheritedSettings.RemoveFrom(start);
-        if (Target is { IsEtcdNet: true, Transport: { Length: > 0 } transport })
-            start.Environment["ETCD_ETCDNET_TRANSPORT"] = transport;
         foreach (var (name, value) in _place.Environment)
             start.Environment[name] = value;
         // etcd 3.4 logs plain text by default. The ready message appears in both log formats.

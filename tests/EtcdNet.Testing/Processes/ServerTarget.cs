@@ -48,9 +48,6 @@ public sealed partial record ServerTarget(string Name, string Binary, Version Ve
     /// <summary>The etcd that is installed on the system. Skips the test if there is none.</summary>
     public static ServerTarget Installed => EtcdAt(Require.Program(DebianEtcd));
 
-    /// <summary>The transport of EtcdNet. The default is ETCDNET_TRANSPORT, or else the program's own.</summary>
-    public string? Transport { get; init; } = Environment.GetEnvironmentVariable("ETCDNET_TRANSPORT");
-
     /// <summary>Returns the EtcdNet that tests/run has built from a released commit, or skips the test.</summary>
     public static ServerTarget ReleasedAt(string commit)
     {

@@ -4,7 +4,7 @@ using System.Text.RegularExpressions;
 namespace EtcdNet.Conformance.Protocol.Frames;
 
 /// <summary>Groups differences by step and problem, and shrinks and traces examples.</summary>
-internal sealed partial class FailureReport(FrameServer etcd, IReadOnlyList<FrameServer> servers)
+internal sealed partial class FailureReport(FrameServer etcd, FrameServer server)
 {
     private const int ExamplesMax = 12;
     private const int TraceLinesMax = 24;
@@ -71,7 +71,6 @@ internal sealed partial class FailureReport(FrameServer etcd, IReadOnlyList<Fram
     private async Task<string?> RepeatAsync(Difference difference, PlannedStep[] steps)
     {
         Sequence sequence = difference.Sequence with { Steps = steps };
-        FrameServer server = servers.Single(server => server.Name == difference.Server);
         Outcome[][] runs = await Task.WhenAll(etcd.RunAsync(sequence, true), server.RunAsync(sequence, true));
         bool repeats = Difference.Find(sequence, server.Name, runs[0], runs[1])
             .Any(found => found.Index == steps.Length - 1 && found.Problem == difference.Problem);

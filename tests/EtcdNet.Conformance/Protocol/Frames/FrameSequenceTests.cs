@@ -7,7 +7,7 @@ using Xunit.Abstractions;
 namespace EtcdNet.Conformance.Protocol.Frames;
 
 /// <summary>
-/// Sends the same generated HTTP/2 frames to etcd and to both transports, beside an open watch on the same connection.
+/// Sends the same generated HTTP/2 frames to etcd and to EtcdNet, beside an open watch on the same connection.
 /// Environment: ETCDNET_FRAME_SEEDS (the number of consecutive seeds), ETCDNET_SEED (the first).
 /// </summary>
 public sealed class FrameSequenceTests(ITestOutputHelper output)
@@ -27,12 +27,10 @@ public sealed class FrameSequenceTests(ITestOutputHelper output)
         output.WriteLine($"seed {first}, {count} sequences");
         using var authority = new TestCertificates();
         await using var etcd = new FrameServer("etcd", ServerTarget.Oracle, authority);
-        await using FrameServer kestrel = UnderTest("kestrel", authority);
-        await using FrameServer epoll = UnderTest("epoll", authority);
-        FrameServer[] servers = [kestrel, epoll];
+        await using var server = new FrameServer("EtcdNet", ServerTarget.UnderTest, authority);
         // One at a time, because the servers share a certificate file.
-        foreach (FrameServer server in servers.Prepend(etcd))
-            await server.StartAsync();
+        await etcd.StartAsync();
+        await server.StartAsync();
 
         // Sequences that wait for a lease are mostly idle, so many of them run at a time.
         await Task.WhenAll(Enumerable.Range(0, count)
@@ -41,31 +39,25 @@ public sealed class FrameSequenceTests(ITestOutputHelper output)
             .Select(sequences => Parallel.ForEachAsync(
                 sequences,
                 new ParallelOptions { MaxDegreeOfParallelism = sequences.Key ? 24 : 4 },
-                (sequence, _) => CompareAsync(sequence, etcd, servers))));
+                (sequence, _) => CompareAsync(sequence, etcd, server))));
 
         var coverage = new Coverage(_oracleRuns);
         output.WriteLine($"{coverage}");
         if (!_differences.IsEmpty)
-            Assert.Fail(await new FailureReport(etcd, servers).WriteAsync(_differences));
+            Assert.Fail(await new FailureReport(etcd, server).WriteAsync(_differences));
         coverage.AssertSufficient();
         Assert.Equal(count, _oracleRuns.Count);
     }
 
-    private static FrameServer UnderTest(string transport, TestCertificates authority) =>
-        new(transport, ServerTarget.UnderTest with { Transport = transport }, authority);
-
-    private async ValueTask CompareAsync(Sequence sequence, FrameServer etcd, FrameServer[] servers)
+    private async ValueTask CompareAsync(Sequence sequence, FrameServer etcd, FrameServer server)
     {
         if (Volatile.Read(ref _silences) >= SilencesMax)
             return;
-        Outcome[][] runs = await Task.WhenAll(servers.Prepend(etcd).Select(server => server.RunAsync(sequence)));
+        Outcome[][] runs = await Task.WhenAll(etcd.RunAsync(sequence), server.RunAsync(sequence));
         _oracleRuns.Enqueue((sequence, runs[0]));
         if (runs.Any(static outcomes => outcomes[^1].IsSilent))
             Interlocked.Increment(ref _silences);
-        foreach ((FrameServer server, Outcome[] outcomes) in servers.Zip(runs.Skip(1)))
-        {
-            foreach (Difference difference in Difference.Find(sequence, server.Name, runs[0], outcomes))
-                _differences.Enqueue(difference);
-        }
+        foreach (Difference difference in Difference.Find(sequence, server.Name, runs[0], runs[1]))
+            _differences.Enqueue(difference);
     }
 }
