@@ -33,7 +33,6 @@ if (isCommand)
     ChildProcess.PrepareSignals(args[0]);
     return await CommandRunner.RunAsync(args, OpenTerminal(environment));
 }
-Gen0Budget.Apply(args.Length);
 TimeSlice.Shorten();
 using Timer? trimming = NativeArenas.Limit();
 CommandLineResult result = ReadCommandLine(args, environment);
