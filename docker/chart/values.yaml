@@ -19,12 +19,12 @@ persistence:
   size: 8Gi
   storageClass: ""
 
-# The memory limit also bounds the size of the store. Kubernetes uses it as the request too.
+# The memory limit also bounds the store and the number of clients. Kubernetes uses it as the request too.
 resources:
   requests:
     cpu: 100m
   limits:
-    memory: 1Gi
+    memory: 1536Mi
 
 # Flags of the server, without the leading dashes.
 flags:
