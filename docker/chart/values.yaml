@@ -24,7 +24,7 @@ resources:
   requests:
     cpu: 100m
   limits:
-    memory: 1536Mi
+    memory: 1792Mi
 
 # Flags of the server, without the leading dashes.
 flags:

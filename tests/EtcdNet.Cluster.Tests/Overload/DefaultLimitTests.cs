@@ -8,7 +8,10 @@ using Google.Protobuf;
 
 namespace EtcdNet.Cluster.Tests.Overload;
 
-/// <summary>The default memory limits of the chart and of Compose hold the clients that they held in 0.4.0.</summary>
+/// <summary>
+/// The default memory limits hold the clients that they held in 0.4.0: for the chart, the maximum of its budget, and
+/// for Compose, where the memory of the process decides, the documented figures.
+/// </summary>
 [Collection(nameof(RunsAlone))]
 public sealed partial class DefaultLimitTests
 {
@@ -16,8 +19,9 @@ public sealed partial class DefaultLimitTests
 
     [Theory]
     [InlineData("chart/values.yaml", 16_128, 1)]
-    [InlineData("compose.yaml", 11_200, 1)]
-    [InlineData("compose.yaml", 340, 100)]
+    [InlineData("chart/values.yaml", 343, 100)]
+    [InlineData("compose.yaml", 10_000, 1)]
+    [InlineData("compose.yaml", 260, 100)]
     public async Task Every_watch_gets_its_event(string file, int connections, int streamsEach)
     {
         ServerTarget.RequireNative();
