@@ -5,7 +5,6 @@ using EtcdNet.AspNetCore.Configuration.Options;
 using EtcdNet.AspNetCore.Observability;
 using EtcdNet.AspNetCore.Platform;
 using EtcdNet.Cli.Client;
-using EtcdNet.Cli.Commands.Etcdctl;
 using EtcdNet.Cli.Terminal;
 using Serilog;
 using Serilog.Events;
@@ -52,7 +51,7 @@ internal static class ClientCommand
 
     /// <summary>Returns a client, which connects at its first call.</summary>
     public static ClusterClient CreateClient(CommandCall call, ClientOptions options) =>
-        new(options) { WaitForMembers = call.IsLink ? ToolLink.WaitOf(call, options) : TimeSpan.Zero };
+        new(options) { WaitForMembers = call.Dialect.WaitOf(call, options) };
 
     /// <summary>Reads the flags and <c>ETCDCTL_*</c> variables, and prompts for a missing password.</summary>
     /// <exception cref="ConfigurationException">A setting is invalid.</exception>
@@ -74,8 +73,7 @@ internal static class ClientCommand
             call,
             flags.Where(flag => Array.Exists(connection, other => other.Name == flag.Name)),
             log.Logger.ForContext(typeof(ClientCommand)));
-        if (call.IsLink)
-            ToolLink.AdjustConnection(call);
+        call.Dialect.AdjustConnection(call);
         ClientOptions options = new ClientReader(call.Flags, "").Read("command-timeout");
         ArgumentEncoding.Credential(options.User, call.Terminal);
         ArgumentEncoding.Credential(options.Password, call.Terminal);

@@ -20,10 +20,7 @@ internal static class ClientEnvironment
     /// <summary>Returns the name of a flag's variable.</summary>
     public static string VariableOf(Flag flag) => Prefix + flag.EnvironmentName[DaemonPrefix.Length..];
 
-    /// <summary>
-    /// Sets the flags that select the output. Except in a link, the command line takes precedence, and a format that
-    /// the command lacks is ignored.
-    /// </summary>
+    /// <summary>Sets the flags that select the output.</summary>
     public static void ReadOutput(CommandCall call)
     {
         foreach (Flag flag in s_outputFlags.Select(call.Flags.Find).OfType<Flag>())
@@ -31,10 +28,7 @@ internal static class ClientEnvironment
             if (call.Terminal.Environment.GetValueOrDefault(VariableOf(flag)) is not { Length: > 0 } text
                 || (flag.Name == "cluster" && !call.Name.StartsWith("endpoint ", StringComparison.Ordinal)))
                 continue;
-            bool isChosen = call.Flags.IsGiven(flag.Name)
-                || (flag.Name == "write-out" && call.Flags.IsGiven("print-value-only"));
-            if (call.IsLink || (!isChosen && text != "simple"))
-                Set(call, flag, text, ignoresInvalid: !call.IsLink || flag.Name != "write-out");
+            call.Dialect.ReadVariable(call, flag, text, isForOutput: true);
         }
     }
 
@@ -50,7 +44,7 @@ internal static class ClientEnvironment
             if (!variable.StartsWith(Prefix, StringComparison.Ordinal) || text.Length == 0)
                 continue;
             if (byVariable.TryGetValue(variable, out Flag? flag))
-                Set(call, flag, text, ignoresInvalid: call.IsLink && flag.Kind == FlagKind.Duration);
+                call.Dialect.ReadVariable(call, flag, text, isForOutput: false);
             else if (!s_otherVariables.Contains(variable[Prefix.Length..]))
                 log.With(("environment-variable", variable)).Warning("unrecognized environment variable");
         }
@@ -63,7 +57,8 @@ internal static class ClientEnvironment
         }
     }
 
-    private static void Set(CommandCall call, Flag flag, string text, bool ignoresInvalid)
+    /// <summary>Sets a flag from its variable, which must not conflict with the command line.</summary>
+    public static void Set(CommandCall call, Flag flag, string text, bool ignoresInvalid)
     {
         string variable = VariableOf(flag);
         if (call.Flags.IsGiven(flag.Name))
@@ -73,13 +68,14 @@ internal static class ClientEnvironment
                 $"conflicting environment variable is shadowed by corresponding command-line flag: {variable}", 1);
         }
         string? error = FlagCheck.Error(flag, text);
+        if (error is not null && !ignoresInvalid)
+        {
+            throw call.Dialect.Error(CommandArguments.Wrong($"invalid value \"{text}\" for {variable}: {error}"),
+                EtcdctlErrors.InvalidValue(flag, text, error));
+        }
         if (error is null)
             call.Flags.Set(flag, text);
-        else if (ignoresInvalid)
-            call.Warn($"ignoring {variable}={text}: {error}");
-        else if (call.IsLink)
-            throw EtcdctlErrors.InvalidValue(flag, text, error);
         else
-            throw CommandArguments.Wrong($"invalid value \"{text}\" for {variable}: {error}");
+            call.Warn($"ignoring {variable}={text}: {error}");
     }
 }

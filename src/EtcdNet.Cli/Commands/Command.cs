@@ -30,6 +30,9 @@ internal sealed record Command(string Name, string Words, string Help, IReadOnly
     /// <summary>Whether a repeated list flag, which etcdctl would merge, is an error instead of an override.</summary>
     public bool RejectsRepeatedLists { get; init; }
 
+    /// <summary>Whether a repeated <c>--endpoints</c> adds to the list.</summary>
+    public bool MergesRepeatedEndpoints { get; init; }
+
     /// <summary>All accepted flags, by long and short name.</summary>
     public FrozenDictionary<string, Flag> FlagsByName => field ??= Flags.Concat(TakesServerFlags ? FlagTable.All : [])
         .SelectMany(static flag => LettersOf(flag).Prepend(flag.Name), static (flag, name) => (flag, name))
@@ -67,15 +70,26 @@ internal sealed record CommandCall(IReadOnlyList<string> Words, FlagValues Flags
     /// <summary>The name of the command.</summary>
     public string Name { get; init; } = "";
 
-    /// <summary>Whether the executable was called as <c>etcdctl</c> or <c>etcdutl</c>, and acts like it.</summary>
-    public bool IsLink { get; init; }
+    /// <summary>The rules of the program that the executable was called as.</summary>
+    public Dialect Dialect { get; init; } = Dialect.Own;
 
     /// <summary>Whether the words come from <see cref="RawText.Of"/>, and so can be binary.</summary>
     public bool HasRawWords { get; init; }
 
     /// <summary>Returns the error for invalid arguments. A link uses etcdctl's text and exit code.</summary>
     public Exception Wrong(string message, string etcdctlText, int etcdctlCode = ExitException.BadArguments) =>
-        IsLink ? new ExitException(etcdctlCode, etcdctlText) : CommandArguments.Wrong(message);
+        Dialect.Error(CommandArguments.Wrong(message), new(etcdctlCode, etcdctlText));
+
+    /// <summary>Returns the error for a failed operation. A link uses etcdctl's text and exit code.</summary>
+    public Exception Failure(string message, string etcdctlText, int etcdctlCode = 1) =>
+        Dialect.Error(new IOException(message), new(etcdctlCode, etcdctlText));
+
+    /// <summary>Rejects arguments that are probably a mistake, unless the dialect has no safeguards.</summary>
+    public void Safeguard(string message)
+    {
+        if (Dialect.HasSafeguards)
+            throw CommandArguments.Wrong(message);
+    }
 
     /// <summary>Prints a warning to standard error.</summary>
     public void Warn(string message) => Terminal.ErrorStream.WriteLine(new Cell("Warning: ", Tone.Warning), message);

@@ -14,8 +14,9 @@ internal static class CommandArguments
     /// <returns>The positional arguments; null if help was requested.</returns>
     /// <exception cref="ConfigurationException">The arguments are invalid.</exception>
     public static IReadOnlyList<string>? Read(
-        Command command, IReadOnlyList<string> arguments, FlagValues values, bool isLink = false)
+        Command command, IReadOnlyList<string> arguments, FlagValues values, Dialect? dialect = null)
     {
+        dialect ??= Dialect.Own;
         if (command.TakesServerFlags)
             return ReadAsServer(arguments, values);
         var words = new List<string>();
@@ -38,17 +39,21 @@ internal static class CommandArguments
             if (parts[0] is "help" or "h")
                 return null;
             Flag flag = command.FlagsByName.GetValueOrDefault(parts[0])
-                ?? throw (isLink ? EtcdctlErrors.UnknownFlag(argument) : Unknown(command, parts[0]));
+                ?? throw dialect.Error(Unknown(command, parts[0]), EtcdctlErrors.UnknownFlag(argument));
             if (parts.Length == 1 && !flag.IsSwitch && ++i == arguments.Count)
             {
                 string message = $"flag needs an argument: {argument}";
-                throw isLink ? new ExitException(1, message) : Wrong(message);
+                throw dialect.Error(Wrong(message), new(1, message));
             }
             string text = parts.Length == 2 ? parts[1] : flag.IsSwitch ? "true" : arguments[i];
-            Set(command, values, flag, text, isLink);
+            Set(command, values, flag, text, dialect);
         }
-        if (isLink)
-            return EtcdctlErrors.CheckCount(command, words);
+        return dialect.CheckWords(command, words);
+    }
+
+    /// <summary>Checks the positional arguments against the command's definition.</summary>
+    public static IReadOnlyList<string> CheckWords(Command command, List<string> words)
+    {
         bool isKnown = command.WordChoices.Count == 0 || words.All(command.WordChoices.Contains);
         bool hasRightCount = words.Count >= command.WordCount && words.Count <= command.WordCountMax;
         // An argument of a user command may be a misplaced password.
@@ -75,18 +80,18 @@ internal static class CommandArguments
         return !isLong && parts[0] is ['w', _, ..] && !isKnown(parts[0]) ? ["w", argument[2..]] : parts;
     }
 
-    private static void Set(Command command, FlagValues values, Flag flag, string text, bool isLink)
+    private static void Set(Command command, FlagValues values, Flag flag, string text, Dialect dialect)
     {
         if (FlagCheck.Error(flag, text) is { } error)
         {
-            throw isLink
-                ? EtcdctlErrors.InvalidValue(flag, text, error)
-                : Wrong($"invalid argument \"{text}\" for --{flag.Name}: {error}");
+            throw dialect.Error(Wrong($"invalid argument \"{text}\" for --{flag.Name}: {error}"),
+                EtcdctlErrors.InvalidValue(flag, text, error));
         }
         bool isRepeated = flag.Kind == FlagKind.List && values.IsGiven(flag.Name);
         if (isRepeated && command.RejectsRepeatedLists)
             throw Wrong($"--{flag.Name} is repeated; give it once, with commas between the values");
-        values.Set(flag, isRepeated && isLink && flag.Name == "endpoints" ? $"{values.Text(flag.Name)},{text}" : text);
+        bool isMerged = isRepeated && command.MergesRepeatedEndpoints && flag.Name == "endpoints";
+        values.Set(flag, isMerged ? $"{values.Text(flag.Name)},{text}" : text);
     }
 
     private static ConfigurationException Unknown(Command command, string name) => Wrong(

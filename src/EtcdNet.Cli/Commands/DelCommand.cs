@@ -24,9 +24,9 @@ internal static class DelCommand
         (ByteString key, ByteString end) = KeyArguments.Range(call);
         if (call.Flags.Bool(KeyArguments.Prefix.Name))
             KeyArguments.RejectEmptyPrefix(call);
-        if (call.Words is [_, not ""] && !call.Flags.Bool("range") && !call.IsLink)
+        if (call.Words is [_, not ""] && !call.Flags.Bool("range"))
         {
-            throw CommandArguments.Wrong("two arguments select all keys between them, which needs --range. "
+            call.Safeguard("two arguments select all keys between them, which needs --range. "
                 + "Otherwise, delete one key at a time, and quote a key that has spaces or wildcards");
         }
         return new DeleteRangeRequest { Key = key, RangeEnd = end, PrevKv = call.Flags.Bool("prev-kv") };

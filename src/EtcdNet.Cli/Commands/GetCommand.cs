@@ -51,32 +51,30 @@ internal static class GetCommand
         // Without an order, the server applies the limit before it sorts. Keys ascend anyway.
         if (call.Flags.Text("order").Equals("DESCEND", StringComparison.OrdinalIgnoreCase))
             request.SortOrder = SortOrder.Descend;
-        else if (request.SortTarget != SortTarget.Key && (!call.IsLink || call.Flags.IsGiven("order")))
+        else if (request.SortTarget != SortTarget.Key && (call.Dialect.HasSafeguards || call.Flags.IsGiven("order")))
             request.SortOrder = SortOrder.Ascend;
         return request;
     }
 
-    private static async Task<int> RunAsync(CommandCall call)
+    /// <summary>Returns the request of a command line, whose output flags must agree.</summary>
+    public static RangeRequest Read(CommandCall call)
     {
         RangeRequest request = RequestOf(call);
-        (string format, bool valuesOnly) = (call.Flags.Text("write-out"), call.Flags.Bool("print-value-only"));
-        if (valuesOnly && format != "simple")
-        {
-            throw call.Wrong("--print-value-only is only for --write-out=simple",
+        return !call.Flags.Bool("print-value-only") || call.Flags.Text("write-out") == "simple"
+            ? request
+            : throw call.Wrong("--print-value-only is only for --write-out=simple",
                 "print-value-only is only for `--write-out=simple`");
-        }
-        if (call.IsLink && request.CountOnly && (request.KeysOnly || format != "fields"))
-        {
-            throw new ExitException(ExitException.BadArguments, request.KeysOnly
-                ? "`--keys-only` and `--count-only` cannot be set at the same time, choose one"
-                : "--count-only is only for `--write-out=fields`");
-        }
+    }
+
+    private static async Task<int> RunAsync(CommandCall call)
+    {
+        RangeRequest request = Read(call);
         using ClusterClient client = await ClientCommand.CreateClientAsync(call).ConfigureAwait(false);
         var response = await client.ReadAsync(EtcdMethods.Range, request).ConfigureAwait(false);
         if (request.CountOnly)
             new KeyPrinter(call).PrintCount(response);
         else
-            new KeyPrinter(call).Print(response, valuesOnly);
+            new KeyPrinter(call).Print(response, call.Flags.Bool("print-value-only"));
         return 0;
     }
 }

@@ -56,7 +56,7 @@ internal static class InputLines
             ClientCommand.EtcdctlFlags().Select(static flag => flag.Name), static flag => flag.Name)];
         var bare = new Command(command.Name, command.Words, command.Help, own, command.RunAsync);
         var values = new FlagValues(bare.FlagsByName);
-        IReadOnlyList<string> words = CommandArguments.Read(bare, arguments, values, outer.IsLink)
+        IReadOnlyList<string> words = CommandArguments.Read(bare, arguments, values, outer.Dialect)
             ?? throw new FormatException($"'etcdnet {command.Name} --help' describes this request");
         return outer with { Name = command.Name, Words = words, Flags = values, HasRawWords = true };
     }

@@ -59,8 +59,8 @@ internal static class KeyArguments
     /// <summary>Rejects an empty prefix without <c>--all-keys</c>, because it may be an empty shell variable.</summary>
     public static void RejectEmptyPrefix(CommandCall call, int index = 0)
     {
-        if (call.Words[index].Length == 0 && !call.Flags.Bool(AllKeys.Name) && !call.IsLink)
-            throw CommandArguments.Wrong("the empty prefix selects all keys, which needs --all-keys");
+        if (call.Words[index].Length == 0 && !call.Flags.Bool(AllKeys.Name))
+            call.Safeguard("the empty prefix selects all keys, which needs --all-keys");
     }
 
     /// <summary>Returns the end of the range of all keys with a prefix.</summary>
@@ -87,8 +87,8 @@ internal static class KeyArguments
     public static long? Number(string text) =>
         long.TryParse(text, NumberStyles.Integer, CultureInfo.InvariantCulture, out long number) ? number : null;
 
-    /// <summary>Returns an integer flag. A negative value is an error, or means zero in a link.</summary>
+    /// <summary>Returns an integer flag. A negative value is an error, or zero without safeguards.</summary>
     public static long NotNegative(CommandCall call, string name) => call.Flags.Integer(name) is >= 0 and var value
         ? value
-        : call.IsLink ? 0 : throw CommandArguments.Wrong($"--{name} must not be negative");
+        : call.Dialect.HasSafeguards ? throw CommandArguments.Wrong($"--{name} must not be negative") : 0;
 }

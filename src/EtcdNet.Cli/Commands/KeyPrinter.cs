@@ -130,7 +130,7 @@ internal sealed class KeyPrinter(CommandCall call)
     /// <summary>Formats a response in memory and writes it at once, so that Ctrl+C does not split an event.</summary>
     private void Print(IMessage response, Action<Stream> simple, Func<TextTable?> table)
     {
-        if (EtcdctlOutput.TryPrint(call, response))
+        if (call.Dialect.TryPrint(call, response))
             return;
         using var output = new MemoryStream();
         if (_format == "table" && table() is { } rows)

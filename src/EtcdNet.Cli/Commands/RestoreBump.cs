@@ -27,9 +27,6 @@ internal sealed record RestoreBump(long Amount, bool IsAutomatic)
     /// <exception cref="ConfigurationException">The amount is invalid.</exception>
     public static RestoreBump Read(CommandCall call)
     {
-        // Scripts mix the links with etcd's own programs, so all must restore alike.
-        if (call.IsLink && !call.Flags.IsGiven(Flag.Name))
-            return new RestoreBump(0, IsAutomatic: false);
         string text = call.Flags.Text(Flag.Name);
         if (text == "auto")
             return new RestoreBump(0, IsAutomatic: true);
@@ -42,8 +39,7 @@ internal sealed record RestoreBump(long Amount, bool IsAutomatic)
     /// <exception cref="ConfigurationException">The flags conflict.</exception>
     public void CheckCompacted(CommandCall call)
     {
-        bool isImplied = !call.Flags.IsGiven(CompactedFlag.Name) && (IsAutomatic || !call.IsLink);
-        if (!isImplied && call.Flags.Bool(CompactedFlag.Name) == IsOff)
+        if (call.Flags.IsGiven(CompactedFlag.Name) && call.Flags.Bool(CompactedFlag.Name) == IsOff)
         {
             throw Invalid(IsOff
                 ? "--mark-compacted is only for --bump-revision > 0"

@@ -85,7 +85,7 @@ internal static class RestoreCommand
             LocationRestore.Report(call.Terminal.Output, target!, state, histories);
             warnings.OfOtherBackups(state);
         }
-        else if (!call.IsLink)
+        else if (call.Dialect.Advises)
         {
             Report(call.Terminal.Output, plan, member);
         }

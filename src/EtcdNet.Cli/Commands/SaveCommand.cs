@@ -50,8 +50,8 @@ internal static class SaveCommand
             throw call.Wrong(message, message, ExitException.Interrupted);
         }
         using ClusterClient client = ClientCommand.CreateClient(call, ClientCommand.WithPassword(options, call));
-        // Wait for the member, as etcdctl does. The transfer itself cannot be repeated.
-        if (call.IsLink)
+        // The transfer itself cannot be repeated, so wait before it.
+        if (call.Dialect.WaitsForMembers)
             await client.RunAsync(Task.FromResult).ConfigureAwait(false);
         TimeSpan? timeout = call.Flags.IsGiven("command-timeout") ? options.RequestTimeout : null;
         var download = new SnapshotDownload(endpoint, client.Options, log)
@@ -59,8 +59,8 @@ internal static class SaveCommand
             Tls = client.LoadTls(),
             Progress = progress,
             Compress = call.Flags.Bool("compress"),
-            NeedsQuorum = !call.IsLink && call.Flags.Text("consistency") == "l",
-            KeepsNewerFile = !call.IsLink,
+            NeedsQuorum = call.Dialect.HasSafeguards && call.Flags.Text("consistency") == "l",
+            KeepsNewerFile = call.Dialect.HasSafeguards,
         };
         if (!download.Compress && call.Words[0].EndsWith(".gz", StringComparison.OrdinalIgnoreCase))
             log.Warning("the file name ends in .gz, but the snapshot is not compressed without --compress");
@@ -71,7 +71,7 @@ internal static class SaveCommand
             return 0;
         }
         await download.SaveAsync(call.Words[0], timeout).ConfigureAwait(false);
-        call.Terminal.OutputStream.WriteDataLine(ClientCommand.WantsJson(call) && !call.IsLink
+        call.Terminal.OutputStream.WriteDataLine(ClientCommand.WantsJson(call)
             ? $"{{\"path\":{JsonText.Quote(call.Words[0])},\"size\":{new FileInfo(call.Words[0]).Length}}}"
             : $"Snapshot saved at {call.Words[0]}");
         NextStep.Write(

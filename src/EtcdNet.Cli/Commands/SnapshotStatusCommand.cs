@@ -40,7 +40,7 @@ internal static class SnapshotStatusCommand
                 + $"\"totalSize\":{status.TotalSize}}}\n",
             "fields" => $"\"Hash\" : {status.Hash}\n\"Revision\" : {status.Revision}\n\"Keys\" : {status.TotalKeys}\n"
                 + $"\"Size\" : {status.TotalSize}\n",
-            "table" => string.Join('\n', BoxTable.Lines(call.IsLink, s_titles, values)) + "\n",
+            "table" => string.Join('\n', BoxTable.Lines(call.Dialect.HasPlainOutput, s_titles, values)) + "\n",
             _ => string.Join(", ", values) + "\n",
         };
     }

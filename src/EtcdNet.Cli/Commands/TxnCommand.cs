@@ -80,7 +80,7 @@ internal static class TxnCommand
     {
         // etcdctl ignores the rest of the line, which could be a second condition.
         if (Comparison.Match(line) is not { Success: true, Groups: var parts } match
-            || (match.Length < line.Length && !call.IsLink))
+            || (match.Length < line.Length && call.Dialect.HasSafeguards))
             throw new FormatException("expected a comparison with quotes, such as mod(\"KEY\") > \"0\"");
         string operand = InputLines.Unquote(parts[4].Value);
         Compare comparison = parts[1].Value switch

@@ -5,16 +5,15 @@ using EtcdNet.Cli.Client;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.Mvccpb;
 using EtcdNet.Protocol.Wire;
-using EtcdNet.StateMachine.Errors;
 using Google.Protobuf;
 
 namespace EtcdNet.Cli.Commands;
 
 /// <summary><c>etcdnet watch</c>. There is nothing to clean up, so Ctrl+C just ends the process.</summary>
-internal sealed class WatchCommand(CommandCall call)
+internal class WatchCommand(CommandCall call)
 {
+    protected const string BadCount = "bad number of arguments";
     private const long RequestedProgressId = -1;
-    private const string BadCount = "bad number of arguments";
 
     private readonly KeyPrinter _printer = new(call);
     private readonly Lock _output = new();
@@ -36,21 +35,19 @@ internal sealed class WatchCommand(CommandCall call)
         .. ClientCommand.EtcdctlFlags(),
     ], static call => new WatchCommand(call).RunAsync());
 
+    protected CommandCall Call => call;
+
+    protected virtual bool AnnouncesProgress => call.Dialect.IsSimple(call.Flags.Text("write-out"));
+
     /// <summary>Returns the range and the command that the arguments and variables describe.</summary>
-    public static (WatchCreateRequest Range, string[] Program) Parse(CommandCall line)
+    public (WatchCreateRequest Range, string[] Program) Parse(CommandCall line)
     {
         string[] keys = [.. line.Words.TakeWhile(static word => word != "--")];
         string[] program = ChildProcess.WordsOf(line, keys.Length + 1);
         string[] preset = [.. ((string[])["ETCDCTL_WATCH_KEY", "ETCDCTL_WATCH_RANGE_END"])
             .Select(name => line.Terminal.Environment.GetValueOrDefault(name, "")).TakeWhile(text => text.Length > 0)];
-        if (line.IsLink && program.Length == 0 && keys.Length < line.Words.Count)
-            throw new ExitException(ExitException.BadArguments, $"{BadCount} (found separator --, but no commands)");
-        if (line.IsLink && keys.Length > 0 && preset.Length > 0)
-            throw new ExitException(ExitException.BadArguments, $"{BadCount} (found conflicting environment key)");
-        // The separator also introduces keys that start with a dash.
-        if (!line.IsLink && (keys.Length + preset.Length == 0 || program is [['-', ..], ..]))
-            (keys, program) = ([.. keys, .. program], []);
-        keys = keys.Length == 0 ? preset : keys.Length > 2 && line.IsLink ? keys[..1] : keys;
+        (keys, program) = Divide(keys, program, keys.Length < line.Words.Count, preset.Length > 0);
+        keys = keys.Length == 0 ? preset : keys;
         if (keys.Length is 0 or > 2)
             throw line.Wrong($"watch needs {KeyArguments.Words}, and -- before a command", BadCount);
         (ByteString key, ByteString end) = KeyArguments.Range(line with { Words = keys });
@@ -65,7 +62,7 @@ internal sealed class WatchCommand(CommandCall call)
         return (range, program);
     }
 
-    private async Task<int> RunAsync()
+    public async Task<int> RunAsync()
     {
         if (call.Flags.Bool("interactive"))
             return await InteractAsync().ConfigureAwait(false);
@@ -79,19 +76,30 @@ internal sealed class WatchCommand(CommandCall call)
             : throw new ExitException(ExitException.Interrupted, "watch is canceled by the server");
     }
 
+    /// <summary>Divides the words into keys and a command. <c>--</c> also introduces keys with a dash.</summary>
+    protected virtual (string[] Keys, string[] Program) Divide(
+        string[] keys, string[] program, bool hasSeparator, bool hasPreset) =>
+        (keys.Length == 0 && !hasPreset) || program is [['-', ..], ..] ? ([.. keys, .. program], []) : (keys, program);
+
+    /// <summary>Returns the exit code when standard input ends.</summary>
+    protected virtual int EndOfInput() => 0;
+
+    /// <summary>Fails for a canceled watch, or returns a last response to print.</summary>
+    protected virtual WatchResponse OnCanceled(ResumingWatch watch, WatchResponse last) => throw watch.ErrorOf(last);
+
+    protected virtual long RevisionOf(Event change, ResponseHeader header) => change.Kv.ModRevision;
+
     private async Task<int> InteractAsync()
     {
         string[] perLine = ["prefix", "rev", "prev-kv", "progress-notify"];
-        if (!call.IsLink && (call.Words.Count > 0 || perLine.Any(call.Flags.IsGiven)))
-            throw CommandArguments.Wrong("with --interactive, each input line has the key and the flags of its watch");
+        if (call.Words.Count > 0 || perLine.Any(call.Flags.IsGiven))
+            call.Safeguard("with --interactive, each input line has the key and the flags of its watch");
         using ClusterClient client = await ClientCommand.CreateClientAsync(call).ConfigureAwait(false);
         // The first failure of a watch ends the command, even while it waits for input.
         var ended = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         Task reading = Task.Run(() => ReadLinesAsync(client, ended));
         await (await Task.WhenAny(reading, ended.Task).ConfigureAwait(false)).ConfigureAwait(false);
-        return call.IsLink && !_printer.IsClosed
-            ? throw new ExitException(ExitException.InvalidInput, "error reading watch request line: EOF")
-            : 0;
+        return _printer.IsClosed ? 0 : EndOfInput();
     }
 
     private async Task ReadLinesAsync(ClusterClient template, TaskCompletionSource ended)
@@ -126,7 +134,7 @@ internal sealed class WatchCommand(CommandCall call)
         {
             return InputLines.Split(line) is ["watch", .. var arguments]
                 ? Parse(InputLines.Parse(call, Definition, arguments))
-                : throw new FormatException(call.IsLink ? "only support watch" : "expected watch or progress");
+                : throw call.Wrong("expected watch or progress", "only support watch");
         }
         catch (Exception error) when (error is FormatException or ConfigurationException or ExitException)
         {
@@ -135,7 +143,7 @@ internal sealed class WatchCommand(CommandCall call)
         }
     }
 
-    /// <summary>Prints responses until the output is closed or, in a link, the watch is canceled.</summary>
+    /// <summary>Prints responses until the output is closed or the watch is canceled.</summary>
     private async Task FollowAsync(ResumingWatch watch, WatchResponse next, WatchCreateRequest range, string[] program)
     {
         for (; !next.Canceled; next = await watch.NextAsync(default).ConfigureAwait(false))
@@ -145,7 +153,7 @@ internal sealed class WatchCommand(CommandCall call)
                 continue;
             lock (_output)
             {
-                if (isProgress && (call.IsLink || call.Flags.Text("write-out") is "simple" or "table"))
+                if (isProgress && AnnouncesProgress)
                     call.Terminal.Output.WriteLine($"progress notify: {next.Header.Revision}");
                 _printer.Print(next);
             }
@@ -154,20 +162,16 @@ internal sealed class WatchCommand(CommandCall call)
             foreach (Event change in program.Length > 0 ? next.Events : [])
                 await RunProgramAsync(program, change, next.Header).ConfigureAwait(false);
         }
-        if (!call.IsLink)
-            throw watch.ErrorOf(next);
-        string reason = next.CompactRevision != 0 ? EtcdError.Compacted.Message : next.CancelReason;
-        call.Terminal.ErrorStream.WriteLine($"watch was canceled ({reason})");
+        next = OnCanceled(watch, next);
         lock (_output)
-            _printer.Print(next.Created ? new WatchResponse { Header = new(), Canceled = true } : next);
+            _printer.Print(next);
     }
 
     private async Task RunProgramAsync(string[] program, Event change, ResponseHeader header)
     {
-        // etcdctl passes the revision of the response, which is later than that of a past event.
         int code = await ChildProcess.RunAsync(
             program,
-            ("ETCD_WATCH_REVISION", $"{(call.IsLink ? header.Revision : change.Kv.ModRevision)}"),
+            ("ETCD_WATCH_REVISION", $"{RevisionOf(change, header)}"),
             ("ETCD_WATCH_EVENT_TYPE", $"\"{KeyPrinter.NameOf(change)}\""),
             ("ETCD_WATCH_KEY", GoFormat.Quote(change.Kv.Key.Span)),
             ("ETCD_WATCH_VALUE", GoFormat.Quote(change.Kv.Value.Span))).ConfigureAwait(false);

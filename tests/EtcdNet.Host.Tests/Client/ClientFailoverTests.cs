@@ -5,6 +5,7 @@ using System.Text;
 using EtcdNet.AspNetCore.Client;
 using EtcdNet.AspNetCore.Configuration.Flags;
 using EtcdNet.Cli.Commands;
+using EtcdNet.Cli.Commands.Etcdctl;
 using EtcdNet.Core.Consensus;
 using EtcdNet.Memory;
 using EtcdNet.Protocol.Etcdserverpb;
@@ -91,8 +92,8 @@ public sealed class ClientFailoverTests
         var words = CommandArguments.Read(PutCommand.Definition, ["k", "v", .. FlagsOf(members)], values)!;
         var terminal =
             new CommandTerminal(new Dictionary<string, string>(), TextReader.Null, TextWriter.Null, TextWriter.Null);
-        await Assert.ThrowsAsync<ClientCallException>(
-            () => CommandRunner.ExecuteAsync(PutCommand.Definition, new(words, values, terminal) { IsLink = true }));
+        var call = new CommandCall(words, values, terminal) { Dialect = new LinkDialect() };
+        await Assert.ThrowsAsync<ClientCallException>(() => CommandRunner.ExecuteAsync(PutCommand.Definition, call));
         Assert.Equal(expected, calls);
     }
 

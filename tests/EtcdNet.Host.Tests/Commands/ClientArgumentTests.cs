@@ -72,7 +72,8 @@ public sealed class ClientArgumentTests
     {
         var values = new FlagValues(WatchCommand.Definition.FlagsByName);
         IReadOnlyList<string> words = CommandArguments.Read(WatchCommand.Definition, line.Split(' '), values)!;
-        var (range, found) = WatchCommand.Parse(new CommandCall(words, values, TerminalOf(TextWriter.Null)));
+        var call = new CommandCall(words, values, TerminalOf(TextWriter.Null));
+        var (range, found) = new WatchCommand(call).Parse(call);
         Assert.Equal((key, end), (range.Key.ToStringUtf8(), range.RangeEnd.ToStringUtf8()));
         Assert.Equal(program, string.Join(' ', found));
     }

@@ -3,7 +3,6 @@ using EtcdNet.AspNetCore.Client;
 using EtcdNet.AspNetCore.Configuration.Flags;
 using EtcdNet.AspNetCore.Configuration.Options;
 using EtcdNet.Cli.Client;
-using EtcdNet.Cli.Commands.Etcdctl;
 using EtcdNet.Cli.Terminal;
 using EtcdNet.Protocol.Wire;
 using EtcdNet.StateMachine.Errors;
@@ -65,14 +64,7 @@ internal sealed record AdminCall(CommandCall Call, ClusterClient Client)
     }
 
     /// <summary>Returns the endpoints with their names as they were typed.</summary>
-    public List<(string Name, EtcdUrl Url)> NamedEndpoints()
-    {
-        IReadOnlyList<string> typed = Flags.List("endpoints");
-        if (Call.IsLink && Flags.Text("discovery-srv").Length == 0)
-            return [.. typed.Distinct().Zip(Options.Endpoints)];
-        return [.. Options.Endpoints.Select(url =>
-            (typed.FirstOrDefault(text => url.Text == $"{url.Scheme}://{text}", url.Text), url))];
-    }
+    public List<(string Name, EtcdUrl Url)> NamedEndpoints() => Call.Dialect.NameEndpoints(Flags, Options.Endpoints);
 
     /// <summary>Makes a call that is safe to repeat, and prints the response.</summary>
     public Task ReadAsync<TRequest, TResponse>(
@@ -90,14 +82,14 @@ internal sealed record AdminCall(CommandCall Call, ClusterClient Client)
 
     /// <summary>Returns the lines of a table, or comma-separated rows for the simple format.</summary>
     public IEnumerable<string> Table(string[] titles, IEnumerable<string[]> rows) => Flags.Text("write-out") == "table"
-        ? BoxTable.Lines(Call.IsLink, titles,
+        ? BoxTable.Lines(Call.Dialect.HasPlainOutput, titles,
             [.. rows.Select(static row => Array.ConvertAll(row, static cell => TerminalText.Escape(cell)))])
         : rows.Select(static row => string.Join(", ", row));
 
     /// <summary>Prints a response in a format for programs if one is selected, and otherwise the lines.</summary>
     public void Print(object response, IEnumerable<string> lines)
     {
-        if (EtcdctlOutput.TryPrint(Call, response))
+        if (Call.Dialect.TryPrint(Call, response))
             return;
         foreach (string line in lines)
             PrintLine(line);

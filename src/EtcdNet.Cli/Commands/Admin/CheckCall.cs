@@ -3,7 +3,6 @@ using EtcdNet.AspNetCore.Client;
 using EtcdNet.AspNetCore.Common;
 using EtcdNet.Cli.Checks;
 using EtcdNet.Cli.Client;
-using EtcdNet.Cli.Commands.Etcdctl;
 using EtcdNet.Protocol.Etcdserverpb;
 using Google.Protobuf;
 using Grpc.Core;
@@ -25,11 +24,11 @@ internal sealed class CheckCall : IDisposable
     {
         _call = call;
         _prefix = ByteString.CopyFromUtf8(call.Flags.Text("prefix"));
-        if (_prefix.IsEmpty && !call.Call.IsLink)
-            throw CommandArguments.Wrong("--prefix is empty, so the check would delete the keys of other clients");
+        if (_prefix.IsEmpty)
+            call.Call.Safeguard("--prefix is empty, so the check would delete the keys of other clients");
         _client = call.Client.Fork(
             requestTimeout: call.Options.RequestTimeout > s_requestTimeoutMin ? null : s_requestTimeoutMin);
-        _client.WaitForMembers = call.Call.IsLink ? Patience : TimeSpan.Zero;
+        _client.WaitForMembers = call.Call.Dialect.WaitsForMembers ? Patience : TimeSpan.Zero;
     }
 
     /// <summary>How long a check that has started waits for an unavailable member.</summary>
@@ -61,10 +60,10 @@ internal sealed class CheckCall : IDisposable
         }
     }
 
-    /// <summary>Waits for the load and shows its progress. Like etcdctl, a link also does so in a pipe.</summary>
+    /// <summary>Waits for the load and shows its progress.</summary>
     public async Task ShowProgressAsync(Task load, long total, Func<long> done)
     {
-        TextWriter output = _call.Call.IsLink || _call.Call.Terminal.OutputStream.IsTerminal
+        TextWriter output = _call.Call.Dialect.HasPlainOutput || _call.Call.Terminal.OutputStream.IsTerminal
             ? _call.Call.Terminal.Output
             : TextWriter.Null;
         var clock = Stopwatch.StartNew();
@@ -113,18 +112,15 @@ internal sealed class CheckCall : IDisposable
     }
 
     /// <summary>Returns the text of a failed call for a line of the report.</summary>
-    public string Describe(RpcException error) =>
-        _call.Call.IsLink ? EtcdctlErrors.TextOf(error) : error.Status.Detail.Split('\n')[0];
+    public string Describe(RpcException error) => _call.Call.Dialect.Summarize(error);
 
     public void Dispose() => _client.Dispose();
 
     private Exception PrefixInUse()
     {
         string prefix = _call.Flags.Text("prefix"), problem = $"prefix {JsonText.Quote(prefix)} has keys";
-        if (!_call.Call.IsLink)
-            return new IOException($"{problem}, which the check would delete. Choose another --prefix");
         string quote = _call.Call.Name == "check perf" ? "'" : "";
-        return new ExitException(
-            ExitException.InvalidInput, $"{problem}. Delete with {quote}etcdctl del --prefix {prefix}{quote} first");
+        return _call.Call.Failure($"{problem}, which the check would delete. Choose another --prefix",
+            $"{problem}. Delete with {quote}etcdctl del --prefix {prefix}{quote} first", ExitException.InvalidInput);
     }
 }

@@ -3,7 +3,6 @@ using EtcdNet.AspNetCore.Client;
 using EtcdNet.AspNetCore.Common;
 using EtcdNet.AspNetCore.Configuration.Flags;
 using EtcdNet.Cli.Client;
-using EtcdNet.Cli.Commands.Etcdctl;
 using EtcdNet.Core.Calls;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.StateMachine.Errors;
@@ -13,41 +12,47 @@ using Field = (string Name, object? Value);
 namespace EtcdNet.Cli.Commands.Admin;
 
 /// <summary>The commands that call every endpoint: <c>etcdnet endpoint</c> and <c>etcdnet defrag</c>.</summary>
-internal sealed class EndpointCommands(AdminCall call)
+internal class EndpointCommands(AdminCall call)
 {
     private static readonly Flag s_cluster =
         Command.Switch("cluster", "Use the advertised client URL of each member instead of --endpoints.");
 
-    private readonly bool _isLink = call.Call.IsLink;
-    private readonly List<string> _failures = [];
-    private readonly List<string[]> _rows = [];
-    private readonly List<Field[]> _objects = [];
+    public static IReadOnlyList<Command> All { get; } = CommandsOf(static call => new EndpointCommands(call));
 
-    public static IReadOnlyList<Command> All { get; } =
+    protected AdminCall Admin => call;
+
+    protected List<string> Failures { get; } = [];
+
+    protected List<string[]> Rows { get; } = [];
+
+    protected List<Field[]> Objects { get; } = [];
+
+    protected static Command[] CommandsOf(Func<AdminCall, EndpointCommands> create) =>
     [
-        Define("endpoint health", """
+        Define(create, "endpoint health", """
             Checks that each endpoint serves a linearizable read and that there is no alarm.
             Unlike 'etcdnet health', it reports a learner as unhealthy unless it is a replica, and needs a user if
             authentication is enabled.
             """, static command => command.HealthAsync()),
-        Define("endpoint status", "Prints the version, size and Raft state of each endpoint.",
+        Define(create, "endpoint status", "Prints the version, size and Raft state of each endpoint.",
             static command => command.StatusAsync()),
-        Define("endpoint hashkv", "Prints a hash of the key history on each endpoint.",
+        Define(create, "endpoint hashkv", "Prints a hash of the key history on each endpoint.",
             static command => command.HashAsync(),
             Command.Flag("rev", FlagKind.Int, "0", "Last revision to hash; 0 for the current one.")),
-        Define("defrag", """
+        Define(create, "defrag", """
             Releases unused disk space, on one endpoint at a time.
             A large store needs a longer --command-timeout. The command stops at an endpoint that does not respond.
             """, static command => command.DefragmentAsync()),
     ];
 
-    private static Command Define(string name, string help, Func<EndpointCommands, Task> run, params Flag[] own) =>
+    private static Command Define(Func<AdminCall, EndpointCommands> create,
+        string name, string help, Func<EndpointCommands, Task> run, params Flag[] own) =>
         AdminCall.Define(name, "", help, async call =>
         {
-            var command = new EndpointCommands(call);
+            EndpointCommands command = create(call);
             await run(command).ConfigureAwait(false);
-            if (command._failures.Count > 0)
-                throw new IOException(call.Call.IsLink ? command._failures[^1] : string.Join('\n', command._failures));
+            if (command.Failures is [.., var last])
+                throw call.Call.Failure(string.Join('\n', command.Failures), last);
         }, [s_cluster, .. own]);
 
     private static string Text(bool value) => value ? "true" : "false";
@@ -60,8 +65,8 @@ internal sealed class EndpointCommands(AdminCall call)
         foreach ((string name, string took, string? error) in results)
         {
             Field[] fields = [("endpoint", name), ("health", error is null), ("took", took), ("error", error)];
-            _objects.Add(error is null ? fields[..^1] : fields);
-            _rows.Add([name, Text(error is null), took, error ?? ""]);
+            Objects.Add(error is null ? fields[..^1] : fields);
+            Rows.Add([name, Text(error is null), took, error ?? ""]);
             if (isSimple && error is null)
                 call.PrintLine($"{name} is healthy: successfully committed proposal: took = {took}");
             else if (isSimple)
@@ -70,7 +75,7 @@ internal sealed class EndpointCommands(AdminCall call)
         if (!isSimple)
             Print("ENDPOINT", "HEALTH", "TOOK", "ERROR");
         if (results.Any(static result => result.Error is not null))
-            _failures.Add("unhealthy cluster");
+            Failures.Add("unhealthy cluster");
     }
 
     private async Task<(string Name, string Took, string? Error)> CheckAsync(string name, EtcdUrl url)
@@ -89,24 +94,21 @@ internal sealed class EndpointCommands(AdminCall call)
         }
         catch (ClientCallException error)
         {
-            string text = Describe(error);
-            return (name, error.IsLogin ? "" : Took(),
-                clock.IsRunning || !_isLink ? text : "Unable to fetch the alarm list");
+            return (name, error.IsLogin ? "" : Took(), DescribeHealth(error, hasRead: !clock.IsRunning));
         }
 
         string Took() => GoValue.FormatDuration(clock.Elapsed);
     }
+
+    protected virtual string DescribeHealth(ClientCallException error, bool hasRead) => error.Message;
 
     private async Task StatusAsync()
     {
         await OnEachAsync(static name => $"get the status of endpoint {name}", async (name, client) =>
         {
             StatusResponse status = await client.ReadAsync(EtcdMethods.Status, new()).ConfigureAwait(false);
-            // etcdctl 3.5 does not know these fields.
-            if (_isLink)
-                (status.StorageVersion, status.DbSizeQuota, status.DowngradeInfo) = ("", 0, null);
-            _objects.Add([("Endpoint", name), ("Status", status)]);
-            _rows.Add(
+            Objects.Add([("Endpoint", name), ("Status", status)]);
+            Rows.Add(
             [
                 name, $"{status.Header.MemberId:x}", status.Version, ByteSize.Text(status.DbSize),
                 Text(status.Leader == status.Header.MemberId), Text(status.IsLearner), $"{status.RaftTerm}",
@@ -123,10 +125,8 @@ internal sealed class EndpointCommands(AdminCall call)
         await OnEachAsync(static name => $"get the hash of endpoint {name}", async (name, client) =>
         {
             HashKVResponse hash = await client.ReadAsync(EtcdMethods.HashKV, request).ConfigureAwait(false);
-            if (_isLink)
-                hash.HashRevision = 0;
-            _rows.Add([name, $"{hash.Hash}"]);
-            _objects.Add([("Endpoint", name), ("HashKV", hash)]);
+            Rows.Add([name, $"{hash.Hash}"]);
+            Objects.Add([("Endpoint", name), ("HashKV", hash)]);
         }).ConfigureAwait(false);
         Print("ENDPOINT", "HASH");
     }
@@ -137,18 +137,15 @@ internal sealed class EndpointCommands(AdminCall call)
         call.PrintLine($"Finished defragmenting etcd member[{name}]");
     });
 
-    private void Print(params string[] titles)
+    protected virtual void Print(params string[] titles)
     {
-        if (_rows.Count > 0 || _isLink)
-            call.Print(_objects, call.Table(titles, _rows));
+        if (Rows.Count > 0)
+            call.Print(Objects, call.Table(titles, Rows));
     }
 
     /// <summary>Calls each endpoint in turn, and records the failures.</summary>
-    private async Task OnEachAsync(Func<string, string> action, Func<string, ClusterClient, Task> run)
+    protected virtual async Task OnEachAsync(Func<string, string> action, Func<string, ClusterClient, Task> run)
     {
-        // etcdctl logs in first, and has a separate exit code for that.
-        if (_isLink && call.Options.LogsIn)
-            await call.Client.RunAsync(Task.FromResult).ConfigureAwait(false);
         foreach ((string name, EtcdUrl url) in await EndpointsAsync().ConfigureAwait(false))
         {
             using ClusterClient client = call.Client.Fork(url);
@@ -156,31 +153,23 @@ internal sealed class EndpointCommands(AdminCall call)
             {
                 await run(name, client).ConfigureAwait(false);
             }
-            catch (ClientCallException error) when (_isLink)
-            {
-                string text = Describe(error);
-                call.Call.Terminal.ErrorStream.WriteLine($"Failed to {action(name)} ({text})");
-                _failures.Add(call.Call.Name == "endpoint hashkv" ? text : "");
-            }
             catch (ClientCallException error)
             {
-                _failures.Add(error.Message);
-                // etcd does not serve while it defragments, and this member may still be doing so.
-                if (call.Call.Name == "defrag" && ClientFailure.IsUnavailable(error))
-                {
-                    _failures.Add("Any later endpoints were skipped, because this member may still be blocked.");
+                if (!ContinuesAfter(error, action(name)))
                     break;
-                }
             }
         }
     }
 
-    private string Describe(ClientCallException error)
+    /// <summary>Records the failure of an endpoint, and returns whether to call the next one.</summary>
+    protected virtual bool ContinuesAfter(ClientCallException error, string action)
     {
-        if (!_isLink)
-            return error.Message;
-        ToolLink.LogCause(call.Call.Terminal, error);
-        return EtcdctlErrors.TextOf(error);
+        Failures.Add(error.Message);
+        // etcd does not serve while it defragments, and this member may still be doing so.
+        if (call.Call.Name != "defrag" || !ClientFailure.IsUnavailable(error))
+            return true;
+        Failures.Add("Any later endpoints were skipped, because this member may still be blocked.");
+        return false;
     }
 
     private async Task<List<(string Name, EtcdUrl Url)>> EndpointsAsync()
@@ -188,37 +177,29 @@ internal sealed class EndpointCommands(AdminCall call)
         if (!call.Flags.Bool(s_cluster.Name))
             return call.NamedEndpoints();
         // Credentials for a TLS endpoint must not go to a plaintext URL that a member advertises.
-        bool needsTls = call.Options.Endpoints.Any(static url => url.IsTls) && (!_isLink || call.Options.LogsIn);
+        bool needsTls = call.Options.Endpoints.Any(static url => url.IsTls)
+            && (call.Call.Dialect.HasSafeguards || call.Options.LogsIn);
         MemberListResponse list = await ListMembersAsync().ConfigureAwait(false);
         var endpoints = new List<(string Name, EtcdUrl Url)>();
         foreach (Member member in list.Members.Where(static member => member.ClientURLs.Count > 0))
         {
-            // A URL that several members advertise, such as localhost, does not identify any of them.
             EtcdUrl[] usable = EtcdUrl.TryParseList(member.ClientURLs, out IReadOnlyList<EtcdUrl> urls) is not null
                 ? []
-                : [.. urls.Where(url => (url.IsTls || !needsTls)
-                    && (_isLink || list.Members.Count(other => other.ClientURLs.Contains(url.Text)) <= 1))];
-            endpoints.AddRange(usable.Take(_isLink ? usable.Length : 1).Select(static url => (url.Text, url)));
+                : [.. Choose(urls.Where(url => url.IsTls || !needsTls), list)];
+            endpoints.AddRange(usable.Select(static url => (url.Text, url)));
             if (usable.Length == 0)
             {
-                _failures.Add($"member {member.ID:x} advertises no {(needsTls ? "TLS " : "")}client URL of its own: "
+                Failures.Add($"member {member.ID:x} advertises no {(needsTls ? "TLS " : "")}client URL of its own: "
                     + "use --endpoints without --cluster");
             }
         }
-        return endpoints.Count + _failures.Count > 0 ? endpoints : throw new IOException("no member has started yet");
+        return endpoints.Count + Failures.Count > 0 ? endpoints : throw new IOException("no member has started yet");
     }
 
-    private async Task<MemberListResponse> ListMembersAsync()
-    {
-        try
-        {
-            return await call.Client.ReadAsync(EtcdMethods.MemberList, new() { Linearizable = _isLink })
-                .ConfigureAwait(false);
-        }
-        catch (ClientCallException error) when (_isLink)
-        {
-            throw new IOException(
-                (error.IsLogin ? "" : "failed to fetch endpoints from etcd cluster member list: ") + Describe(error));
-        }
-    }
+    /// <summary>Selects a member's URL. One that several advertise, such as localhost, identifies none.</summary>
+    protected virtual IEnumerable<EtcdUrl> Choose(IEnumerable<EtcdUrl> urls, MemberListResponse list) =>
+        urls.Where(url => list.Members.Count(other => other.ClientURLs.Contains(url.Text)) <= 1).Take(1);
+
+    protected virtual Task<MemberListResponse> ListMembersAsync() =>
+        call.Client.ReadAsync(EtcdMethods.MemberList, new());
 }

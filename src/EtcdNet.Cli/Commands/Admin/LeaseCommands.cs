@@ -53,7 +53,7 @@ internal static class LeaseCommands
             return;
         if (isOnce)
             throw new ClientCallException(StatusCode.NotFound, "etcdserver: requested lease not found");
-        if (call.Flags.Text("write-out") == "simple" || (call.Flags.Text("write-out") == "table" && !call.Call.IsLink))
+        if (call.Call.Dialect.IsSimple(call.Flags.Text("write-out")))
             call.PrintLine($"{name} expired or revoked.");
 
         bool Renewed(LeaseKeepAliveResponse lease)

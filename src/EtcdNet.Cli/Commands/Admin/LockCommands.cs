@@ -49,7 +49,7 @@ internal static class LockCommands
         catch (OperationCanceledException)
         {
             if (call.Call.Name == "lock" || !call.Flags.Bool("listen"))
-                throw new IOException(call.Call.IsLink ? "context canceled" : "interrupted while waiting");
+                throw call.Call.Failure("interrupted while waiting", "context canceled");
         }
     }
 
@@ -113,7 +113,7 @@ internal static class LockCommands
             call.Call.Warn("the lease was not renewed, so another client may get the lock while the command runs");
         if (await running.ConfigureAwait(false) is not 0 and var code)
             throw new ExitException(code, $"exit status {code}");
-        if (call.Call.IsLink)
+        if (!call.Call.Dialect.HasSafeguards)
             return;
         call.Client.WaitForMembers = call.Options.RequestTimeout;
         try
@@ -156,13 +156,14 @@ internal static class LockCommands
     }
 
     private static bool StopsCommand(AdminCall call) =>
-        call.Call is { Name: "lock", IsLink: false, Words.Count: > 1 } && !call.Flags.Bool("keep-running");
+        call.Call is { Name: "lock", Dialect.HasSafeguards: true, Words.Count: > 1 }
+        && !call.Flags.Bool("keep-running");
 
-    private static LockQueue QueueOf(AdminCall call) => call[0].Length > 0 || call.Call.IsLink
+    private static LockQueue QueueOf(AdminCall call) => call[0].Length > 0 || !call.Call.Dialect.HasSafeguards
         ? new(call.Client, ArgumentEncoding.BytesOf(call.Call, 0), call.Call.Warn)
         : throw CommandArguments.Wrong("NAME is empty");
 
-    private static IOException Expired(AdminCall call) => new(!call.Call.IsLink
-        ? "session expired: the lease was revoked or could not be renewed in time, or its key was deleted"
-        : call.Call.Name == "elect" ? "elect: session expired" : "session expired");
+    private static Exception Expired(AdminCall call) => call.Call.Failure(
+        "session expired: the lease was revoked or could not be renewed in time, or its key was deleted",
+        call.Call.Name == "elect" ? "elect: session expired" : "session expired");
 }

@@ -61,20 +61,20 @@ internal static class MemberCommands
         try
         {
             await SendAddAsync(call, request).ConfigureAwait(false);
-            if (!call.Call.IsLink && !ClientCommand.WantsJson(call.Call))
+            if (call.Call.Dialect.Advises && !ClientCommand.WantsJson(call.Call))
             {
                 NextStep.Write(call.Call.Terminal.ErrorStream, "Start the member with these settings. One that has a "
                     + "configuration file ignores variables, so set initial-cluster and initial-cluster-state there.");
             }
         }
         catch (ClientCallException error)
-            when (!call.Call.IsLink && error.Cause?.Status.Detail == EtcdError.TooManyLearners.Message)
+            when (call.Call.Dialect.Advises && error.Cause?.Status.Detail == EtcdError.TooManyLearners.Message)
         {
             throw new ClientCallException(error.StatusCode, $"{error.Message}\nLearners and replicas count toward "
                 + "--max-learners; 'etcdnet status' shows them. Remove one, promote one that is not a replica, or "
                 + "restart all members, one at a time, with a higher limit. etcd 3.5 allows only one.");
         }
-        catch (ClientCallException error) when (!call.Call.IsLink && error.Cause?.Status.Detail is { } detail
+        catch (ClientCallException error) when (call.Call.Dialect.Advises && error.Cause?.Status.Detail is { } detail
             && (detail == EtcdError.Unhealthy.Message || detail == EtcdError.PeerURLExist.Message))
         {
             string[] advice =
@@ -156,7 +156,7 @@ internal static class MemberCommands
                 status = await client.ReadAsync(EtcdMethods.Status, new StatusRequest())
                     .ConfigureAwait(false);
             }
-            catch (ClientCallException error) when (!call.Call.IsLink)
+            catch (ClientCallException error) when (!call.Call.Dialect.WaitsForMembers)
             {
                 reasons.Add(error.Message);
                 continue;
@@ -171,9 +171,8 @@ internal static class MemberCommands
             return;
         }
         string given = string.Join(' ', call.Flags.List("endpoints"));
-        throw call.Call.IsLink
-            ? new ExitException(ExitException.BadArguments, $"no leader endpoint given at [{given}]")
-            : new IOException($"cannot find the leader among --endpoints:\n  {string.Join("\n  ", reasons)}");
+        throw call.Call.Failure($"cannot find the leader among --endpoints:\n  {string.Join("\n  ", reasons)}",
+            $"no leader endpoint given at [{given}]", ExitException.BadArguments);
     }
 
     private static string Changed(ulong id, string how, ResponseHeader header) =>

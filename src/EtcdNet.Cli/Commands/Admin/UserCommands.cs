@@ -96,7 +96,7 @@ internal static class UserCommands
     {
         bool noPassword = call.Flags.Bool("no-password");
         (string name, string? password) = (call.Raw(0), null);
-        if (call.Call.IsLink ? call.Flags.Text("new-user-password") != "" : call.Flags.IsGiven("new-user-password"))
+        if (call.Flags.IsGiven("new-user-password"))
             password = call.Flags.Text("new-user-password");
         else if (!noPassword && name.Split(':', 2) is [var before, var after])
             (name, password) = (before, after);
@@ -119,11 +119,12 @@ internal static class UserCommands
             ? PasswordPrompt.Ask(call.Call.Terminal, "New password: ")
             : ArgumentEncoding.Credential(given, call.Call.Terminal);
         // An empty password usually means that a variable is unset, and clients cannot log in with it.
-        if (password.Length == 0 && !(call.Call.IsLink && (given is not null || !call.Flags.Bool(s_interactive.Name))))
+        bool isAsked = given is null && call.Flags.Bool(s_interactive.Name);
+        if (password.Length == 0 && (isAsked || call.Call.Dialect.HasSafeguards))
             throw call.Call.Wrong("the new password is empty", "empty password");
         if (password.Contains('\0', StringComparison.Ordinal))
             throw CommandArguments.Wrong("the new password has a zero byte, as in UTF-16 text");
-        if (given is null && !Console.IsInputRedirected && call.Flags.Bool(s_interactive.Name)
+        if (isAsked && !Console.IsInputRedirected
             && PasswordPrompt.Ask(call.Call.Terminal, "Repeat the new password: ") != password)
             throw new IOException("the passwords differ; nothing was changed");
         return password;

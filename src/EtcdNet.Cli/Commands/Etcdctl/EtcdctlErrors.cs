@@ -37,6 +37,9 @@ internal static class EtcdctlErrors
     public static string NotANumber(string text, string parser = "ParseInt") =>
         $"strconv.{parser}: parsing \"{text}\": invalid syntax";
 
+    public static ExitException UnsupportedFormat(string format) =>
+        new(ExitException.BadFeature, $"{format} not supported as output format");
+
     public static ExitException UnknownFlag(string argument) => new(1, argument[1] == '-'
         ? $"unknown flag: {argument.Split('=')[0]}"
         : $"unknown shorthand flag: '{argument[1]}' in {argument.Split('=')[0]}");

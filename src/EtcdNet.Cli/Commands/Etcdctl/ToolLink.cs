@@ -1,8 +1,6 @@
-using System.Text.RegularExpressions;
 using EtcdNet.AspNetCore.Client;
 using EtcdNet.AspNetCore.Common;
 using EtcdNet.AspNetCore.Configuration.Flags;
-using EtcdNet.AspNetCore.Configuration.Options;
 using EtcdNet.AspNetCore.Observability;
 using EtcdNet.AspNetCore.Platform;
 using EtcdNet.Protocol.Wire;
@@ -16,6 +14,7 @@ internal static class ToolLink
 {
     private const string Version = "3.5.30";
 
+    private static readonly LinkDialect s_dialect = new();
     private static readonly string[] s_offline = ["snapshot status", "snapshot restore", "version"];
 
     private static readonly string[] s_online =
@@ -51,11 +50,11 @@ internal static class ToolLink
                 return PrintHelp(tool, CommandHelp.Of(named), terminal);
             Command accepted = WithGlobalFlags(command);
             var values = new FlagValues(accepted.FlagsByName);
-            if (CommandArguments.Read(accepted, rest, values, isLink: true) is not { } words)
+            if (CommandArguments.Read(accepted, rest, values, s_dialect) is not { } words)
                 return PrintHelp(tool, CommandHelp.Of(command), terminal);
-            var call = new CommandCall(words, values, terminal) { IsLink = true, HasRawWords = arguments.AreRaw };
+            var call = new CommandCall(words, values, terminal) { Dialect = s_dialect, HasRawWords = arguments.AreRaw };
             if (name != "version")
-                return await CommandRunner.ExecuteAsync(command, Adapt(tool, name, call)).ConfigureAwait(false);
+                return await CommandRunner.ExecuteAsync(LinkCommands.For(tool, command), call).ConfigureAwait(false);
             await terminal.Output.WriteAsync($"{tool} version: {Version}\nAPI version: 3.5\n").ConfigureAwait(false);
             return 0;
         }
@@ -65,37 +64,6 @@ internal static class ToolLink
             CommandRunner.PrintError(terminal, exit.Message);
             return exit.Code;
         }
-    }
-
-    /// <summary>Returns how long etcdctl waits for an unavailable cluster. Many commands have no timeout.</summary>
-    public static TimeSpan WaitOf(CommandCall call, ClientOptions options) => call.Name.Split(' ') switch
-    {
-        _ when options.LogsIn => options.DialTimeout > TimeSpan.Zero ? options.DialTimeout : TimeSpan.MaxValue,
-        ["elect" or "lock" or "role" or "txn" or "user" or "watch", ..] => TimeSpan.MaxValue,
-        ["lease", "list" or "timetolive"] or ["check", "datascale"] => TimeSpan.MaxValue,
-        ["check", "perf"] => TimeSpan.FromMinutes(1),
-        ["lease", "keep-alive"] when call.Flags.Bool("once") => TimeSpan.MaxValue,
-        ["snapshot", _] when !call.Flags.IsGiven("command-timeout") => TimeSpan.MaxValue,
-        _ => options.RequestTimeout,
-    };
-
-    /// <summary>Gives the connection flags the meaning that they have in etcdctl 3.5.</summary>
-    public static void AdjustConnection(CommandCall call)
-    {
-        FlagValues flags = call.Flags;
-        if (Array.Find(["cert", "key", "cacert"], name => flags.IsGiven(name) && flags.Text(name) is "") is { } empty)
-            throw new ExitException(ExitException.BadArguments, $"empty string is passed to --{empty} option");
-        // Skipping the verification does not enable TLS, but the scheme of the first endpoint does.
-        if (flags.Bool("insecure-transport") && flags.Text("cert") + flags.Text("cacert") is "")
-            flags.Take("insecure-skip-tls-verify");
-        if (flags.List("endpoints") is [var url, ..] && url.StartsWith("https:", StringComparison.OrdinalIgnoreCase))
-            flags.Set(flags.Find("insecure-transport")!, "false");
-        // kubeadm's probes put IPv4 addresses in brackets.
-        if (flags.IsGiven("endpoints"))
-            flags.Set(flags.Find("endpoints")!, BracketedHost.Replace(flags.Text("endpoints"), "$1"));
-        // These requests have no timeout.
-        if (call.Name.Split(' ')[0] is "txn" or "user" or "role")
-            flags.Set(flags.Find("command-timeout")!, "24h");
     }
 
     /// <summary>Logs the cause of a failed call, which etcdctl's error text often hides.</summary>
@@ -159,7 +127,7 @@ internal static class ToolLink
         if (unknown is not null)
             throw new ExitException(1, $"unknown command \"{unknown}\" for \"{tool}\"");
         Command global = WithGlobalFlags(VersionCommand.Definition);
-        CommandArguments.Read(global, flags, new FlagValues(global.FlagsByName), isLink: true);
+        CommandArguments.Read(global, flags, new FlagValues(global.FlagsByName), s_dialect);
     }
 
     private static Command WithGlobalFlags(Command command)
@@ -167,24 +135,8 @@ internal static class ToolLink
         List<Flag> flags = [.. ClientCommand.EtcdctlFlags(), .. command.Flags];
         if (command.Name == "snapshot restore")
             flags.Add(Command.Flag("initial-memory-map-size", FlagKind.UInt, "0", "Has no effect."));
-        return new(command.Name, command.Words, "", [.. flags.DistinctBy(static flag => flag.Name)], command.RunAsync);
-    }
-
-    private static CommandCall Adapt(string tool, string name, CommandCall call)
-    {
-        FlagValues flags = call.Flags;
-        if (name == "snapshot status" && flags.Text("write-out") == "protobuf")
-            throw EtcdctlOutput.Unsupported(call);
-        if (name != "snapshot restore" || flags.IsGiven("config-file"))
-            return call;
-        if (tool == "etcdutl" && !flags.IsGiven("data-dir"))
-            throw new ExitException(1, "required flag(s) \"data-dir\" not set");
-        if (flags.Text("data-dir").Length == 0)
-            flags.Set(flags.Find("data-dir")!, $"{flags.Text("name")}.etcd");
-        // etcd's tools do not complete their flags from the server's variables.
-        var variables = call.Terminal.Environment
-            .Where(static pair => !pair.Key.StartsWith("ETCD", StringComparison.Ordinal)).ToDictionary();
-        return call with { Terminal = call.Terminal with { Environment = variables } };
+        flags = [.. flags.DistinctBy(static flag => flag.Name)];
+        return new(command.Name, command.Words, "", flags, command.RunAsync) { MergesRepeatedEndpoints = true };
     }
 
     private static ExitException Translate(string name, Exception error, CommandTerminal terminal)
@@ -226,6 +178,4 @@ internal static class ToolLink
         terminal.Output.Write(help.Replace("etcdnet ", $"{tool} ", StringComparison.Ordinal));
         return 0;
     }
-
-    private static Regex BracketedHost => field ??= new(@"\[([^:\[\]]+)\]");
 }
