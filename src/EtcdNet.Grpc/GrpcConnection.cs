@@ -2,6 +2,7 @@ using System.Net;
 using System.Security.Cryptography.X509Certificates;
 using EtcdNet.Memory;
 using Microsoft.AspNetCore.Connections.Features;
+using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 
 namespace EtcdNet.Grpc;
@@ -35,9 +36,6 @@ public abstract class GrpcConnection(EndPoint? remote)
 
     internal IConnectionLifetimeNotificationFeature? Lifetime { get; init; }
 
-    /// <summary>Whether <see cref="Drain"/> was called.</summary>
-    internal bool IsDraining => Volatile.Read(ref _isDraining);
-
     /// <summary>
     /// The User-Agent header of the first request, truncated. Null before that request, and empty if it had none.
     /// </summary>
@@ -64,6 +62,19 @@ public abstract class GrpcConnection(EndPoint? remote)
     {
         ArgumentNullException.ThrowIfNull(request);
         return request.Get<Transport.ConnectionState>();
+    }
+
+    /// <summary>
+    /// Aborts a request as soon as its client stops sending, until the result is disposed. A request that waits
+    /// indefinitely needs this, because an HTTP/1.1 client that has left would otherwise get the grace period of a
+    /// half-closed connection, during which it could acquire a lock.
+    /// </summary>
+    public static CancellationTokenRegistration AbortOnHalfClose(HttpContext request)
+    {
+        ArgumentNullException.ThrowIfNull(request);
+        return HttpProtocol.IsHttp2(request.Request.Protocol)
+            ? default
+            : request.Features.Get<IConnectionLifetimeFeature>()?.ConnectionClosed.Register(request.Abort) ?? default;
     }
 
     /// <summary>

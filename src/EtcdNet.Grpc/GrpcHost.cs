@@ -141,6 +141,7 @@ public sealed class GrpcHost : IAsyncDisposable
         await Task.Yield();
         using var grace = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         grace.CancelAfter(_options.ShutdownGrace);
+        _state.IsShuttingDown = true;
         // The listeners close first, or clients would reconnect to this host when they receive GOAWAY.
         Task stopped = _server.StopAsync(grace.Token);
         // Send GOAWAY before cancelling calls, so that a client that reopens a stream at once already knows that it
@@ -246,8 +247,6 @@ public sealed class GrpcHost : IAsyncDisposable
         kestrel.Listen(listener.Share(share), listen =>
         {
             listen.Protocols = protocols;
-            if (_options.Memory is not null)
-                listen.Use(MeteredMemory.KeepOpen);
             if (_options.ReadTimeout is { } timeout)
                 listen.Use(new SilentConnections(timeout, _options.TimeProvider).Wrap);
             if (endpoint.Tls is { } tls)
@@ -281,6 +280,10 @@ public sealed class GrpcHost : IAsyncDisposable
             || chosen.Span.SequenceEqual(SslApplicationProtocol.Http2.Protocol.Span);
         if (memory is not null && endpoint.IsCleartext && !isHttp2)
             connection.Transport = new MeteredPipes(connection.Transport, memory.Account);
+        if (endpoint.IsCleartext && !isHttp2)
+            connection.Transport = new LateEndPipes(connection.Transport);
+        if (!isHttp2)
+            connection.Features.GetRequiredFeature<AcceptedConnection>().AllowHalfClose(_options.TimeProvider);
         try
         {
             await (isHttp2 ? _transport.ServeHttp2Async(connection, state, kestrel) : kestrel(connection))

@@ -57,7 +57,7 @@ public abstract class GrpcMethod
     public bool IsLongLived { get; private set; }
 
     /// <summary>Whether a call can last indefinitely, and therefore counts its request as session memory.</summary>
-    internal bool MayWait { get; private set; }
+    public bool MayWait { get; private set; }
 
     internal bool IsEssential { get; private set; }
 

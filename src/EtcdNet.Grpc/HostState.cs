@@ -42,6 +42,9 @@ internal sealed partial class HostState : IDisposable
     /// </summary>
     public CancellationToken Closing { get; }
 
+    /// <summary>Whether a shutdown has begun. It is set before any connection is asked to close.</summary>
+    public bool IsShuttingDown { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
+
     public bool IsStopping => _stopping.IsCancellationRequested;
 
     /// <summary>Cancels long-lived calls.</summary>

@@ -62,7 +62,8 @@ internal sealed class BudgetedListener(IConnectionListener inner, HostState host
         {
             // The socket has closed already.
         }
-        connection.Abort(new ConnectionAbortedException("the connection was closed to free memory"));
+        (connection.Features.Get<AcceptedConnection>() ?? connection)
+            .Abort(new ConnectionAbortedException("the connection was closed to free memory"));
     }
 
     private void LimitKernelOutput(Socket? socket)

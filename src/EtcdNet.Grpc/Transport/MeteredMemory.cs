@@ -7,15 +7,13 @@ namespace EtcdNet.Grpc.Transport;
 
 /// <summary>
 /// The memory pool of one connection, from which TLS and HTTP/2 take their buffers. It counts them in the connection's
-/// account, and closes the account when the socket has closed and the connection's requests have ended.
+/// account, which <see cref="AcceptedConnection"/> closes.
 /// </summary>
 internal sealed class MeteredMemory(MemoryPool<byte> inner, MemoryAccount account)
     : MemoryPool<byte>, IMemoryPoolFeature
 {
     // The size of Kestrel's blocks. The larger ones of ConnectionMemory count the same, because their number is fixed.
     private const int BlockBytes = 4 << 10;
-
-    private int _users = 1;
 
     public MemoryAccount Account => account;
 
@@ -28,27 +26,11 @@ internal sealed class MeteredMemory(MemoryPool<byte> inner, MemoryAccount accoun
     {
         var memory = new MeteredMemory(connection.Features.Get<IMemoryPoolFeature>()!.MemoryPool, account);
         connection.Features.Set<IMemoryPoolFeature>(memory);
-        connection.ConnectionClosed.UnsafeRegister(static memory => ((MeteredMemory)memory!).Leave(), memory);
     }
 
     /// <summary>Returns the pool of a connection, or null if its host has no budget.</summary>
     public static MeteredMemory? Of(ConnectionContext connection) =>
         connection.Features.Get<IMemoryPoolFeature>() as MeteredMemory;
-
-    /// <summary>Returns middleware that keeps the account open while the connection is served.</summary>
-    public static ConnectionDelegate KeepOpen(ConnectionDelegate next) => async connection =>
-    {
-        MeteredMemory memory = Of(connection)!;
-        Interlocked.Increment(ref memory._users);
-        try
-        {
-            await next(connection).ConfigureAwait(false);
-        }
-        finally
-        {
-            memory.Leave();
-        }
-    };
 
     public override IMemoryOwner<byte> Rent(int minBufferSize = -1)
     {
@@ -61,12 +43,6 @@ internal sealed class MeteredMemory(MemoryPool<byte> inner, MemoryAccount accoun
     protected override void Dispose(bool disposing)
     {
         // The inner pool belongs to the transport.
-    }
-
-    private void Leave()
-    {
-        if (Interlocked.Decrement(ref _users) == 0)
-            account.Dispose();
     }
 
     private sealed class Rental(IMemoryOwner<byte> block, MemoryAccount account) : IMemoryOwner<byte>

@@ -93,12 +93,9 @@ internal sealed class SharedListener(GrpcEndpoint endpoint, int maxConnections, 
     {
         // Take a slot before accepting, so that excess connections stay in the kernel's backlog.
         while (await _limiter.TakeAsync().ConfigureAwait(false)
-            && await AcceptAsync(socket).ConfigureAwait(false) is { } connection)
+            && await AcceptAsync(socket).ConfigureAwait(false) is { } accepted)
         {
-            connection.ConnectionClosed.UnsafeRegister(static room => ((ConnectionLimiter)room!).GiveBack(), _limiter);
-            // Logs, limits and client lists must show an IPv4 client of a dual-stack listener with its usual address.
-            if (connection.RemoteEndPoint is IPEndPoint { Address.IsIPv4MappedToIPv6: true } mapped)
-                connection.RemoteEndPoint = new IPEndPoint(mapped.Address.MapToIPv4(), mapped.Port);
+            var connection = new AcceptedConnection(accepted, _limiter);
             if (_shares.TryGetValue(ListenerShare.All, out var all))
                 Dispatch(all, connection);
             else

@@ -5,6 +5,7 @@ using EtcdNet.Memory;
 using EtcdNet.Peer.Transport;
 using EtcdNet.Peer.Wire;
 using EtcdNet.Raft;
+using Microsoft.AspNetCore.Connections.Features;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 using Microsoft.AspNetCore.Server.Kestrel.Core.Features;
@@ -70,6 +71,9 @@ internal sealed class RaftEndpoints(PeerTransport transport)
             return;
         }
 
+        // A peer that has stopped sending has left, so the stream gets no grace period for a half-closed connection.
+        using CancellationTokenRegistration leaving =
+            context.Features.Get<IConnectionLifetimeFeature>()?.ConnectionClosed.Register(context.Abort) ?? default;
         var response = context.Response;
         context.Features.Get<IHttpResponseBodyFeature>()?.DisableBuffering();
         response.StatusCode = StatusCodes.Status200OK;

@@ -25,6 +25,9 @@ internal sealed class JsonGateway(FrozenDictionary<string, GrpcMethod> routes, I
     private const string Root = "/v3/";
     private const string OldRoot = "/v3beta/";
 
+    /// <summary>The only long-lived method that ends when its requests do.</summary>
+    private const string KeepAlive = "LeaseKeepAlive";
+
     private readonly ILogger _log = log.ForContext<JsonGateway>();
     private readonly LogThrottle _failures = new(TimeProvider.System);
     private readonly LogThrottle _aborts = new(TimeProvider.System);
@@ -137,6 +140,8 @@ internal sealed class JsonGateway(FrozenDictionary<string, GrpcMethod> routes, I
     {
         GrpcLoopback loopback = context.Features.Get<GrpcLoopback>()
             ?? throw new InvalidOperationException("the gateway requires a gRPC host");
+        using CancellationTokenRegistration leaving =
+            method is { MayWait: true, Name: not KeepAlive } ? GrpcConnection.AbortOnHalfClose(context) : default;
         HeaderDictionary metadata = GatewayMetadata.Of(context.Request.Headers);
         if (GatewayMetadata.Timeout(context.Request.Headers) is not null)
             metadata[HeaderNames.GrpcTimeout] = context.Request.Headers.GrpcTimeout;

@@ -3,6 +3,7 @@ using EtcdNet.AspNetCore.Http.V2.Auth;
 using EtcdNet.Core.Consensus.Proposals;
 using EtcdNet.Core.Metrics;
 using EtcdNet.Core.V2;
+using EtcdNet.Grpc;
 using EtcdNet.Memory;
 using EtcdNet.Protocol.Etcdnetpb;
 using EtcdNet.Protocol.Etcdserverpb;
@@ -216,6 +217,7 @@ internal sealed class KeysEndpoint(
             V2Responses.WriteKeyError(context, error.Code, error.Cause, service.Store.Index);
             return;
         }
+        using CancellationTokenRegistration leaving = GrpcConnection.AbortOnHalfClose(context);
         using var ended = CancellationTokenSource.CreateLinkedTokenSource(context.RequestAborted, stopping);
         memory.PinConnection();
         SetHeaders(context.Response, watch.StartIndex);

@@ -16,7 +16,6 @@ internal sealed class KestrelConnection : IDuplexPipe, IConnectionHeartbeatFeatu
     private static readonly TimeSpan s_shutdownHeartbeat = TimeSpan.FromMilliseconds(50);
 
     private readonly ConnectionContext _connection;
-    private readonly ConnectionState _state;
     private readonly HostState _host;
     private readonly IDuplexPipe _transport;
     private readonly IConnectionHeartbeatFeature? _heartbeat;
@@ -29,7 +28,7 @@ internal sealed class KestrelConnection : IDuplexPipe, IConnectionHeartbeatFeatu
 
     public KestrelConnection(ConnectionContext connection, ConnectionState state, HostState host)
     {
-        (_connection, _state, _host, _transport) = (connection, state, host, connection.Transport);
+        (_connection, _host, _transport) = (connection, host, connection.Transport);
         _heartbeat = connection.Features.Get<IConnectionHeartbeatFeature>();
         _lifetime = connection.Features.Get<IConnectionLifetimeNotificationFeature>();
         _streams = new KestrelStreams(host.StreamsMax, host.Buffers.StreamWindow, state.Account);
@@ -59,12 +58,13 @@ internal sealed class KestrelConnection : IDuplexPipe, IConnectionHeartbeatFeatu
             _ended.SetResult();
         }
         // During shutdown, keep the connection open until the client or the host closes it. A .NET client loses a
-        // call's final status if it reads it together with the end of the connection. A drained connection only pauses.
+        // call's final status if it reads it together with the end of the connection. A connection that was drained, or
+        // whose client has sent GOAWAY, only pauses.
         if (_lifetime is { ConnectionClosedRequested.IsCancellationRequested: true })
         {
             using var closed =
                 CancellationTokenSource.CreateLinkedTokenSource(_host.Closing, _connection.ConnectionClosed);
-            await Task.Delay(_state.IsDraining ? s_shutdownHeartbeat : Timeout.InfiniteTimeSpan, closed.Token)
+            await Task.Delay(_host.IsShuttingDown ? Timeout.InfiniteTimeSpan : s_shutdownHeartbeat, closed.Token)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }
