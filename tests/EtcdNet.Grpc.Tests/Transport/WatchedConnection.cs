@@ -54,11 +54,11 @@ internal sealed class WatchedConnection : IAsyncDisposable
             Tls = tls ? new HttpsConnectionAdapterOptions { ServerCertificate = TestCertificate.Server } : null,
             Serves = serves,
         });
-        opened.Client = await RawHttp2.ConnectAsync(opened.Host.Port, tls);
-        await opened.Client.SendAsync(Open(opened.NextStream(), EchoHost.Watch), WindowUpdate(0, 1 << 30));
-        await opened.CheckAsync();
-        return opened;
+        return await opened.ConnectAsync(opened.Host.Port, tls);
     }
+
+    /// <summary>Connects to another server with the same methods. The result has no <see cref="Host"/>.</summary>
+    public static Task<WatchedConnection> OpenAtAsync(int port) => new WatchedConnection().ConnectAsync(port, false);
 
     /// <summary>A literal field that does not enter the dynamic table.</summary>
     public static byte[] Field(string name, string value) =>
@@ -123,10 +123,19 @@ internal sealed class WatchedConnection : IAsyncDisposable
     public async ValueTask DisposeAsync()
     {
         Client.Dispose();
-        await Host.DisposeAsync();
+        if (Host is not null)
+            await Host.DisposeAsync();
     }
 
     private static int Number(ReadOnlySpan<byte> bytes) => BinaryPrimitives.ReadInt32BigEndian(bytes);
+
+    private async Task<WatchedConnection> ConnectAsync(int port, bool tls)
+    {
+        Client = await RawHttp2.ConnectAsync(port, tls);
+        await Client.SendAsync(Open(NextStream(), EchoHost.Watch), WindowUpdate(0, 1 << 30));
+        await CheckAsync();
+        return this;
+    }
 
     private void Take(Frame frame)
     {
