@@ -126,7 +126,7 @@ public sealed class V2KeyAuthorizationTests
             await member.V2.DoAsync(new Request { Method = "PUT", Path = path, Val = value }, CancellationToken.None);
     }
 
-    private static KeysEndpoint CreateEndpoint(RunningMember member, bool clientCertAuth = true)
+    internal static KeysEndpoint CreateEndpoint(RunningMember member, bool clientCertAuth = true)
     {
         var authorizer = new V2Authorizer(member.V2, clientCertAuth, bcryptCost: 4, Logger.None) { Limits = null };
         return new KeysEndpoint(
