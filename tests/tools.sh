@@ -10,13 +10,8 @@ etcd_version=3.5.30
 newest_kubernetes=1.34
 oldest_kubernetes=1.23
 
-# The releases that the upgrade tests start. The tests name the same commits.
+# The release that the upgrade tests start. The tests name the same commit.
 previous_release=80d1ca7d
-# Tests of replicas and of stored sizes need 0.3.0, which knows no replicas and counts compacted records.
-third_release=0351769a
-# Rollback tests need 0.2.0 even after later releases, because it knows neither saved indexes nor recycled WAL segments.
-second_release=b3b63013
-first_release=ad6bb318
 
 as_root() { if [ "$(id -u)" = 0 ]; then "$@"; else sudo "$@"; fi; }
 

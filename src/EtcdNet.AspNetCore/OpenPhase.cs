@@ -40,8 +40,8 @@ internal sealed class OpenPhase(EtcdOptions options, IMemberHost owner, ILogger 
     }
 
     /// <summary>
-    /// Creates the files that stop etcd from opening the data directory, and migrates the layout of older releases. A
-    /// failure only logs a warning, because a full disk must not prevent startup.
+    /// Creates the files that stop etcd from opening the data directory. A failure only logs a warning, because a full
+    /// disk must not prevent startup.
     /// </summary>
     private void UpdateDirectoryLayout()
     {

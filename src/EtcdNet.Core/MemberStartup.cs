@@ -66,6 +66,7 @@ internal sealed class MemberStartup(
             options.DefragmentAtStartMegabytes, storage.Machine.Backend, core.Applier.Run,
             parts.Capacity.Housekeeping.DefragmentAsync, log);
         StartJob(versions.RunAsync);
+        StartJob(versions.OldPeers.RunAsync);
         StartJob(parts.Integrity.RunAsync);
         StartJob(parts.Leases.Checkpoints.RunAsync);
         StartJob(defragmentation.RunAsync);

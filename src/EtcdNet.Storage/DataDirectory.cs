@@ -61,7 +61,8 @@ public sealed class DataDirectory : IDisposable
     {
         string marker = Path.Combine(Path.GetFullPath(path), "member", MarkerName);
         return (disk.FileExists(marker) && DataDirectoryMarker.Read(disk, marker) == DataDirectoryMarker.State.Ready)
-            || DataDirectorySwap.IsDue(disk, path) || ExportSwap.IsCommitted(disk, Path.GetFullPath(path));
+            || DataDirectorySwap.IsDue(disk, path) || ExportSwap.IsCommitted(disk, Path.GetFullPath(path))
+            || disk.DirectoryExists(Path.Combine(Path.GetFullPath(path), DirectoryLayout.EarlyImportName));
     }
 
     /// <summary>

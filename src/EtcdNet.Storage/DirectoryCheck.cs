@@ -104,6 +104,7 @@ public static class DirectoryCheck
     internal static void RejectUnfinished(IDisk disk, MemberLocation location)
     {
         string root = location.Root;
+        RejectEarlyImport(disk, root);
         if (ExportSwap.IsCommitted(disk, root))
         {
             throw new DataDirectoryException(
@@ -120,6 +121,17 @@ public static class DirectoryCheck
                 throw new DataDirectoryException($"data directory {root} holds {name} and no member; repeat the "
                     + $"interrupted command, or remove {Path.Combine(root, name)} to start without data");
             }
+        }
+    }
+
+    /// <summary>Rejects an interrupted import of an early build, which may hold the only member.</summary>
+    internal static void RejectEarlyImport(IDisk disk, string root)
+    {
+        if (disk.DirectoryExists(Path.Combine(root, DirectoryLayout.EarlyImportName)))
+        {
+            throw new DataDirectoryException($"data directory {root} holds {DirectoryLayout.EarlyImportName}, an "
+                + "import from etcd that EtcdNet 0.1.0 did not finish; do not delete anything, and start EtcdNet "
+                + "0.4.0 on this directory once to finish it");
         }
     }
 

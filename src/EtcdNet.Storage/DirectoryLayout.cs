@@ -13,13 +13,15 @@ namespace EtcdNet.Storage;
 /// wal-dir/etcd-wal                        etcd's WAL after an import with --wal-dir
 /// data-dir/fixtures/etcdnet/removed-member, wal-dir/removed-wal   see <see cref="RemovedMemberData"/>
 /// </code>
-/// No top-level name starts with a dot, so <c>rm -rf DIR/*</c> empties a directory. Older releases reject unknown
-/// names but ignore the contents of <c>fixtures</c> and files in <c>store</c>, which is why those places are used.
+/// No top-level name starts with a dot, so <c>rm -rf DIR/*</c> empties a directory.
 /// </summary>
 public static class DirectoryLayout
 {
     /// <summary>The folder in which a restore builds the member.</summary>
     public const string RestoreName = "unfinished-restore";
+
+    /// <summary>The folder in which early builds of 0.1.0 staged an import from etcd.</summary>
+    internal const string EarlyImportName = ".importing";
 
     internal const string FixturesName = "fixtures";
     internal const string KeptMemberName = "etcd-member";
@@ -40,8 +42,7 @@ public static class DirectoryLayout
     public static string TokensFile(string dataDirectory) => Path.Combine(dataDirectory, "member", "store", "tokens");
 
     /// <summary>
-    /// Creates the missing files and migrates the layout of older releases. Every step is atomic and can be repeated.
-    /// The caller must hold the member's lock.
+    /// Creates the missing files. Every step is atomic and can be repeated. The caller must hold the member's lock.
     /// </summary>
     /// <param name="disk">A failure disables the disk, so do not pass the one that stores the member's data.</param>
     /// <param name="dataDirectory">The value of --data-dir.</param>
@@ -51,13 +52,10 @@ public static class DirectoryLayout
     {
         var location = new MemberLocation(dataDirectory, logDirectory);
         string root = location.Root;
-        // Create the files that keep etcd out before removing those of older releases, so that the directories are
-        // never unprotected.
         EtcdGuard.ProtectMember(disk, location.Member);
         if (location.Log is { } log)
         {
             EtcdGuard.ProtectWal(disk, log);
-            LegacyLayout.MigrateWalDirectory(disk, log);
         }
         else if (!Paths.AreEqual(location.EtcdLog, location.InnerWal)
             && !Paths.IsWithin(location.EtcdLog, location.EtcdSnap))
@@ -73,12 +71,10 @@ public static class DirectoryLayout
             CreateOwnFixtures(disk, root);
             disk.Replace(HistoryFile(root), HistoryText);
         }
-        LegacyLayout.MigrateDataDirectory(disk, root);
     }
 
     /// <summary>Whether a member has run in the directory at some time. Its data may be gone.</summary>
-    internal static bool HasHeldMember(IDisk disk, string root) =>
-        disk.FileExists(HistoryFile(root)) || LegacyLayout.HasHeldMember(disk, root);
+    internal static bool HasHeldMember(IDisk disk, string root) => disk.FileExists(HistoryFile(root));
 
     /// <summary>Returns an unused path to which <c>member</c> can be renamed, and creates its parents.</summary>
     internal static string PrepareKeptMember(IDisk disk, string root, string name = KeptMemberName)

@@ -29,8 +29,6 @@ internal static class EtcdGuard
         Then start etcd 3.5 or later with --data-dir NEW-DIRECTORY, without --wal-dir, and with its
         other flags unchanged.
 
-        If an older release of EtcdNet reports that it "did not make" this file, delete the file.
-
         """u8;
 
     /// <summary>Protects a <c>member</c> directory. Does nothing if it is already protected.</summary>

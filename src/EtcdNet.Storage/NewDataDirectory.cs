@@ -54,17 +54,13 @@ public sealed class NewDataDirectory : IDisposable
         IDisk disk = newDisk();
         string staging = Path.Combine(root, NameOf(isForEtcd));
         DirectoryCheck.RejectOverlap(location);
-        FinishEarlier(disk, root, staging, isForEtcd);
+        DirectoryCheck.RejectEarlyImport(disk, root);
+        FinishEarlier(disk, root, staging);
         string occupied = $"data-dir \"{path}\" not empty or could not be read";
         if (disk.FileExists(root))
             throw new DataDirectoryException($"{occupied}: it is a file");
         if (disk.ListIfExists(root).FirstOrDefault(name => IsConflict(disk, root, name, isForEtcd)) is { } found)
             throw new DataDirectoryException($"{occupied}: it holds {found}");
-        if (DataDirectorySwap.HasCompleteLegacyImport(disk, root))
-        {
-            throw new DataDirectoryException(
-                $"{occupied}: it holds an imported member in {LegacyLayout.ImportName}, which the server would start");
-        }
         if (log is not null && disk.FileExists(log))
             throw new DataDirectoryException($"wal-dir \"{logDirectory}\" exists and is a file");
         if (log is not null && (WalLocation.FindTakenName(disk, log) is not null || DataDirectorySwap.HasLog(disk, log))
@@ -122,7 +118,7 @@ public sealed class NewDataDirectory : IDisposable
         _isComplete = true;
         if (!_isForEtcd)
             DirectoryLayout.Update(_disk, _root, _logDirectory);
-        CleanUp(_disk, _root, Staging, _isForEtcd);
+        CleanUp(_disk, _root, Staging);
     }
 
     /// <summary>Removes the staged files unless the directory was completed.</summary>
@@ -146,10 +142,6 @@ public sealed class NewDataDirectory : IDisposable
     private void Prepare()
     {
         EtcdGuard.Block(_disk, _root);
-        // A restored member can have the IDs of the previous one, but must not inherit its unfinished import from etcd
-        // or its auth tokens.
-        DataDirectorySwap.DiscardLegacy(_disk, _root);
-        LegacyLayout.RemoveTokens(_disk, _root);
         RemoveLog(_disk);
         _disk.RemoveTree(Path.Combine(Staging, "member"));
         if (StagingLog is { } log)
@@ -191,11 +183,11 @@ public sealed class NewDataDirectory : IDisposable
     /// Cleans up and throws if an earlier attempt was killed after its final rename. That member is complete and may
     /// have run since.
     /// </summary>
-    private static void FinishEarlier(IDisk disk, string root, string staging, bool isForEtcd)
+    private static void FinishEarlier(IDisk disk, string root, string staging)
     {
         if (!disk.DirectoryExists(staging) || !disk.DirectoryExists(Path.Combine(root, "member")))
             return;
-        CleanUp(disk, root, staging, isForEtcd);
+        CleanUp(disk, root, staging);
         throw new DataDirectoryException(
             $"{root} is already complete: an earlier attempt was interrupted after it had finished");
     }
@@ -204,10 +196,8 @@ public sealed class NewDataDirectory : IDisposable
     private static bool IsOfEarlier(IDisk disk, string staging, string log) =>
         WalLocation.BelongsTo(disk, log, Path.Combine(staging, "member"));
 
-    private static void CleanUp(IDisk disk, string root, string staging, bool isForEtcd)
+    private static void CleanUp(IDisk disk, string root, string staging)
     {
-        if (isForEtcd)
-            LegacyLayout.MigrateDataDirectory(disk, root);
         EtcdGuard.Unblock(disk, root);
         disk.RemoveTree(staging);
     }

@@ -5,7 +5,7 @@ using EtcdNet.Testing;
 
 namespace EtcdNet.Storage.Tests;
 
-/// <summary>Tests the auxiliary files in a data directory, and the migration of legacy hidden files.</summary>
+/// <summary>Tests the auxiliary files in a data directory.</summary>
 public sealed class DirectoryLayoutTests
 {
     private const string Data = "/data";
@@ -51,51 +51,41 @@ public sealed class DirectoryLayoutTests
     }
 
     [Fact]
-    public void A_crash_at_any_step_of_the_migration_keeps_the_data_and_a_guard()
-    {
-        int step = 0;
-        for (bool crashed = true; crashed; step++)
-        {
-            SimDisk disk = NewMember();
-            AddLegacyFiles(disk);
-            int remaining = step;
-            disk.BeforeChange = (_, _) => _ = remaining-- > 0 ? 0 : throw new IOException("power loss");
-            crashed = Record.Exception(() => DirectoryLayout.Update(disk, Data, Log)) is IOException;
-            disk.Crash(new Random(step));
-
-            Assert.True(disk.FileExists("/data/member/snap") || disk.DirectoryExists("/data/.touch"));
-            Assert.True(disk.FileExists("/log/EtcdNet.wal") || disk.FileExists("/log/.EtcdNet-log-directory.wal"));
-            using DataDirectory directory = DataDirectory.Open(disk, Data, Log);
-            DirectoryLayout.Update(disk, Data, Log);
-            Assert.False(directory.IsNew);
-            Assert.Empty(HiddenNames(disk, Data, Log));
-            Assert.Equal([1], disk.Bytes("/data/fixtures/etcdnet/etcd-member/snap/db"));
-            Assert.Equal([2], disk.Bytes("/data/fixtures/etcdnet/etcd-member-2/snap/db"));
-            Assert.Equal([3], disk.Bytes("/log/etcd-wal/0.wal"));
-        }
-        Assert.True(step > 20, $"only {step} steps");
-    }
-
-    [Fact]
-    public void Hidden_files_of_the_operator_are_left_alone()
+    public void A_member_opens_beside_the_hidden_files_of_an_early_build_and_leaves_them_alone()
     {
         SimDisk disk = NewMember();
-        Put(disk, "/data/.etcd-member-notes", [1]);
-        Put(disk, "/data/.snapshot/hourly", [1]);
+        string[] files = AddEarlyFiles(disk);
+        using DataDirectory directory = DataDirectory.Open(disk, Data, Log);
         DirectoryLayout.Update(disk, Data, Log);
-        Assert.Equal([".etcd-member-notes", ".snapshot"], HiddenNames(disk, Data));
+        Assert.False(directory.IsNew);
+        Assert.All(files, file => Assert.Equal([1], disk.Bytes(file)));
     }
 
     [Theory]
-    [InlineData(true)]
-    [InlineData(false)]
-    public void A_lost_member_directory_is_detected(bool isLegacy)
+    [InlineData("/data/.importing/.lock")]
+    [InlineData("/data/.importing/member/format")]
+    public void An_interrupted_import_of_an_early_build_is_not_taken_for_an_empty_directory(string file)
+    {
+        var disk = new SimDisk();
+        Put(disk, file, [1]);
+        Action[] uses =
+        [
+            () => DataDirectory.Open(disk, Data).Dispose(),
+            () => DirectoryCheck.Run(disk, new(Data, null)),
+            () => NewDataDirectory.Begin(() => disk, Data, null, isForEtcd: false).Dispose(),
+        ];
+
+        Assert.True(DataDirectory.HasMember(disk, Data));
+        Assert.All(uses, static use => Assert.Contains(
+            "start EtcdNet 0.4.0", Assert.Throws<DataDirectoryException>(use).Message, StringComparison.Ordinal));
+        Assert.Equal([file], disk.Files());
+    }
+
+    [Fact]
+    public void A_lost_member_directory_is_detected()
     {
         SimDisk disk = NewMember();
-        if (isLegacy)
-            AddLegacyFiles(disk);
-        else
-            DirectoryLayout.Update(disk, Data, Log);
+        DirectoryLayout.Update(disk, Data, Log);
         Assert.False(DataDirectory.HasLostMember(disk, Data));
         disk.RemoveContents("/data/member");
         Assert.True(DataDirectory.HasLostMember(disk, Data));
@@ -105,19 +95,18 @@ public sealed class DirectoryLayoutTests
         Assert.False(DataDirectory.HasLostMember(disk, Data));
     }
 
-    /// <summary>Adds the hidden files of an older release that has imported etcd's data twice.</summary>
-    internal static void AddLegacyFiles(SimDisk disk)
+    /// <summary>Adds the hidden files of an early build of 0.1.0 that has imported etcd's data.</summary>
+    internal static string[] AddEarlyFiles(SimDisk disk)
     {
         string[] files =
         [
             "/data/.touch/README", "/data/.EtcdNet-data-directory", "/data/.tokens", "/data/.tokens.new",
             "/log/.touch/README", "/log/.EtcdNet-log-directory.wal",
+            "/data/.etcd-member/snap/db", "/log/.etcd-wal/0.wal",
         ];
         foreach (string file in files)
-            Put(disk, file, [0]);
-        Put(disk, "/data/.etcd-member/snap/db", [1]);
-        Put(disk, "/data/.etcd-member-2/snap/db", [2]);
-        Put(disk, "/log/.etcd-wal/0.wal", [3]);
+            Put(disk, file, [1]);
+        return files;
     }
 
     private static bool IsHidden(string name) => name[0] == '.';

@@ -75,25 +75,13 @@ public sealed class NewDataDirectoryTests(ITestOutputHelper output)
     }
 
     [Fact]
-    public void Hidden_files_of_an_older_release_do_not_block_a_restore()
+    public void Hidden_files_of_an_early_build_do_not_block_a_restore()
     {
         var disk = new SimDisk();
-        DirectoryLayoutTests.AddLegacyFiles(disk);
-        DirectoryLayoutTests.Put(disk, "/data/.importing/.whole", [0]);
+        DirectoryLayoutTests.AddEarlyFiles(disk);
         Make(disk, null);
-        Assert.Equal(["fixtures", "member"], disk.List(Root));
-        Assert.Equal([1], disk.Bytes("/data/fixtures/etcdnet/etcd-member/snap/db"));
-        Assert.DoesNotContain(disk.Files(), static path => path.Contains("tokens", StringComparison.Ordinal));
-    }
-
-    [Fact]
-    public void A_complete_import_of_an_older_release_is_not_replaced()
-    {
-        var disk = new SimDisk();
-        DirectoryLayoutTests.Put(disk, "/data/.importing/.whole", [0]);
-        DirectoryLayoutTests.Put(disk, "/data/.importing/member/format", [1]);
-        Assert.Throws<DataDirectoryException>(() => Make(disk, null));
-        Assert.Equal([1], disk.Bytes("/data/.importing/member/format"));
+        Assert.True(DataDirectory.HasMember(disk, Root));
+        Assert.Equal([1], disk.Bytes("/data/.etcd-member/snap/db"));
     }
 
     /// <summary>Runs the command with a crash at the given step. Returns true if the crash interrupted it.</summary>

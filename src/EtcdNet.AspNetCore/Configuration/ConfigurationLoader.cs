@@ -63,11 +63,9 @@ internal sealed class ConfigurationLoader(
         }
         EtcdOptions options = JoinReader.Apply(OptionsReader.Read(Values), Values, log);
         Image?.Validate(options.DataDir, hasConfigurationFile: Path.Length > 0, log);
-        IEnumerable<IgnoredSetting> keys = Path.Length > 0 ? _ignoredKeys : Image?.ReadBitnamiFile() ?? [];
-        IgnoredSetting[] ignored = [.. keys, .. IgnoredFlagsAndVariables()];
+        IgnoredSetting[] ignored = [.. _ignoredKeys, .. IgnoredFlagsAndVariables()];
         RestrictionValidator.CheckIgnored(ignored, Values, Path);
-        bool mayBeUpgrade = Image is not { IsDropIn: true } && DataDirectoryProbe.IsIn(options.DataDir);
-        RootAccount? root = RootReader.Read(environment, mayBeUpgrade, log);
+        RootAccount? root = RootReader.Read(environment, log);
         if (root is null && RootReader.Switch(environment, RootReader.AllowNoneVariable) != true)
             RestrictionValidator.CheckRootPassword(ignored);
         options = options with { Member = options.Member with { Root = root } };

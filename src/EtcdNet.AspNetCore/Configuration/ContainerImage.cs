@@ -1,5 +1,4 @@
 using EtcdNet.AspNetCore.Common;
-using EtcdNet.AspNetCore.Configuration.Files;
 using EtcdNet.AspNetCore.Configuration.Flags;
 using EtcdNet.AspNetCore.Logging;
 using EtcdNet.Storage.Disk;
@@ -73,23 +72,8 @@ internal sealed class ContainerImage(
                 "a volume is mounted for Bitnami's image, but the data is stored elsewhere; unless the data directory "
                 + "is on a named volume too, the data is lost when the container is removed");
         }
-        if (FindIgnoredSetting(hasConfigurationFile) is not { } problem)
-            return;
-        // Version 0.1.0 of the default image may have run this member without the setting, so it must still start.
-        if (IsDropIn || !hasMember || isOnBitnamiVolume)
+        if (FindIgnoredSetting(hasConfigurationFile) is { } problem)
             throw new ConfigurationException(problem);
-        log.With(("error", problem)).Warning("ignoring a setting of Bitnami's image");
-    }
-
-    /// <summary>Returns the settings in the file that Bitnami's image reads by default.</summary>
-    /// <exception cref="ConfigurationException">The file is invalid.</exception>
-    public IEnumerable<IgnoredSetting> ReadBitnamiFile()
-    {
-        var values = new FlagValues();
-        if (File.Exists(BitnamiFile))
-            ConfigurationFile.Read(BitnamiFile, values, Serilog.Core.Logger.None);
-        return values.Given.Select(name => new IgnoredSetting(
-            name, _ => values.Text(name), $"{values.Origin(name)}", "only Bitnami's image reads that file by default"));
     }
 
     private static void Set(FlagValues values, string flag, string text) =>

@@ -26,7 +26,7 @@ internal static class RootReader
 
     /// <summary>Returns the account, or null if there is no password. Empty variables count as unset.</summary>
     /// <exception cref="ConfigurationException">The password is invalid, or is required but missing.</exception>
-    public static RootAccount? Read(IReadOnlyDictionary<string, string> environment, bool mayBeUpgrade, ILogger log)
+    public static RootAccount? Read(IReadOnlyDictionary<string, string> environment, ILogger log)
     {
         string user = environment.GetValueOrDefault(UserVariable, "");
         (string source, string? password) = environment.GetValueOrDefault(PasswordFileVariable) is [_, ..] path
@@ -34,18 +34,19 @@ internal static class RootReader
             : (PasswordVariable, environment.GetValueOrDefault(PasswordVariable));
         bool isRequired = Switch(environment, AllowNoneVariable) == false;
         if (password is null && user.Length > 0)
-            WarnWithoutPassword(UserVariable, log);
+        {
+            log.With(("environment-variable", UserVariable))
+                .Warning("environment variable has no effect without " + PasswordVariable);
+        }
         if (string.IsNullOrEmpty(password))
         {
-            // Version 0.1.0 ignored the variable, and its member may have enabled authentication long ago.
-            if (isRequired && !mayBeUpgrade)
+            if (isRequired)
             {
                 throw new ConfigurationException(
                     $"{AllowNoneVariable} requires authentication, but there is no password; set {PasswordVariable} "
-                    + $"or {PasswordFileVariable}, or set {AllowNoneVariable}=yes");
+                    + $"or {PasswordFileVariable}, or set {AllowNoneVariable}=yes, which leaves authentication as it "
+                    + "is");
             }
-            if (isRequired)
-                WarnWithoutPassword(AllowNoneVariable, log);
             return null;
         }
         if (Encoding.UTF8.GetByteCount(password) > PasswordBytesMax || password.Contains('\0'))
@@ -71,10 +72,6 @@ internal static class RootReader
         environment.GetValueOrDefault(variable, "").Trim().Trim('"', '\'').ToLowerInvariant() is [_, ..] text
             ? text is "yes" or "true" or "1"
             : null;
-
-    private static void WarnWithoutPassword(string variable, ILogger log) => log
-        .With(("environment-variable", variable))
-        .Warning("environment variable has no effect without " + PasswordVariable);
 
     private static string ReadFile(string path)
     {

@@ -88,15 +88,6 @@ internal sealed class EmptyMember(JoinSession session, WaitReporter reporter, Pr
         JoinStep step = session.Rules.Decide(own, responses);
         if (step is not JoinStep.Ask(var url))
             return step;
-        // An addition that EtcdNet 0.3.0 proposes is applied with this member's limit.
-        int limit = session.Options.Member.MaxLearners;
-        int learners = responses.First(response => response.Url == url).Card!.Member.Members
-            .Count(one => one.IsLearner && !one.PeerUrls.Any(own.PeerUrls.Contains));
-        if (own.IsReplica && learners >= limit)
-        {
-            return new JoinStep.Wait("turn", $"other learners fill this member's limit of {limit}; give this replica "
-                + $"the same --max-learners as the other members. All need --max-learners={learners + 2} or more");
-        }
         own.AsksToJoin = true;
         responses = await session.Channel.ExchangeAsync([url], own, cancellation).ConfigureAwait(false);
         if (responses[0].Card?.Wait is { } wait)

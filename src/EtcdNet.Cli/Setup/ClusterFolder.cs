@@ -92,7 +92,7 @@ internal sealed class ClusterFolder(string root, DateTimeOffset now)
     /// <summary>
     /// Writes the configuration file with which a member joins, based on its previous one or another member's.
     /// </summary>
-    /// <returns>The members that the file lists. Older versions require the replicas among them.</returns>
+    /// <returns>The members that the file lists.</returns>
     public string WriteJoiningConfiguration(MemberAddress member, string role)
     {
         MemberConfiguration[] others =

@@ -36,7 +36,6 @@ internal static class DumpWriter
             write(buffer.WrittenMemory);
             buffer.ResetWrittenCount();
         }
-        // EtcdNet 0.2.0 rejects unknown fields, except in the header.
         string check = hasUnicode ? $",\"header\":{{\"{EncodingCheck.Field}\":\"{EncodingCheck.Text}\"}}" : "";
         Escape(Encoding.UTF8.GetBytes($"\n]{check}}}\n"), buffer);
         write(buffer.WrittenMemory);

@@ -23,30 +23,13 @@ internal sealed class TokenFile(string path, string member, DateTimeOffset lastW
     /// <summary>The directories that must not be writable by other users.</summary>
     private string[] Parents { get; init; } = [Path.GetDirectoryName(path)!];
 
-    /// <summary>
-    /// Opens the token file of a data directory that this process has locked. A token file at the location that older
-    /// releases used is moved to the current location.
-    /// </summary>
+    /// <summary>Opens the token file of a data directory that this process has locked.</summary>
     /// <param name="dataDirectory">The value of --data-dir.</param>
     /// <param name="member">Identifies the member and its cluster.</param>
-    /// <param name="isNew">The member was just bootstrapped.</param>
     /// <param name="lastWalWrite">See <see cref="LastWalWrite"/>.</param>
-    public static TokenFile Open(string dataDirectory, string member, bool isNew, DateTimeOffset lastWalWrite)
+    public static TokenFile Open(string dataDirectory, string member, DateTimeOffset lastWalWrite)
     {
         string path = DirectoryLayout.TokensFile(dataDirectory);
-        string legacy = LegacyLayout.TokensFile(dataDirectory);
-        // A cluster that was wiped and bootstrapped again has the same IDs, but must not accept the earlier tokens.
-        if (isNew)
-            File.Delete(legacy);
-        try
-        {
-            if (File.Exists(legacy) && !IsWritableByOthers(dataDirectory))
-                File.Move(legacy, path, overwrite: true);
-        }
-        catch (Exception error) when (error is IOException or UnauthorizedAccessException)
-        {
-            // The older release's tokens are lost, so their clients have to log in again.
-        }
         string store = Path.GetDirectoryName(path)!;
         string[] parents = [store, Path.GetDirectoryName(store)!, dataDirectory];
         return new TokenFile(path, member, lastWalWrite) { Parents = parents };

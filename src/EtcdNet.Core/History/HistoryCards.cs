@@ -10,7 +10,7 @@ public static class HistoryCards
     internal const ulong EmptyOrigin = 0;
 
     /// <summary>
-    /// Creates a card for a peer that sends none, because it runs etcd or EtcdNet 0.1.0 or is in another cluster.
+    /// Creates a card for a peer that sends none, because it runs etcd or is in another cluster.
     /// </summary>
     public static HistoryCard FromMemberList(ulong clusterId, ulong memberId, IEnumerable<Member> members) =>
         Of(new HistoryRecord { ClusterId = clusterId, MemberId = memberId, IsAdmitted = true }, members, 0);

@@ -51,7 +51,7 @@ internal static class HistoryConflicts
 
     /// <summary>Returns whether two members may exchange Raft messages, given their history IDs.</summary>
     /// <param name="own">This member's record.</param>
-    /// <param name="peer">The peer's history ID, or null if it runs etcd or EtcdNet 0.1.0.</param>
+    /// <param name="peer">The peer's history ID, or null if it runs etcd.</param>
     public static bool MayReplicate(HistoryRecord own, ulong? peer) =>
         own.IsAdmitted && (peer is null || peer == own.HistoryId);
 

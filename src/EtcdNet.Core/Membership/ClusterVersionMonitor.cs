@@ -13,7 +13,7 @@ namespace EtcdNet.Core.Membership;
 /// <summary>
 /// Determines the cluster version. The leader queries every member's version and proposes the lowest minor version if
 /// it is higher than the current one. If no version is set yet and a member does not respond, it proposes "3.0.0".
-/// It never proposes 3.7, because that would exclude etcd 3.6 and earlier EtcdNet releases from the cluster.
+/// It never proposes 3.7, because that would exclude etcd 3.6 from the cluster.
 /// </summary>
 internal sealed class ClusterVersionMonitor(
     MembershipStore members, IConsensusStatus status, IProposer proposer, Func<IPeerClient?> client, TimeProvider time, ILogger log)
@@ -31,6 +31,9 @@ internal sealed class ClusterVersionMonitor(
 
     /// <summary>Queries the versions that the members run.</summary>
     public PeerVersions Releases { get; } = new(status.Current.MemberId, members, client, time, log);
+
+    /// <summary>Reports peers whose EtcdNet release is too old. It runs as a job of its own.</summary>
+    public OldPeerMonitor OldPeers { get; } = new(status.Current.MemberId, members, client, time, log);
 
     /// <summary>
     /// How often to check whether a downgrade is complete (<c>--downgrade-check-time</c>). With zero, a downgrade never

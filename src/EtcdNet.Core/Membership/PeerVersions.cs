@@ -71,8 +71,7 @@ internal sealed class PeerVersions(ulong self, MembershipStore members, Func<IPe
             reported.Add(member.Id);
             _log.Warning(
                 "member {RemotePeerId:x} cannot apply v2 requests, but this cluster uses the v2 API; etcd 3.6 and "
-                + "later crash on v2 writes, and older EtcdNet releases ignore them: replace it with etcd 3.5 or an "
-                + "EtcdNet release with the v2 API", member.Id);
+                + "later crash on v2 writes: replace it with etcd 3.5 or EtcdNet", member.Id);
         }
     }
 

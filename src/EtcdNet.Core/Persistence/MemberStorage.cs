@@ -123,7 +123,6 @@ internal sealed class MemberStorage : IStateStore, IDisposable
         MemberFiles store = MemberFiles.Open(disk, options.DataDirectory, storeOptions);
         try
         {
-            bool isNew = store.IsNew;
             DateTimeOffset lastSign = disk is FileDisk ? LastWrite(store.Directory.Wal) : default;
             StateMachine.StateMachine machine = Recover(store, options, time, log);
             long replayed = LongWalReplay.Run(store, machine, options);
@@ -138,7 +137,7 @@ internal sealed class MemberStorage : IStateStore, IDisposable
             var storage = new MemberStorage(store, entries, machine, space, options, disk)
             {
                 UnappliedBytes = replayed + entries.BytesAfter(machine.ConsistentIndex),
-                Tokens = disk is FileDisk ? OpenTokens(store, options, isNew, lastSign) : null,
+                Tokens = disk is FileDisk ? OpenTokens(store, options, lastSign) : null,
                 History = MemberHistory.Open(
                     history, store.Wal.Metadata, entries, machine, options.ForceNewCluster, time, log),
             };
@@ -162,10 +161,10 @@ internal sealed class MemberStorage : IStateStore, IDisposable
             ? files.Wal.LastIndex
             : Math.Max(files.Wal.HardState.Commit, machine.ConsistentIndex);
 
-    private static TokenFile OpenTokens(MemberFiles store, MemberOptions options, bool isNew, DateTimeOffset lastSign)
+    private static TokenFile OpenTokens(MemberFiles store, MemberOptions options, DateTimeOffset lastSign)
     {
         string member = $"{store.Wal.Metadata.MemberId:x} of {store.Wal.Metadata.ClusterId:x}";
-        return TokenFile.Open(options.DataDirectory, member, isNew, lastSign);
+        return TokenFile.Open(options.DataDirectory, member, lastSign);
     }
 
     private static DateTimeOffset LastWrite(string directory) =>

@@ -33,16 +33,12 @@ internal static class StorageSizing
     // dead and keep trying to reclaim it.
     private const int PageBitsMin = 22;
 
-    // After a crash, builds up to b3b63013 allocate as much memory as the last segment has stale bytes. A rollback must
-    // have room for that beside a full store, so segments are recycled only if the heap is this many times larger.
-    private const int HeapSegmentsMin = 16;
-
     /// <summary>Returns the settings of a running member's WAL.</summary>
     public static WalOptions WalOptionsOf(MemberOptions options) => new()
     {
         SegmentBytes = options.LogSegmentBytes,
         UnsafeNoSync = options.UnsafeNoSync,
-        Recycles = options.RecyclesLog && options.HeapLimit() / HeapSegmentsMin >= options.LogSegmentBytes,
+        Recycles = options.RecyclesLog,
     };
 
     /// <summary>Returns the options adjusted to the current volume sizes.</summary>

@@ -23,7 +23,6 @@ internal sealed class AutoPromoter(
     private List<Candidate> _candidates = [];
     private ulong _term;
     private ulong _lastCommitIndex;
-    private long _lastRevision;
 
     /// <summary>Called with the outcome of each attempted promotion. Set it before the job runs.</summary>
     public Action<GrpcStatus>? Attempted { get; set; }
@@ -53,8 +52,6 @@ internal sealed class AutoPromoter(
         ConsensusStatus status = cluster.Status;
         ulong goal = _lastCommitIndex;
         _lastCommitIndex = status.CommitIndex;
-        long revision = _lastRevision;
-        _lastRevision = cluster.Revision;
         if (!status.IsLeader || status.Term != _term)
         {
             _term = status.IsLeader ? status.Term : 0;
@@ -69,7 +66,7 @@ internal sealed class AutoPromoter(
             await Task.WhenAll(_candidates.Select(candidate => ObserveAsync(candidate, goal, cancellation)))
                 .ConfigureAwait(false);
             if (_candidates.Find(IsDue) is { } due)
-                await PromoteAsync(due, revision, cancellation).ConfigureAwait(false);
+                await PromoteAsync(due, cancellation).ConfigureAwait(false);
         }
         catch (EtcdException error) when (!cancellation.IsCancellationRequested)
         {
@@ -158,13 +155,13 @@ internal sealed class AutoPromoter(
         return null;
     }
 
-    private async Task PromoteAsync(Candidate candidate, long revision, CancellationToken cancellation)
+    private async Task PromoteAsync(Candidate candidate, CancellationToken cancellation)
     {
         Blocker? blocker = null;
         if (!candidate.ReportsProgress
-            && !await cluster.HasCaughtUpAsync(candidate.Id, revision, cancellation).ConfigureAwait(false))
+            && !await cluster.HasCaughtUpAsync(candidate.Id, cancellation).ConfigureAwait(false))
         {
-            blocker = new Blocker(candidate.Id, Blocker.Behind, $"it did not confirm revision {revision}");
+            blocker = new Blocker(candidate.Id, Blocker.Behind, "it did not confirm that it has caught up");
         }
         // The requests of this check may have taken seconds. Promoting a learner that has failed since its response
         // can cost the cluster its quorum.

@@ -14,9 +14,6 @@ internal interface IRecoveryCluster
     /// <summary>The current members.</summary>
     IReadOnlyList<Member> Members { get; }
 
-    /// <summary>This member's store revision.</summary>
-    long Revision { get; }
-
     /// <summary>A counter that increases whenever the last NOSPACE alarm is cleared.</summary>
     long NoSpaceClearCount { get; }
 
@@ -35,11 +32,8 @@ internal interface IRecoveryCluster
     /// <summary>Returns the condition of a member, which may be this one.</summary>
     Task<MemberCondition> AskConditionAsync(ulong member, CancellationToken cancellation);
 
-    /// <summary>
-    /// Returns whether a learner that provides no reports confirms that it has caught up. This can be expensive,
-    /// because an older EtcdNet hashes its store to confirm the revision.
-    /// </summary>
-    Task<bool> HasCaughtUpAsync(ulong member, long revision, CancellationToken cancellation);
+    /// <summary>Returns whether a learner that provides no reports confirms that it has caught up.</summary>
+    Task<bool> HasCaughtUpAsync(ulong member, CancellationToken cancellation);
 
     /// <summary>Promotes a learner, but only if this member leads in the given term.</summary>
     Task PromoteAsync(ulong member, ulong term, CancellationToken cancellation);

@@ -7,12 +7,8 @@ namespace EtcdNet.Operations.AutoRecovery;
 /// <summary>Checks the progress of a learner that does not report its applied index.</summary>
 internal static class LearnerProbe
 {
-    /// <summary>
-    /// Returns whether an etcd learner has applied its committed entries, or an older EtcdNet learner has reached a
-    /// revision.
-    /// </summary>
-    public static async Task<bool> HasCaughtUpAsync(
-        IPeerClient client, ulong learner, long revision, CancellationToken cancellation)
+    /// <summary>Returns whether an etcd learner has applied its committed entries.</summary>
+    public static async Task<bool> HasCaughtUpAsync(IPeerClient client, ulong learner, CancellationToken cancellation)
     {
         try
         {
@@ -22,14 +18,10 @@ internal static class LearnerProbe
                 .ConfigureAwait(false);
             return true;
         }
-        catch (EtcdException error)
+        catch (EtcdException)
         {
-            // EtcdNet serves that request only as the leader.
-            if (error.Message != EtcdError.NotLeader.Message)
-                return false;
+            // EtcdNet serves that request only as the leader, so its learners are confirmed by their reports alone.
+            return false;
         }
-        // Revision 0 selects the member's current revision, which cannot have been compacted.
-        MemberHash? hash = await client.AskHashAsync(learner, 0, cancellation).ConfigureAwait(false);
-        return hash is { IsDamaged: false } intact && intact.CurrentRevision >= revision;
     }
 }

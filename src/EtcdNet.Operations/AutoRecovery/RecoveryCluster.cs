@@ -16,9 +16,6 @@ internal sealed class RecoveryCluster(MemberView view) : IRecoveryCluster
     public IReadOnlyList<Member> Members => view.Machine.Members.Members;
 
     /// <inheritdoc/>
-    public long Revision => view.Machine.Store.CurrentRevision;
-
-    /// <inheritdoc/>
     public long NoSpaceClearCount => view.Machine.Alarms.NoSpaceClearCount;
 
     /// <inheritdoc/>
@@ -50,9 +47,9 @@ internal sealed class RecoveryCluster(MemberView view) : IRecoveryCluster
     }
 
     /// <inheritdoc/>
-    public Task<bool> HasCaughtUpAsync(ulong member, long revision, CancellationToken cancellation) =>
+    public Task<bool> HasCaughtUpAsync(ulong member, CancellationToken cancellation) =>
         view.Peers is { } client
-            ? LearnerProbe.HasCaughtUpAsync(client, member, revision, cancellation)
+            ? LearnerProbe.HasCaughtUpAsync(client, member, cancellation)
             : Task.FromResult(false);
 
     /// <inheritdoc/>

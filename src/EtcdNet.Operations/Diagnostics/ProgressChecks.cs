@@ -39,7 +39,7 @@ internal static class ProgressChecks
             .Select(static sample => sample.Label("stage")),
     ];
 
-    /// <summary>Whether a member itself reports a stall. etcd and older versions never do.</summary>
+    /// <summary>Whether a member itself reports a stall. etcd never does.</summary>
     public static bool IsStalled(this MemberReport member) =>
         member.StalledStages().Length > 0 || Explanations(member).Any();
 

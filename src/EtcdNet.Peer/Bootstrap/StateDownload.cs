@@ -100,15 +100,12 @@ public sealed class StateDownload(
         throw (int)answer.StatusCode is >= 400 and < 500 ? new StateRefusedException(reason) : new IOException(reason);
     }
 
-    /// <summary>
-    /// Throws if the peer that sends the state runs an incompatible release. A peer that sends no version header runs
-    /// an older release, whose state this member can read.
-    /// </summary>
+    /// <summary>Throws if the peer that sends the state runs an incompatible release.</summary>
     private static void RefuseOtherRelease(PeerTransportOptions own, HttpResponseMessage answer)
     {
         string? oldest = answer.Header(PeerHeaders.MinClusterVersion);
-        if (answer.Header(PeerHeaders.ServerVersion) is { } release
-            && PeerHeaders.WhyRefused(own, release, oldest, PeerHeaders.Hex(own.ClusterId)) is not null)
+        string? release = answer.Header(PeerHeaders.ServerVersion);
+        if (PeerHeaders.WhyRefused(own, release, oldest, PeerHeaders.Hex(own.ClusterId)) is not null)
         {
             throw new StateRefusedException($"the peer runs release {release}, whose state can be read by {oldest} "
                 + $"and later; this is {own.ServerVersion}");

@@ -92,7 +92,7 @@ public sealed class HistoryClient(PeerTransport transport) : IHistoryChannel
         }
         var members = PeerResponses.ReadMembers(
             await response.Content.ReadAsByteArrayAsync(cancellation).ConfigureAwait(false));
-        // EtcdNet 0.1.0 responds before it has applied its log.
+        // An empty list comes from a peer that has not applied its log yet, and proves nothing.
         if (cluster == own.Record.ClusterId && members.Length == 0)
             throw new PeerNotReadyException();
         return HistoryCards.FromMemberList(cluster, link.Id, members);

@@ -54,6 +54,13 @@ public sealed class PeerClient(PeerTransport transport, long? heapLimit = null) 
             cancellation);
 
     /// <inheritdoc/>
+    public ValueTask<string?> AskEtcdNetVersionAsync(ulong member, CancellationToken cancellation) =>
+        PeerJsonRequest.AskAsync(
+            LinkTo(member), "/version",
+            static json => json.TryGetProperty("etcdnet", out var version) ? version.GetString() : "",
+            cancellation);
+
+    /// <inheritdoc/>
     public ValueTask<bool?> AskIsEtcdAsync(ulong member, CancellationToken cancellation) =>
         PeerJsonRequest.AskAsync<bool?>(
             LinkTo(member), "/version",

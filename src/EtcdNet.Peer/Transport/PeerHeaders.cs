@@ -25,7 +25,7 @@ internal static class PeerHeaders
     /// <summary>In a response to <c>/members</c>: when the history began without keys, in Unix seconds, or 0.</summary>
     public const string BeganEmptyAt = "X-Etcdnet-Began-Empty-At";
 
-    /// <summary>The sender's history ID, or 0 if it has none yet. etcd and EtcdNet 0.1.0 omit it.</summary>
+    /// <summary>The sender's history ID, or 0 if it has none yet. etcd omits it.</summary>
     public const string History = "X-Etcdnet-History";
 
     /// <summary>

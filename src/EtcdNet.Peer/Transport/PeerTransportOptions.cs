@@ -22,7 +22,7 @@ public sealed class PeerTransportOptions
     /// <summary>The cluster ID. Members of other clusters are rejected.</summary>
     public required ulong ClusterId { get; init; }
 
-    /// <summary>The member's history. If null, the member appears to its peers as EtcdNet 0.1.0 does.</summary>
+    /// <summary>The member's history. If null, the member appears to its peers as etcd does.</summary>
     public MemberHistory? History { get; init; }
 
     /// <summary>The URLs at which other members find this one.</summary>

@@ -69,14 +69,9 @@ public sealed record PeerReport(StatusResponse Status, string Metrics, string Ve
     internal void WriteTo(Utf8JsonWriter json)
     {
         json.WriteStartObject();
-        StatusResponse status = Status;
         if (IsReplica)
-        {
-            // A leader of version 0.3.0 or older knows no replicas, but never promotes a learner that is behind.
-            json.WriteNumber(ReplicaIndexName, status.RaftAppliedIndex);
-            status = new StatusResponse(status) { RaftAppliedIndex = 0 };
-        }
-        json.WriteBase64String("status", status.ToByteArray());
+            json.WriteNumber(ReplicaIndexName, Status.RaftAppliedIndex);
+        json.WriteBase64String("status", Status.ToByteArray());
         json.WriteString("metrics", Metrics);
         json.WriteString("etcdnet", Version);
         json.WriteBoolean("requiresClientCertificate", RequiresClientCertificate);

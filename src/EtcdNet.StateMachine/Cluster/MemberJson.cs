@@ -53,7 +53,7 @@ public static class MemberJson
     /// <param name="isPromote">Whether the member is a learner that becomes a voter.</param>
     /// <param name="learnerLimit">
     /// The limit that decides whether a learner is added, so that the outcome does not depend on the flags of the
-    /// member that applies the entry. etcd and EtcdNet 0.3.0 ignore it, and use their own limit.
+    /// member that applies the entry. etcd ignores it, and uses its own limit.
     /// </param>
     public static byte[] WriteContext(Member member, bool isPromote = false, int? learnerLimit = null)
     {

@@ -21,14 +21,13 @@ public sealed class DataDirectorySwap : IDisposable
     private readonly IDisk _disk;
     private readonly MemberLocation _location;
     private readonly string _root;
-    private readonly string _stagingName;
     private readonly IDisposable _lock;
 
-    private DataDirectorySwap(IDisk disk, string root, string? logDirectory, string stagingName, IDisposable @lock)
+    private DataDirectorySwap(IDisk disk, string root, string? logDirectory, IDisposable @lock)
     {
-        (_disk, _root, _stagingName, _lock) = (disk, root, stagingName, @lock);
+        (_disk, _root, _lock) = (disk, root, @lock);
         _location = new MemberLocation(root, logDirectory);
-        Staging = Path.Combine(root, stagingName);
+        Staging = Path.Combine(root, StagingName);
         EtcdLog = _location.FindEtcdLog(disk);
     }
 
@@ -42,7 +41,7 @@ public sealed class DataDirectorySwap : IDisposable
     public string Staging { get; }
 
     /// <summary>The staging WAL directory, or null if the WAL is in the data directory.</summary>
-    public string? StagingLog => LogDirectory is { } directory ? Path.Combine(directory, _stagingName) : null;
+    public string? StagingLog => LogDirectory is { } directory ? Path.Combine(directory, StagingName) : null;
 
     private string? LogDirectory => _location.Log;
 
@@ -56,8 +55,7 @@ public sealed class DataDirectorySwap : IDisposable
     {
         string root = Path.GetFullPath(dataDirectory);
         return IsOfEtcd(disk, Path.Combine(root, "member"))
-            || disk.FileExists(Path.Combine(root, StagingName, WholeName))
-            || disk.FileExists(Path.Combine(root, LegacyLayout.ImportName, WholeName));
+            || disk.FileExists(Path.Combine(root, StagingName, WholeName));
     }
 
     /// <summary>Returns whether a <c>member</c> directory belongs to etcd rather than EtcdNet.</summary>
@@ -104,12 +102,10 @@ public sealed class DataDirectorySwap : IDisposable
     public static DataDirectorySwap? Begin(IDisk disk, string dataDirectory, string? logDirectory)
     {
         string root = Path.GetFullPath(dataDirectory);
-        if (disk.DirectoryExists(Path.Combine(root, LegacyLayout.ImportName)))
-            ResolveLegacy(disk, root, logDirectory);
         if (!IsDue(disk, root) && !disk.DirectoryExists(Path.Combine(root, StagingName)))
             return null;
         DirectoryCheck.CheckPaths(disk, new MemberLocation(root, logDirectory));
-        DataDirectorySwap handover = Lock(disk, root, logDirectory, StagingName);
+        DataDirectorySwap handover = Lock(disk, root, logDirectory);
         try
         {
             if (handover.Resume())
@@ -124,43 +120,13 @@ public sealed class DataDirectorySwap : IDisposable
         }
     }
 
-    /// <summary>Whether an older release was interrupted after it had completely imported a member.</summary>
-    internal static bool HasCompleteLegacyImport(IDisk disk, string root) =>
-        disk.FileExists(Path.Combine(root, LegacyLayout.ImportName, WholeName))
-        && disk.DirectoryExists(Path.Combine(root, LegacyLayout.ImportName, "member"));
-
-    /// <summary>Removes an older release's unfinished import from a directory that no longer has a member.</summary>
-    /// <exception cref="DataDirectoryException">The import is still running.</exception>
-    internal static void DiscardLegacy(IDisk disk, string root)
+    private static DataDirectorySwap Lock(IDisk disk, string root, string? logDirectory)
     {
-        if (!disk.DirectoryExists(Path.Combine(root, LegacyLayout.ImportName)))
-            return;
-        using DataDirectorySwap legacy = Lock(disk, root, null, LegacyLayout.ImportName);
-        legacy.Clear();
-        disk.RemoveTree(legacy.Staging);
-    }
-
-    /// <summary>Finishes an older release's import if only renames remain, and discards it otherwise.</summary>
-    private static void ResolveLegacy(IDisk disk, string root, string? logDirectory)
-    {
-        DirectoryCheck.CheckPaths(disk, new MemberLocation(root, logDirectory));
-        using DataDirectorySwap legacy = Lock(disk, root, logDirectory, LegacyLayout.ImportName);
-        if (!legacy.Resume())
-            return;
-        // The files are still etcd's. If the new import is rejected, etcd must be able to start on them.
-        LegacyLayout.RemoveGuards(disk, root);
-        if (legacy.LogDirectory is { } log && disk.DirectoryExists(log))
-            LegacyLayout.RemoveGuards(disk, log);
-        legacy.Abandon();
-    }
-
-    private static DataDirectorySwap Lock(IDisk disk, string root, string? logDirectory, string stagingName)
-    {
-        string staging = Path.Combine(root, stagingName);
+        string staging = Path.Combine(root, StagingName);
         disk.CreateDirectory(staging);
         IDisposable @lock = disk.TryLock(Path.Combine(staging, ".lock")) ?? throw new DataDirectoryException(
             $"data directory {root} is in use: another process is importing etcd's files");
-        return new DataDirectorySwap(disk, root, logDirectory, stagingName, @lock);
+        return new DataDirectorySwap(disk, root, logDirectory, @lock);
     }
 
     /// <summary>
@@ -173,8 +139,6 @@ public sealed class DataDirectorySwap : IDisposable
             WalLocation.Move(_disk, Path.Combine(Staging, "member"), log);
         if (ForeignFiles.AreInSnap(_disk, Member))
             _disk.CreateDirectoryDurably(Path.Combine(Staging, "member", "snap"));
-        // Auth tokens of a member that used the directory earlier must not be valid for the imported member.
-        LegacyLayout.RemoveTokens(_disk, _root);
         string kept = DirectoryLayout.PrepareKeptMember(_disk, _root);
         // Keep etcd from starting. Between moving its member directory away and moving the new one into place, etcd
         // would find no member and bootstrap an empty store.
@@ -203,7 +167,7 @@ public sealed class DataDirectorySwap : IDisposable
     {
         try
         {
-            using var swap = new DataDirectorySwap(disk, _root, LogDirectory, _stagingName, _lock);
+            using var swap = new DataDirectorySwap(disk, _root, LogDirectory, _lock);
             if (IsOfEtcd(disk, Member))
                 swap.Abandon();
         }
@@ -276,11 +240,10 @@ public sealed class DataDirectorySwap : IDisposable
 
     private void FinishLog(string log)
     {
-        string staging = Path.Combine(log, _stagingName);
+        string staging = Path.Combine(log, StagingName);
         if (!_disk.DirectoryExists(staging))
             return;
         EtcdGuard.ProtectWal(_disk, log);
-        LegacyLayout.MigrateWalDirectory(_disk, log);
         string kept = Path.Combine(log, DirectoryLayout.KeptWalName);
         foreach (string name in _disk.List(log).Where(static name => OwnFiles.EtcdWal.IsMatch(name)))
         {

@@ -100,8 +100,6 @@ public static class ExportSwap
             kept = DirectoryLayout.PrepareKeptMember(disk, root, KeptMemberName);
             disk.RenameDurably(location.Member, kept);
         }
-        LegacyLayout.RemoveTokens(disk, root);
-        LegacyLayout.RemoveGuards(disk, root);
         string record = Path.Combine(committed, LogRecordName);
         if (disk.FileExists(record))
             InstallLog(disk, Encoding.UTF8.GetString(disk.ReadAll(record, PathBytesMax)));
@@ -127,7 +125,6 @@ public static class ExportSwap
         disk.Delete(Path.Combine(log, "owner"));
         disk.Delete(Path.Combine(log, "lock"));
         disk.Delete(Path.Combine(log, EtcdGuard.WalFileName));
-        LegacyLayout.RemoveGuards(disk, log);
         disk.SyncDirectory(log);
     }
 

@@ -53,7 +53,7 @@ internal sealed class IndexImageReader(IDisk disk, string path) : IImageReader
     private bool ReadOrigin(StoreDevice device, Checkpoint checkpoint)
     {
         if (MemoryMarshal.Cast<byte, long>(Read())
-                is not [>= IndexImage.FormatMin and <= IndexImage.Format, long begin, long tail]
+                is not [IndexImage.Format, long begin, long tail]
             || begin > checkpoint.BeginAddress || tail <= checkpoint.BeginAddress || tail > checkpoint.TailAddress)
             return false;
         TailAddress = tail;

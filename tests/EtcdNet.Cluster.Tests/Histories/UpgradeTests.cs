@@ -11,7 +11,7 @@ using static EtcdNet.Cluster.Tests.Histories.HistorySteps;
 
 namespace EtcdNet.Cluster.Tests.Histories;
 
-/// <summary>Rolling upgrades from etcd and from released builds, and rollbacks.</summary>
+/// <summary>Rolling upgrades from etcd and from the previous release, and rollbacks.</summary>
 public sealed class UpgradeTests
 {
     /// <summary>The same commit as <c>previous_release</c> in tests/tools.sh.</summary>
@@ -20,9 +20,7 @@ public sealed class UpgradeTests
     /// <summary>More than the entries that members keep, so that a member that was down needs a snapshot.</summary>
     private const int WritesPerDowntime = 40;
 
-    /// <summary>Release 0.2.0, the same commit as <c>second_release</c> in tests/tools.sh.</summary>
-    private const string SecondRelease = "b3b63013";
-
+    private const string TooOld = "too old to share a cluster";
     private const long LeaseId = 0x1ea5e;
     private int _written;
 
@@ -33,6 +31,7 @@ public sealed class UpgradeTests
         await GrantLeaseAsync(cluster);
         await SwitchToAsync(cluster, ServerTarget.EtcdNet);
         string id = await CommonIdAsync(cluster);
+        Assert.All(cluster.Members, static member => Assert.DoesNotContain(TooOld, member.Log));
 
         ServerProcess server = cluster[0];
         await server.TerminateAsync();
@@ -43,28 +42,32 @@ public sealed class UpgradeTests
     }
 
     [Fact]
-    public Task A_rolling_upgrade_from_the_previous_release_and_back_loses_nothing() =>
-        UpgradeAndRollBackAsync(PreviousRelease, hasHistoryId: true);
-
-    [Fact]
-    public Task A_rolling_upgrade_from_release_0_3_0_and_back_loses_nothing() =>
-        UpgradeAndRollBackAsync("0351769a", hasHistoryId: true);
-
-    [Fact]
-    public Task A_rolling_upgrade_from_release_0_2_0_and_back_loses_nothing() =>
-        UpgradeAndRollBackAsync(SecondRelease, hasHistoryId: true);
-
-    [Fact]
-    [Trait("tier", "release")]
-    public Task A_rolling_upgrade_from_release_0_1_0_and_back_loses_nothing() =>
-        UpgradeAndRollBackAsync("ad6bb318", hasHistoryId: false);
-
-    [Theory]
-    [InlineData(PreviousRelease)]
-    [InlineData(SecondRelease)]
-    public async Task Clients_keep_their_writes_leases_and_watches_during_an_upgrade_and_a_rollback(string commit)
+    public async Task A_rolling_upgrade_from_the_previous_release_and_back_loses_nothing()
     {
-        ServerTarget released = ServerTarget.ReleasedAt(commit);
+        ServerTarget released = ServerTarget.ReleasedAt(PreviousRelease);
+        await using ProcessCluster cluster = await ProcessCluster.StartAsync(new()
+        {
+            Target = released, HasTls = true, HasAuthentication = true, MemoryMebibytes = 512,
+            Flags = ["--snapshot-count=20", "--snapshot-catchup-entries=5"],
+        });
+        await GrantLeaseAsync(cluster);
+
+        await SwitchToAsync(cluster, ServerTarget.EtcdNet);
+        string id = await CommonIdAsync(cluster);
+        await SwitchToAsync(cluster, released);
+        string metrics = await cluster[0].MetricsAsync(cluster.Security.Root);
+        Assert.Contains("etcdnet_server_history_info", metrics);
+        Assert.Contains(id, metrics);
+        await SwitchToAsync(cluster, ServerTarget.EtcdNet);
+        Assert.Equal(id, await CommonIdAsync(cluster));
+        Assert.Contains(cluster.Members, static member => member.Log.Contains("replaced by the leader's snapshot"));
+        Assert.All(cluster.Members, static member => Assert.DoesNotContain(TooOld, member.Log));
+    }
+
+    [Fact]
+    public async Task Clients_keep_their_writes_leases_and_watches_during_an_upgrade_and_a_rollback()
+    {
+        ServerTarget released = ServerTarget.ReleasedAt(PreviousRelease);
         await using ProcessCluster cluster = await ProcessCluster.StartAsync(new()
         {
             Target = released, HasTls = true, HasAuthentication = true, MemoryMebibytes = 512, Flags = ["--enable-v2"],
@@ -140,22 +143,6 @@ public sealed class UpgradeTests
         Assert.All(cluster.Members, static member => Assert.DoesNotContain(PeerPortTests.Rejection, member.Log));
     }
 
-    [Fact]
-    public Task Release_0_2_0_opens_a_recycled_WAL() => RollBackRecycledAsync(SecondRelease);
-
-    [Fact]
-    [Trait("tier", "release")]
-    public Task Release_0_1_0_opens_a_recycled_WAL() => RollBackRecycledAsync("ad6bb318");
-
-    /// <summary>Whether the last segment is less than half full, and has stale bytes in its second half.</summary>
-    private static bool HasStaleBytes(ClusterMember member)
-    {
-        string last = Directory.GetFiles(member.WalDisk!.DataDirectory, "*.log", SearchOption.AllDirectories).Max()!;
-        ReadOnlySpan<byte> bytes = File.ReadAllBytes(last);
-        int half = bytes.Length / 2;
-        return bytes[..half].IndexOf(new byte[512]) >= 0 && bytes[half..].ContainsAnyExcept((byte)0);
-    }
-
     private static ByteString Bytes(string text) => ByteString.CopyFromUtf8(text);
 
     private static Task GrantLeaseAsync(ProcessCluster cluster) => Deadline.UntilAsync(
@@ -168,56 +155,6 @@ public sealed class UpgradeTests
         ProcessCluster.Limit,
         "a lease");
 
-    /// <summary>Uses one member, so that no peer can replace lost entries, and ext4 with small segments.</summary>
-    private async Task RollBackRecycledAsync(string commit)
-    {
-        ServerTarget released = ServerTarget.ReleasedAt(commit), current = ServerTarget.EtcdNet;
-        await using ProcessCluster cluster = await ProcessCluster.StartAsync(
-            new() { Size = 1, Target = current, Disks = ClusterDisks.DataAndWal, HeapMebibytes = 128 });
-        ClusterMember member = cluster.Members[0];
-        await GrantLeaseAsync(cluster);
-        var filler = new PutRequest { Key = Bytes("filler"), Value = Bytes(new string('x', 500_000)) };
-        foreach ((ServerTarget next, bool isKilled) in new[] { (current, true), (released, false), (released, true) })
-        {
-            for (int i = 0; i < 200 && !HasStaleBytes(member); i++)
-                await member.CallAsync<PutResponse>("KV/Put", filler);
-            Assert.True(HasStaleBytes(member));
-            await WriteAsync(member);
-            await (isKilled ? member.Server.KillAsync() : member.Server.TerminateAsync());
-            member.Target = next;
-            await member.StartAsync();
-            await VerifyAsync(cluster, member);
-            Assert.Equal(next == released && isKilled, member.Server.Log.Contains("of an incomplete write"));
-            Assert.False(HasStaleBytes(member));
-
-            await WriteAsync(member);
-            member.Target = current;
-            await member.StartAsync();
-            await VerifyAsync(cluster, member);
-        }
-    }
-
-    private async Task UpgradeAndRollBackAsync(string commit, bool hasHistoryId)
-    {
-        ServerTarget released = ServerTarget.ReleasedAt(commit);
-        await using ProcessCluster cluster = await ProcessCluster.StartAsync(new()
-        {
-            Target = released, HasTls = true, HasAuthentication = true, MemoryMebibytes = 512,
-            Flags = ["--snapshot-count=20", "--snapshot-catchup-entries=5"],
-        });
-        await GrantLeaseAsync(cluster);
-
-        await SwitchToAsync(cluster, ServerTarget.EtcdNet);
-        string id = await CommonIdAsync(cluster);
-        await SwitchToAsync(cluster, released);
-        string metrics = await cluster[0].MetricsAsync(cluster.Security.Root);
-        Assert.Equal(hasHistoryId, metrics.Contains("etcdnet_server_history_info"));
-        Assert.Equal(hasHistoryId, metrics.Contains(id));
-        await SwitchToAsync(cluster, ServerTarget.EtcdNet);
-        Assert.Equal(id, await CommonIdAsync(cluster));
-        Assert.Contains(cluster.Members, static member => member.Log.Contains("replaced by the leader's snapshot"));
-    }
-
     /// <summary>
     /// Replaces the program of each member in turn, and writes before and during its downtime. Unless the stops are
     /// planned, the second member is killed, so that the other program also has to open a directory after a crash.
@@ -227,10 +164,6 @@ public sealed class UpgradeTests
         foreach (ClusterMember member in cluster.Members)
         {
             await WriteAsync(member);
-            bool hasOldPeer =
-                cluster.Members.Any(other => other != member && other.Target.Binary != ServerTarget.EtcdNet.Binary);
-            if (isPlanned && hasOldPeer)
-                await HandOverAsync(cluster, member);
             await (member.Number == 1 && !isPlanned ? member.Server.KillAsync() : member.Server.TerminateAsync());
             for (int i = 0; i < WritesPerDowntime; i++)
                 await WriteAsync(cluster.Members[(member.Number + 1) % cluster.Count]);
@@ -239,20 +172,6 @@ public sealed class UpgradeTests
             foreach (ClusterMember reader in cluster.Members)
                 await VerifyAsync(cluster, reader);
         }
-    }
-
-    /// <summary>Release 0.2.0 ends a watch that resumes during an election, so the election comes first.</summary>
-    private async Task HandOverAsync(ProcessCluster cluster, ClusterMember member)
-    {
-        var next = await cluster.Members[(member.Number + 1) % cluster.Count]
-            .CallAsync<StatusResponse>("Maintenance/Status", new StatusRequest());
-        var move = new MoveLeaderRequest { TargetID = next.Header.MemberId };
-        await Deadline.UntilAsync(
-            async () => await cluster.LeaderAsync() != member
-                || (await member.TryCallAsync<MoveLeaderResponse>("Maintenance/MoveLeader", move)).Value is not null,
-            ProcessCluster.Limit);
-        foreach (ClusterMember reader in cluster.Members)
-            await VerifyAsync(cluster, reader);
     }
 
     private async Task WriteAsync(ClusterMember member)

@@ -34,7 +34,7 @@ internal static class MistakenEtcd
                 var says = result.Output + result.Error;
                 Assert.True(result.ExitCode != 0, says);
                 Assert.Contains(Path.GetFileName(guard), says, StringComparison.Ordinal);
-                Assert.True(File.Exists(guard), says);
+                Assert.True(Path.Exists(guard), says);
             }
         }
 

@@ -26,6 +26,7 @@ public sealed class StoredDataTests
         ServerTarget.RequireEtcdNet(); // a real etcd cannot read it
         using var directory = new TempDirectory();
         await UnpackAsync(fixture, directory.Path);
+        string[] hidden = [.. Directory.GetFileSystemEntries(directory.At("keep"), ".*").Order()];
         var expected = await File.ReadAllTextAsync(Path.Combine(Folder, fixture + ".txt"));
         // Advertise the original URL. No client connects to it.
         await using var member = ServerProcess.Create(
@@ -38,8 +39,10 @@ public sealed class StoredDataTests
         await member.KillAsync();
         // After the first startup, a real etcd must reject the directory.
         string data = directory.At("keep");
-        await MistakenEtcd.AssertRefusedAsync(directory.At("keep/member/snap"), [data], "--data-dir", data);
-        Assert.Empty(Directory.GetFileSystemEntries(data, ".*"));
+        // The hidden guard of an early build stays, and stops it sooner.
+        string guard = directory.At(hidden.Length > 0 ? "keep/.touch" : "keep/member/snap");
+        await MistakenEtcd.AssertRefusedAsync(guard, [data], "--data-dir", data);
+        Assert.Equal(hidden, Directory.GetFileSystemEntries(data, ".*").Order());
         await member.StartAsync();
         Assert.Equal(expected, await StoredDataReport.OfAsync(member));
     }
@@ -70,7 +73,7 @@ public sealed class StoredDataTests
         string expected = await File.ReadAllTextAsync(Path.Combine(Folder, Fixture + ".txt"));
         Assert.Equal(expected, await StoredDataReport.OfAsync(member));
 
-        // The empty directory that remains does not prevent a rollback.
+        // The empty directory that remains is not v2 data.
         (await http.DeleteAsync(key)).EnsureSuccessStatusCode().Dispose();
         Assert.Equal(0, await member.TerminateAsync());
         Assert.Equal(1, await FormatAsync());
@@ -150,7 +153,39 @@ public sealed class StoredDataTests
         Assert.Contains("--to-index 10 --bump-revision ", output, StringComparison.Ordinal);
     }
 
-    private static async Task UnpackAsync(string fixture, string target)
+    /// <summary>At each revision N from 2 to 40, the key <c>k</c> has the value <c>vN</c>.</summary>
+    [Theory]
+    [InlineData("ad6bb31")]
+    [InlineData("b3b6301")]
+    [InlineData("0351769")]
+    [InlineData("80d1ca7")]
+    public async Task The_v2_store_and_the_backups_of_every_release_are_complete(string commit)
+    {
+        ServerTarget.RequireEtcdNet();
+        using var directory = new TempDirectory();
+        await UnpackAsync($"v2-and-backups-{commit}", directory.Path);
+        await Commands.EtcdNetCommand.SucceedAsync(
+            "snapshot", "restore", directory.At("backups"), "--bump-revision=0", "--data-dir", directory.At("new"));
+        foreach (string data in (string[])["keep", "new"])
+        {
+            await using var member = ServerProcess.Create(
+                ServerTarget.UnderTest, ServerPlace.OnLoopback("keep"), directory.At(data), "--enable-v2");
+            await member.StartAsync();
+            using var client = new EtcdClient(member.ClientUrl);
+            for (int revision = 2; revision <= 40; revision++)
+            {
+                var range = new RangeRequest { Key = ByteString.CopyFromUtf8("k"), Revision = revision };
+                Assert.Equal($"v{revision}", (await client.RangeAsync(range)).Answer.Kvs[0].Value.ToStringUtf8());
+            }
+            if (data != "keep")
+                continue;
+            using var http = new HttpClient();
+            string node = await http.GetStringAsync(new Uri(member.ClientUrl, "/v2/keys/dir/a"));
+            Assert.Contains("\"value\":\"old-api\"", node, StringComparison.Ordinal);
+        }
+    }
+
+    internal static async Task UnpackAsync(string fixture, string target)
     {
         await using var file = File.OpenRead(Path.Combine(Folder, fixture + ".tgz"));
         await using var bytes = new GZipStream(file, CompressionMode.Decompress);

@@ -16,21 +16,13 @@ public sealed class TokenFileTests : IDisposable
         Directory.CreateDirectory(_directory.At("member"), Private);
         Directory.CreateDirectory(_directory.At("member/store"), Private);
         var tokens = new PersistedTokens(7, 1, default, new Dictionary<string, PersistedToken>());
-        Assert.True(new TokenFile(_directory.At(".tokens"), "m", default).Save(tokens));
+        Assert.True(Open().Save(tokens));
     }
 
     public void Dispose() => _directory.Dispose();
 
     [Fact]
-    public void The_file_of_an_older_release_is_adopted()
-    {
-        Assert.Equal(7ul, Load(isNew: false)?.Index);
-        Assert.Equal([_directory.At("member")], Directory.GetFileSystemEntries(_directory.Path));
-        Assert.Equal(7ul, Load(isNew: false)?.Index);
-    }
-
-    [Fact]
-    public void A_new_member_does_not_adopt_it() => Assert.Null(Load(isNew: true) ?? Load(isNew: false));
+    public void A_saved_file_is_loaded() => Assert.Equal(7ul, Open().Load()?.Index);
 
     [Theory]
     [InlineData("")]
@@ -39,8 +31,8 @@ public sealed class TokenFileTests : IDisposable
     public void It_is_ignored_if_other_users_can_replace_it(string directory)
     {
         File.SetUnixFileMode(_directory.At(directory), Private | UnixFileMode.OtherWrite);
-        Assert.Null(Load(isNew: false));
+        Assert.Null(Open().Load());
     }
 
-    private PersistedTokens? Load(bool isNew) => TokenFile.Open(_directory.Path, "m", isNew, default).Load();
+    private TokenFile Open() => TokenFile.Open(_directory.Path, "m", default);
 }

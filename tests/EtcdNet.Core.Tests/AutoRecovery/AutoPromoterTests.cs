@@ -81,25 +81,15 @@ public sealed class AutoPromoterTests
     }
 
     [Fact]
-    public async Task A_learner_without_reports_must_confirm_its_revision()
+    public async Task A_learner_without_reports_must_confirm_that_it_has_caught_up()
     {
         _cluster.AddLearner(4, "m4");
         _cluster.Conditions[4] = new MemberCondition(true, "etcd does not report its state");
-        _cluster.PeerRevision = 99;
+        _cluster.ConfirmsCatchUp = false;
         await _cluster.RunAsync(_promoter, 3 * Period);
         Assert.Empty(_cluster.Promoted);
-        _cluster.PeerRevision = 100;
+        _cluster.ConfirmsCatchUp = true;
         Assert.InRange(await _cluster.SecondsUntilActionAsync(_promoter), 1, Period + 1);
-    }
-
-    [Fact]
-    public async Task A_learner_without_reports_may_trail_by_the_writes_since_the_previous_check()
-    {
-        _cluster.AddLearner(4, "m4");
-        _cluster.Conditions[4] = new MemberCondition(true, "etcd does not report its state");
-        await _cluster.RunAsync(_promoter, Period + 1);
-        _cluster.Revision += 10;
-        Assert.Equal(1, await _cluster.SecondsUntilActionAsync(_promoter));
     }
 
     [Fact]
@@ -108,7 +98,7 @@ public sealed class AutoPromoterTests
         _cluster.AddLearner(4, "m4");
         _cluster.Conditions[4] = new MemberCondition(true, "etcd does not report its state");
         await _cluster.RunAsync(_promoter, Period + 1);
-        // The first request is for the condition, and the second for the revision.
+        // The first request is for the condition, and the second for the progress.
         int requests = 0;
         _cluster.WhileAsking = () =>
         {

@@ -31,11 +31,11 @@ internal sealed class FakeRecoveryCluster : IRecoveryCluster
     /// <summary>How far the logs of other members are behind. The default keeps up with the writes.</summary>
     public ulong LogLag { get; set; } = 5;
 
-    public long PeerRevision { get; set; } = 100;
+    public bool ConfirmsCatchUp { get; set; } = true;
 
     public int Requests { get; private set; }
 
-    /// <summary>Runs while a member is being asked for its condition or its revision.</summary>
+    /// <summary>Runs while a member is being asked for its condition or its progress.</summary>
     public Action? WhileAsking { get; set; }
 
     public EtcdError? Failure { get; set; }
@@ -47,8 +47,6 @@ internal sealed class FakeRecoveryCluster : IRecoveryCluster
     public ConsensusStatus Status => new(1, 7, Leader, Term, _commitIndex, _commitIndex, false);
 
     public IReadOnlyList<Member> Members => MemberList;
-
-    public long Revision { get; set; } = 100;
 
     public long NoSpaceClearCount { get; private set; }
 
@@ -100,10 +98,10 @@ internal sealed class FakeRecoveryCluster : IRecoveryCluster
         return Task.FromResult(Conditions.GetValueOrDefault(member) ?? Healthy);
     }
 
-    public Task<bool> HasCaughtUpAsync(ulong member, long revision, CancellationToken cancellation)
+    public Task<bool> HasCaughtUpAsync(ulong member, CancellationToken cancellation)
     {
         WhileAsking?.Invoke();
-        return Task.FromResult(PeerRevision >= revision);
+        return Task.FromResult(ConfirmsCatchUp);
     }
 
     public Task PromoteAsync(ulong member, ulong term, CancellationToken cancellation)

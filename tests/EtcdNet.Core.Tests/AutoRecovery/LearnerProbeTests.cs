@@ -1,4 +1,3 @@
-using EtcdNet.Core.Consensus.Peers;
 using EtcdNet.Core.Tests.Cluster;
 using EtcdNet.Operations.AutoRecovery;
 using EtcdNet.Protocol.Etcdserverpb;
@@ -8,37 +7,26 @@ namespace EtcdNet.Core.Tests.AutoRecovery;
 
 public sealed class LearnerProbeTests
 {
-    private const long Revision = 100;
-
     [Fact]
-    public async Task An_etcd_learner_is_confirmed_even_if_its_hash_would_time_out() =>
-        Assert.True(await HasCaughtUpAsync(leaseError: null, hash: null));
+    public async Task An_etcd_learner_that_answers_is_confirmed() =>
+        Assert.True(await HasCaughtUpAsync(leaseError: null));
 
     [Fact]
     public async Task An_etcd_learner_that_is_behind_or_unreachable_is_not_confirmed()
     {
-        var current = new MemberHash(1, 0, Revision);
-        Assert.False(await HasCaughtUpAsync(EtcdError.Timeout, current));
-        Assert.False(await HasCaughtUpAsync(EtcdError.TimeoutDueToConnectionLost, current));
+        Assert.False(await HasCaughtUpAsync(EtcdError.Timeout));
+        Assert.False(await HasCaughtUpAsync(EtcdError.TimeoutDueToConnectionLost));
     }
 
     [Fact]
-    public async Task An_older_EtcdNet_learner_needs_an_intact_hash_at_the_revision()
+    public async Task An_EtcdNet_learner_is_not_confirmed_without_its_report() =>
+        Assert.False(await HasCaughtUpAsync(EtcdError.NotLeader));
+
+    private static Task<bool> HasCaughtUpAsync(EtcdError? leaseError) =>
+        LearnerProbe.HasCaughtUpAsync(new Learner(leaseError), 4, CancellationToken.None);
+
+    private sealed class Learner(EtcdError? leaseError) : SilentClient
     {
-        Assert.True(await HasCaughtUpAsync(EtcdError.NotLeader, new MemberHash(1, 0, Revision)));
-        Assert.False(await HasCaughtUpAsync(EtcdError.NotLeader, new MemberHash(1, 0, Revision - 1)));
-        Assert.False(await HasCaughtUpAsync(EtcdError.NotLeader, new MemberHash(0, 0, Revision)));
-        Assert.False(await HasCaughtUpAsync(EtcdError.NotLeader, hash: null));
-    }
-
-    private static Task<bool> HasCaughtUpAsync(EtcdError? leaseError, MemberHash? hash) =>
-        LearnerProbe.HasCaughtUpAsync(new Learner(leaseError, hash), 4, Revision, CancellationToken.None);
-
-    private sealed class Learner(EtcdError? leaseError, MemberHash? hash) : SilentClient
-    {
-        public override ValueTask<MemberHash?> AskHashAsync(
-            ulong member, long revision, CancellationToken cancellation) => new(hash);
-
         public override ValueTask<LeaseTimeToLiveResponse?> LeaseTimeToLiveAsync(
             ulong leader, LeaseTimeToLiveRequest request, CancellationToken cancellation) =>
             leaseError is null

@@ -14,6 +14,9 @@ internal abstract class SilentClient : IPeerClient
 
     public virtual ValueTask<string?> AskServerVersionAsync(ulong member, CancellationToken cancellation) => new((string?)null);
 
+    public virtual ValueTask<string?> AskEtcdNetVersionAsync(ulong member, CancellationToken cancellation) =>
+        new((string?)null);
+
     public virtual ValueTask<V2Support> AskV2SupportAsync(ulong member, CancellationToken cancellation) =>
         new(V2Support.Unreachable);
 

@@ -38,16 +38,6 @@ public sealed class SpaceReleaseTests
         Assert.Empty((await member.Services.Maintenance.AlarmAsync(new AlarmRequest(), new CallContext())).Alarms);
     }
 
-    [Theory]
-    [InlineData(1024, 64, true)]
-    [InlineData(768, 64, false)]
-    [InlineData(96, 4, true)]
-    public void Segments_are_recycled_only_if_a_rollback_has_enough_memory(long heap, int segment, bool expected)
-    {
-        MemberOptions options = s_options with { HeapLimit = () => heap << 20, LogSegmentBytes = segment << 20 };
-        Assert.Equal(expected, StorageSizing.WalOptionsOf(options).Recycles);
-    }
-
     [Fact]
     public async Task A_disk_that_fills_up_gets_it_back_before_writes_are_refused()
     {

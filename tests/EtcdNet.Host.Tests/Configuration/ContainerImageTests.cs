@@ -68,33 +68,27 @@ public sealed class ContainerImageTests : IDisposable
     }
 
     [Theory]
-    [InlineData("ETCD_CFG_CLIENT_CERT_AUTH")]
-    [InlineData("ETCD_TRUSTED_CA_FILE_FILE")]
-    [InlineData("opt/bitnami/etcd/conf")]
-    public void An_unsupported_restriction_also_stops_a_member_that_has_run_without_it(string setting)
-    {
-        CreateMember(_root.At(Own));
-        if (setting.Contains('/'))
-        {
-            string folder = Directory.CreateDirectory(_root.At(setting)).FullName;
-            File.WriteAllText(Path.Combine(folder, "etcd.yaml"), "client-transport-security: {trusted-ca-file: ca}");
-        }
-        _environment[setting] = "true";
-        Assert.Matches("restricts access", Assert.Throws<ConfigurationException>(() => Load("default")).Message);
-    }
-
-    [Theory]
     [InlineData("ETCD_CFG_AUTO_TLS", "in ETCD_AUTO_TLS$")]
     [InlineData("ETCD_CERT_FILE_FILE", "in ETCD_CERT_FILE$")]
-    [InlineData("ETCD_START_FROM_SNAPSHOT", "snapshot restore")]
+    [InlineData("ETCD_CFG_CLIENT_CERT_AUTH", "in ETCD_CLIENT_CERT_AUTH$")]
+    [InlineData("ETCD_TRUSTED_CA_FILE_FILE", "in ETCD_TRUSTED_CA_FILE$")]
     [InlineData("opt/bitnami/etcd/conf", "set ETCD_CONFIG_FILE=")]
-    public void An_unsupported_setting_stops_a_member_unless_it_has_run_without_it(string setting, string advice)
+    public void An_unsupported_setting_stops_a_member_with_or_without_data(string setting, string advice)
     {
         if (setting.Contains('/'))
             File.WriteAllText(Path.Combine(Directory.CreateDirectory(_root.At(setting)).FullName, "etcd.yaml"), "");
         else
             _environment[setting] = "true";
         Assert.Matches(advice, Assert.Throws<ConfigurationException>(() => Load("default")).Message);
+        CreateMember(_root.At(Own));
+        Assert.Matches(advice, Assert.Throws<ConfigurationException>(() => Load("default")).Message);
+    }
+
+    [Fact]
+    public void A_request_to_start_from_a_snapshot_stops_only_a_member_without_data()
+    {
+        _environment["ETCD_START_FROM_SNAPSHOT"] = "true";
+        Assert.Matches("snapshot restore", Assert.Throws<ConfigurationException>(() => Load("default")).Message);
         CreateMember(_root.At(Own));
         Assert.Equal(_root.At(Own), Load("default").DataDir);
     }

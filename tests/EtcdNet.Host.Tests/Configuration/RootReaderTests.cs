@@ -61,12 +61,14 @@ public sealed class RootReaderTests : IDisposable
     [InlineData("\"true\"\r", false)]
     [InlineData("no", true)]
     [InlineData("False", true)]
-    public void Required_authentication_needs_a_password_on_a_new_member(string allowNone, bool isRequired)
+    public void Required_authentication_needs_a_password_even_on_a_member_with_data(string allowNone, bool isRequired)
     {
         Dictionary<string, string> environment = new() { ["ALLOW_NONE_AUTHENTICATION"] = allowNone };
         Assert.Equal(isRequired ? 1 : 0, Run(environment).Result.ExitCode);
         ContainerImageTests.CreateMember(_directory.At("data"));
-        Assert.Null(Run(environment).Options.Member.Root);
+        Starter withData = Run(environment);
+        Assert.Equal(isRequired ? 1 : 0, withData.Result.ExitCode);
+        Assert.Equal(isRequired, withData.Error.Contains("set ETCD_ROOT_PASSWORD or", StringComparison.Ordinal));
         environment["ETCD_ROOT_PASSWORD"] = Password;
         Assert.Equal(!isRequired && allowNone.Length > 0, Run(environment).Options.Member.Root?.IsOptional);
     }

@@ -30,7 +30,7 @@ public sealed class PeerReportTests
     }
 
     [Fact]
-    public void A_replica_hides_its_applied_index_only_from_older_leaders()
+    public void A_replica_reports_its_role_and_its_applied_index()
     {
         PeerReport replica = s_report with { IsReplica = true, Status = new(s_report.Status) { RaftAppliedIndex = 9 } };
         using var bytes = new MemoryStream();
@@ -38,9 +38,6 @@ public sealed class PeerReportTests
             replica.WriteTo(writer);
 
         Assert.Equal(replica, PeerReport.Parse(bytes.ToArray()));
-        using var json = JsonDocument.Parse(bytes.ToArray());
-        byte[] status = json.RootElement.GetProperty("status").GetBytesFromBase64();
-        Assert.Equal(0UL, StatusResponse.Parser.ParseFrom(status).RaftAppliedIndex);
     }
 
     [Fact]
@@ -55,6 +52,17 @@ public sealed class PeerReportTests
         Assert.Null(seen.Report);
         Assert.Equal("test", seen.EtcdNetVersion);
         Assert.Contains("etcdnet status", seen.Error, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task A_peer_is_asked_for_its_EtcdNet_version()
+    {
+        await using TestPeer asker = await TestPeer.StartAsync(1);
+        await using TestPeer peer = await TestPeer.StartAsync(2);
+        asker.Knows(peer);
+        peer.Knows(asker);
+
+        Assert.Equal("test", await new PeerClient(asker.Transport).AskEtcdNetVersionAsync(2, CancellationToken.None));
     }
 
     [Fact]

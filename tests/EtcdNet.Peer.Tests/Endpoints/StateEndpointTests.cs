@@ -64,7 +64,7 @@ public sealed class StateEndpointTests
 
     [Theory]
     [InlineData("")]
-    [InlineData("HTTP/1.1 200 OK\r\nContent-Length: 100\r\n\r\nabc")]
+    [InlineData("HTTP/1.1 200 OK\r\nX-Server-Version: 3.6.14\r\nContent-Length: 100\r\n\r\nabc")]
     public async Task A_stop_waits_for_no_answer(string answer)
     {
         using var listener = new TcpListener(IPAddress.Loopback, 0);

@@ -17,12 +17,10 @@ public sealed class DataDirectorySwapTests(ITestOutputHelper output)
     private const string WalName = "0000000000000000-0000000000000000.wal";
 
     [Theory]
-    [InlineData(null, false)]
-    [InlineData("/log", false)]
-    [InlineData(null, true)]
-    [InlineData("/log", true)]
-    [InlineData("/data/wal", false)]
-    public void After_a_crash_at_any_step_the_next_start_brings_it_to_its_end(string? logDirectory, bool isOlderRelease)
+    [InlineData(null)]
+    [InlineData("/log")]
+    [InlineData("/data/wal")]
+    public void After_a_crash_at_any_step_the_next_start_brings_it_to_its_end(string? logDirectory)
     {
         (int again, int finished) = (0, 0);
         int step = 0;
@@ -34,8 +32,6 @@ public sealed class DataDirectorySwapTests(ITestOutputHelper output)
             Assert.Empty(DirectoryLayoutTests.HiddenNames(disk, Root, logDirectory));
             // etcd must never find an unprotected directory without a member.
             Assert.True(disk.DirectoryExists("/data/member") || disk.FileExists("/data/proxy"));
-            if (isOlderRelease)
-                ConvertToOlderRelease(disk, logDirectory);
             bool begins = TakeOver(disk, logDirectory);
             (again, finished) = begins ? (again + 1, finished) : (again, finished + 1);
             AssertMember(disk, logDirectory, step);
@@ -54,13 +50,12 @@ public sealed class DataDirectorySwapTests(ITestOutputHelper output)
     }
 
     [Fact]
-    public void A_running_import_of_an_older_release_is_not_disturbed()
+    public void No_import_begins_beside_that_of_an_early_build()
     {
         SimDisk disk = NewEtcd(null);
         disk.CreateDirectory("/data/.importing");
-        using IDisposable? older = disk.TryLock("/data/.importing/.lock");
         var error = Assert.Throws<DataDirectoryException>(() => DataDirectorySwap.Begin(disk, Root, null));
-        Assert.Contains("another process is importing", error.Message, StringComparison.Ordinal);
+        Assert.Contains("holds .importing", error.Message, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -74,21 +69,6 @@ public sealed class DataDirectorySwapTests(ITestOutputHelper output)
         Assert.False(DataDirectorySwap.IsDue(disk, Root));
         Assert.Null(DataDirectorySwap.Begin(disk, Root, null));
         Assert.Equal(changes, disk.Changes);
-    }
-
-    /// <summary>Gives the files of an interrupted import the names that older releases used.</summary>
-    private static void ConvertToOlderRelease(SimDisk disk, string? logDirectory)
-    {
-        (string From, string To)[] directories =
-        [
-            ("/data/unfinished-import", "/data/.importing"), ("/log/unfinished-import", "/log/.importing"),
-            ("/data/fixtures/etcdnet/etcd-member", "/data/.etcd-member"), ("/log/etcd-wal", "/log/.etcd-wal"),
-        ];
-        foreach ((string from, string to) in directories.Where(pair => disk.DirectoryExists(pair.From)))
-            disk.Rename(from, to);
-        foreach (string guard in new[] { "/data/proxy", "/log/EtcdNet.wal" }.Where(disk.FileExists))
-            disk.Delete(guard);
-        DirectoryLayoutTests.Put(disk, $"{logDirectory ?? Root}/.touch/README", [0]);
     }
 
     /// <summary>Runs the swap with a crash at the given step. Returns true if the crash interrupted it.</summary>

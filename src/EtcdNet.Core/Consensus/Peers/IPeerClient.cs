@@ -23,6 +23,9 @@ public interface IPeerClient
     /// </summary>
     ValueTask<string?> AskServerVersionAsync(ulong member, CancellationToken cancellation);
 
+    /// <summary>Returns a member's EtcdNet version, "" if it runs etcd, or null if it does not respond.</summary>
+    ValueTask<string?> AskEtcdNetVersionAsync(ulong member, CancellationToken cancellation) => new((string?)null);
+
     /// <summary>Returns whether a member runs etcd instead of EtcdNet, or null if it does not respond.</summary>
     ValueTask<bool?> AskIsEtcdAsync(ulong member, CancellationToken cancellation) => new(false);
 

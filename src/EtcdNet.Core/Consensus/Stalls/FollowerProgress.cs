@@ -12,7 +12,7 @@ internal sealed class FollowerProgress(TimeSpan heardAt, TimeSpan unit)
     /// <summary>The time of the last heartbeat response.</summary>
     public TimeSpan HeardAt { get; set; } = heardAt;
 
-    /// <summary>The last report; null for etcd and older members.</summary>
+    /// <summary>The last report; null for etcd.</summary>
     public ProgressReport? Report { get; set; }
 
     /// <summary>Since when this follower has been a better leader than this member; null if it is not.</summary>

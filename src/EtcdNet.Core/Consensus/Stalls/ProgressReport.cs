@@ -4,11 +4,10 @@ namespace EtcdNet.Core.Consensus.Stalls;
 
 /// <summary>
 /// What the leader and a follower tell each other about their progress. It travels in fields of heartbeats and their
-/// responses that Raft does not use, so etcd and older members ignore it (docs/internals/peer-protocol.md).
+/// responses that Raft does not use, so etcd ignores it (docs/internals/peer-protocol.md).
 /// </summary>
 internal readonly record struct ProgressReport
 {
-    // Bit 4 is reserved, because it makes a member of version 0.2.0 reject clients.
     private const ulong Present = 1, Unfit = 2, Unheard = 4, Starved = 8, Behind = 32, Receiving = 64, Replica = 128;
     private const int PriorityShift = 8, LinksShift = 16, PaceShift = 24, ArbitersShift = 48;
     private const ulong PaceMax = 0xFFFFFF;

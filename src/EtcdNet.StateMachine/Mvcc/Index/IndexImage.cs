@@ -12,9 +12,6 @@ public sealed class IndexImage : IDisposable
     /// <summary>Identifies the layout of pages and entries. Change it with them, to invalidate saved images.</summary>
     public const int Format = 2;
 
-    /// <summary>The oldest layout that can be loaded. It merely lacks the earlier changes of keys.</summary>
-    public const int FormatMin = 1;
-
     private readonly Subtree _history;
     private readonly long[] _counters;
     private IndexEpoch? _epoch;
