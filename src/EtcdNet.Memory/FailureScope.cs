@@ -85,15 +85,6 @@ public sealed class FailureScope : IDisposable
             ThreadPool.UnsafeQueueUserWorkItem(static x => x.scope.Run(x.work, x.state), (scope, work, state), false);
     }
 
-    /// <inheritdoc cref="Queue{T}"/>
-    public static void Queue(FailureScope? scope, IThreadPoolWorkItem work, bool preferLocal = false)
-    {
-        if (scope is null)
-            ThreadPool.UnsafeQueueUserWorkItem(work, preferLocal);
-        else
-            Queue(scope, static item => item.Execute(), work);
-    }
-
     /// <summary>Makes a thread that did not inherit the execution context part of this scope.</summary>
     public void Enter() => s_current.Value = this;
 

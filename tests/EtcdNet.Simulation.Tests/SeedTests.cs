@@ -24,8 +24,6 @@ public sealed class SeedTests
 
     [Theory]
     [MemberData(nameof(Batches))]
-    [InlineData(4235, 1)] // A candidate with an old log has a higher term than a new voter that it does not know.
-    [InlineData(950019, 1)] // A new member has a higher term than the leader, and cannot campaign.
     public void Promises_are_kept_under_faults_and_all_agree_afterwards(int from, int count)
     {
         // Assert.Empty would truncate the messages.

@@ -10,7 +10,6 @@ namespace EtcdNet.Simulation;
 /// </summary>
 internal sealed class SimBulkClient(World world)
 {
-    /// <summary>More proposals than fit in one batch.</summary>
     private const int LongBurst = 70;
 
     /// <summary>Sends a burst to a random member.</summary>
@@ -20,11 +19,10 @@ internal sealed class SimBulkClient(World world)
             return;
         int count = world.Random.Next(20) == 0 ? LongBurst : world.Random.Next(2, 7);
         world.Say(member, $"receives a burst of {count} requests");
-        SimSocketLoop socket = member.AnySocketLoop()!;
         try
         {
             for (int i = 0; i < count; i++)
-                _ = member.Core!.Proposer.ProposeAsync(NextRequest(member), socket, default);
+                _ = member.Core!.Proposer.ProposeAsync(NextRequest(member), default);
         }
         catch (EtcdException)
         {

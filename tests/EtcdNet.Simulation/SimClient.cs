@@ -58,12 +58,7 @@ internal sealed class SimClient(World world, int number)
         world.Say(member, $"is asked by {Name} to {Describe()}");
         try
         {
-            SimSocketLoop? socket = member.AnySocketLoop();
-            if (socket is not null && action == RegisterAction.Read)
-                _read = member.Core!.Reads.WaitAsync(socket);
-            else if (socket is not null)
-                _proposal = member.Core!.Proposer.ProposeAsync(Request(), socket, default);
-            else if (action == RegisterAction.Read)
+            if (action == RegisterAction.Read)
                 _read = world.Mutation.ReadsWithoutRound(member)
                     ? default
                     : member.Core!.Reads.WaitAsync(CancellationToken.None);

@@ -23,7 +23,6 @@ internal sealed class SimMember : ICoreOwner
     private readonly World _world;
     private readonly WalOptions _walOptions;
     private Action _whenDiskFails = static () => { };
-    private SimSocketLoop[] _socketLoops = [];
     private readonly bool[] _planned = new bool[4];
 
     public SimMember(World world, int number, ulong id, IReadOnlyList<Entry> founding)
@@ -109,9 +108,6 @@ internal sealed class SimMember : ICoreOwner
         PlanTick();
         PlanLoop(0);
     }
-
-    /// <summary>Picks the transport thread that reads a request; null unless the run is batched.</summary>
-    public SimSocketLoop? AnySocketLoop() => _world.IsBatched ? _socketLoops[_world.Random.Next(2)] : null;
 
     /// <summary>Simulates power loss.</summary>
     public void Crash(TornWrites torn)
@@ -233,7 +229,6 @@ internal sealed class SimMember : ICoreOwner
         Core.Connect(new SimTransport(_world, this), settings.Arbiter == 0 ? null : new SimLinks(_world, this));
         Watchers = new SimWatchSink(this);
         Store.Machine.Store.WatchSink = Watchers;
-        _socketLoops = [new SimSocketLoop(_world, this), new SimSocketLoop(_world, this)];
         StateCheck = new StateCheck(Core, Store.Machine, Clock, Logger.None);
         HasSummaries = _world.DrawHasSummaries();
     }

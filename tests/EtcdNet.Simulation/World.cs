@@ -83,8 +83,8 @@ internal sealed partial class World
     public int Answered { get; set; }
 
     /// <summary>
-    /// Whether requests arrive in batches, as they do from the client transport. In the same runs, states pass through
-    /// etcd's format and a divergence is planted. No mutation concerns any of this.
+    /// Whether requests arrive in bursts. In the same runs, states pass through etcd's format and a divergence is
+    /// planted. No mutation concerns any of this.
     /// </summary>
     public bool IsBatched => Settings.Seed % 4 == 3 && Mutation == Mutation.None;
 
@@ -136,10 +136,7 @@ internal sealed partial class World
         catch (SimulationFailure liveness) when (_isStuckInJoint)
         {
             CheckLinearizability();
-            if (!StuckSeeds.Allows(Settings.Seed, microseconds, Mutation))
-                throw StuckSeeds.Unlisted(Settings.Seed, liveness);
-            Tell("end", StuckSeeds.Symptom);
-            return;
+            throw StuckRuns.Failure(Settings.Seed, liveness);
         }
 
         CheckRoles();

@@ -38,6 +38,8 @@ internal sealed class GrpcCallContext(GrpcCall call, bool certificatesAreUsers) 
 
     public override TimeSpan? TimeLeft => call.TimeLeft;
 
+    public override bool MayRunRaftLoop => true;
+
     public override string? Token => BearerToken.Of(call.Metadata("token") ?? call.Metadata("authorization"));
 
     public override string? CertificateUser =>

@@ -33,10 +33,7 @@ public class CallContext : IProposalClient
     public virtual TimeSpan? TimeLeft { get; init; }
 
     /// <inheritdoc/>
-    public virtual Action<IThreadPoolWorkItem>? PostCompletion => null;
-
-    /// <inheritdoc/>
-    public virtual Action<IThreadPoolWorkItem>? PostBatch => null;
+    public virtual bool MayRunRaftLoop { get; init; }
 
     /// <summary>Authentication token (metadata <c>token</c>, HTTP header <c>Authorization</c>); null for none.</summary>
     public virtual string? Token { get; init; }

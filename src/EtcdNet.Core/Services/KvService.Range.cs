@@ -72,7 +72,7 @@ public sealed partial class KvService
         RangeRequest request, CallContext call, bool canEncode)
     {
         RequestChecks.Check(request);
-        ValueTask confirmed = request.Serializable ? ValueTask.CompletedTask : _reads.WaitAsync(call);
+        ValueTask confirmed = request.Serializable ? ValueTask.CompletedTask : _reads.WaitAsync(call.Cancellation);
         return confirmed.IsCompletedSuccessfully && !_guard.IsOn && CostOf(request, canEncode) <= LongWork.ShortItemsMax
             && TryReadUnguarded(request, SizeIfSmall(request)) is { } response
                 ? new((response, null))

@@ -42,22 +42,6 @@ public sealed class Mailbox<T>
         return true;
     }
 
-    /// <summary>Adds several items atomically, like <see cref="PostWithoutWake(T, Urgency, out bool)"/>.</summary>
-    internal bool PostWithoutWake(List<T> items, Urgency urgency, out bool wouldWake)
-    {
-        wouldWake = false;
-        lock (_gate)
-        {
-            if (_closed)
-                return false;
-            _incoming.AddRange(items);
-            if (urgency > _urgency)
-                _urgency = urgency;
-            wouldWake = IsWakeDue;
-            return true;
-        }
-    }
-
     /// <summary>
     /// Adds an item like <see cref="Post(T, Urgency)"/>, but only reports whether the consumer needs waking. The caller
     /// must then wake it or run its stage inline.

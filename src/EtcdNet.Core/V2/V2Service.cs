@@ -48,8 +48,7 @@ public sealed class V2Service
         DoAsync(request, null, cancellation);
 
     /// <summary>
-    /// Runs a request for a client whose writes are batched. The continuation of such a write may run on a socket
-    /// thread and must be short. Once any write is proposed, it ignores <paramref name="cancellation"/>.
+    /// Runs a request for a client. Once any write is proposed, it ignores <paramref name="cancellation"/>.
     /// </summary>
     /// <exception cref="V2RejectedException">The request exceeds a limit, or the cluster is not ready.</exception>
     /// <exception cref="EtcdException">There is no leader, the request timed out, or the member stops.</exception>

@@ -1,4 +1,3 @@
-using EtcdNet.Core.Calls;
 using EtcdNet.Core.Tests.Cluster;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Raft;
@@ -26,7 +25,7 @@ public sealed class ConsecutiveChangeTests
         var answering = new Pause();
         Task added = await CommitAsync(
             () => member.ChangeMemberAsync(ClusterWorld.Adding(2, learner: true), CancellationToken.None).AsTask());
-        Task written = await CommitAsync(() => member.Services.Kv.PutAsync(put, new PausingCall(answering)).AsTask());
+        Task written = await CommitAsync(() => new NotifiedClient(answering.Enter).PutAsync(member, put));
         applying.Leave();
         await Task.WhenAll(added, answering.Entered);
         var removal = new ConfChange { Type = ConfChangeType.RemoveNode, NodeId = ClusterWorld.IdOf(2) };
@@ -64,14 +63,5 @@ public sealed class ConsecutiveChangeTests
         }
 
         public void Leave() => _left.SetResult();
-    }
-
-    private sealed class PausingCall(Pause pause) : CallContext
-    {
-        public override Action<IThreadPoolWorkItem>? PostCompletion => work =>
-        {
-            pause.Enter();
-            ThreadPool.UnsafeQueueUserWorkItem(work, preferLocal: false);
-        };
     }
 }

@@ -20,7 +20,8 @@ public sealed class FailedApplyTests
     {
         await using var world = new ClusterWorld(1) { RequestTimeout = 3 * Deadline.Limit };
         await world.StartAllAsync();
-        Task[] puts = await PutTogetherAsync(world[1], new CallContext(), new FailingCall(static () => true), new CallContext());
+        Task[] puts = await PutTogetherAsync(
+            world[1], PutAsync, static member => PutAsync(member, new FailingCall(static () => true)), PutAsync);
 
         await AssertStoppedAsync(world, puts);
     }
@@ -30,17 +31,20 @@ public sealed class FailedApplyTests
     {
         await using var world = new ClusterWorld(1) { RequestTimeout = 3 * Deadline.Limit };
         await world.StartAllAsync();
+        var unreachable = new NotifiedClient(static () => throw new IOException(Planted));
         Task[] puts = await PutTogetherAsync(
-            world[1], new CallContext(), new UnreachableCall(), new UnreachableCall(), new CallContext());
+            world[1], PutAsync, member => unreachable.PutAsync(member, s_put), PutAsync, PutAsync);
 
         await AssertStoppedAsync(world);
         await Task.WhenAll(puts).WaitAsync(Deadline.Limit);
     }
 
+    private static Task<PutResponse> PutAsync(RunningMember member) => PutAsync(member, new CallContext());
+
     private static Task<PutResponse> PutAsync(RunningMember member, CallContext call) => member.Services.Kv.PutAsync(s_put, call).AsTask();
 
     /// <summary>Applies the puts in one batch and returns their tasks.</summary>
-    private static async Task<Task[]> PutTogetherAsync(RunningMember member, params CallContext[] calls)
+    private static async Task<Task[]> PutTogetherAsync(RunningMember member, params Func<RunningMember, Task>[] calls)
     {
         var isHeld = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         var goOn = new TaskCompletionSource();
@@ -51,10 +55,10 @@ public sealed class FailedApplyTests
         });
         await isHeld.Task.WaitAsync(Deadline.Limit);
         ulong last = member.Status.Current.CommitIndex + (ulong)calls.Length;
-        Task[] puts = [.. calls.Select(call => PutAsync(member, call))];
+        Task[] puts = [.. calls.Select(call => call(member))];
         await Deadline.UntilAsync(() => member.Status.Current.CommitIndex >= last, "the commits");
         // The commit index is published before the entries are handed to the applier. A later commit shows that they have been.
-        _ = PutAsync(member, new CallContext());
+        _ = PutAsync(member);
         await Deadline.UntilAsync(() => member.Status.Current.CommitIndex > last, "another commit");
         goOn.SetResult();
         return puts;
@@ -77,11 +81,5 @@ public sealed class FailedApplyTests
             if (fails())
                 throw new IOException(Planted);
         }
-    }
-
-    /// <summary>A call that throws on the applier while the batch's completions are dispatched.</summary>
-    private sealed class UnreachableCall : CallContext
-    {
-        public override Action<IThreadPoolWorkItem>? PostCompletion => static _ => throw new IOException(Planted);
     }
 }

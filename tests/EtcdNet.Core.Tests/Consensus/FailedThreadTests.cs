@@ -121,10 +121,13 @@ public sealed class FailedThreadTests
     public async Task Reads_whose_notification_fails_get_a_response_when_the_gate_closes()
     {
         var state = new ConsensusState(1, 2);
-        var gate = new ReadIndexGate(0, state, static _ => true, Deadline.Limit, TimeProvider.System);
-        Task undeliverable = gate.WaitAsync(new UndeliverableCall()).AsTask();
+        var gate = new ReadIndexGate(
+            0, state, static round => round == 1 ? true : throw new IOException(Planted), Deadline.Limit,
+            TimeProvider.System);
+        Task undeliverable = gate.WaitAsync(CancellationToken.None).AsTask();
         Task other = gate.WaitAsync(CancellationToken.None).AsTask();
-        Assert.Throws<IOException>(() => gate.Confirmed(round: 1, index: 0));
+        // The gate has given up the first round, and fails to start the second before it notifies the first.
+        Assert.Throws<IOException>(gate.LeaderChanged);
 
         gate.Close(EtcdError.Stopped.ToException());
 
@@ -176,12 +179,5 @@ public sealed class FailedThreadTests
         }
 
         public void Dispose() => _fails.Dispose();
-    }
-
-    private sealed class UndeliverableCall : CallContext
-    {
-        public override Action<IThreadPoolWorkItem>? PostCompletion => static _ => throw new IOException(Planted);
-
-        public override Action<IThreadPoolWorkItem>? PostBatch => static _ => { };
     }
 }

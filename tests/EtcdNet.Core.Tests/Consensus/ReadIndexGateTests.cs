@@ -1,5 +1,4 @@
 using EtcdNet.Core.Consensus;
-using EtcdNet.Core.Consensus.Proposals;
 using EtcdNet.Core.Consensus.Reads;
 using EtcdNet.Raft;
 using EtcdNet.StateMachine.Errors;
@@ -110,96 +109,18 @@ public sealed class ReadIndexGateTests
     }
 
     [Fact]
-    public void Reads_that_come_together_share_a_round_and_are_told_together()
+    public async Task A_cancelled_read_ends_and_the_others_of_its_round_keep_waiting()
     {
-        var place = new ReadingPlace();
-        Task[] reads = [.. Enumerable.Range(0, 20).Select(_ => _gate.WaitAsync(place.Client()).AsTask())];
-        Assert.Empty(_rounds);
-        place.EndReading();
-        Assert.Equal([1UL], _rounds);
-
-        // Later reads wait for the next round. It starts only after the first round ends and the whole batch is read.
-        Task late = _gate.WaitAsync(place.Client()).AsTask();
-        _gate.Confirmed(1, index: 0);
-        Assert.Equal([1UL], _rounds);
-        place.EndReading();
-        Assert.Equal([1UL, 2UL], _rounds);
-
-        Assert.All(reads, static read => Assert.False(read.IsCompleted));
-        Assert.Single(place.Answers).Execute();
-        Assert.All(reads, static read => Assert.True(read.IsCompletedSuccessfully));
-        Assert.False(late.IsCompleted);
-    }
-
-    [Fact]
-    public async Task A_read_of_somebody_else_does_not_wait_for_those_that_are_being_read()
-    {
-        var place = new ReadingPlace();
-        Task together = _gate.WaitAsync(place.Client()).AsTask();
-        Task alone = _gate.WaitAsync(CancellationToken.None).AsTask();
-        Assert.Equal([1UL], _rounds);
-        _gate.Confirmed(1, index: 0);
-        await alone.WaitAsync(TimeSpan.FromSeconds(30));
-        Assert.Single(place.Answers).Execute();
-        Assert.True(together.IsCompletedSuccessfully);
-        place.EndReading();
-        Assert.Equal([1UL], _rounds);
-    }
-
-    [Fact]
-    public void Reads_do_not_wait_for_a_place_that_is_held_up()
-    {
-        ReadingPlace heldUp = new(), other = new();
-        _ = _gate.WaitAsync(heldUp.Client()).AsTask();
-        _ = _gate.WaitAsync(other.Client()).AsTask();
-        other.EndReading();
-        Assert.Equal([1UL], _rounds);
-        heldUp.EndReading();
-        Assert.Equal([1UL], _rounds);
-    }
-
-    [Fact]
-    public async Task Who_does_not_wait_any_longer_is_let_go_and_the_others_are_not()
-    {
-        var place = new ReadingPlace();
         using var leaving = new CancellationTokenSource();
-        Task gone = _gate.WaitAsync(place.Client(leaving.Token)).AsTask();
-        Task stays = _gate.WaitAsync(place.Client()).AsTask();
-        place.EndReading();
+        _ = _gate.WaitAsync(CancellationToken.None).AsTask();
+        Task gone = _gate.WaitAsync(leaving.Token).AsTask();
+        Task stays = _gate.WaitAsync(CancellationToken.None).AsTask();
+        _gate.Confirmed(1, index: 0);
         leaving.Cancel();
-        _gate.Tick();
-        _gate.Tick();
-        Assert.Single(place.Answers).Execute();
-        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => gone.WaitAsync(TimeSpan.FromSeconds(30)));
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => gone.WaitAsync(Deadline.Limit));
         Assert.False(stays.IsCompleted);
 
-        _gate.LeaderChanged();
-        place.Answers[1].Execute();
-        Assert.Equal(EtcdError.LeaderChanged.Message, (await Assert.ThrowsAsync<EtcdException>(() => stays.WaitAsync(TimeSpan.FromSeconds(30)))).Message);
-    }
-
-    /// <summary>Simulates a transport that reads requests and completes them in batches.</summary>
-    private sealed class ReadingPlace
-    {
-        private readonly List<IThreadPoolWorkItem> _atTheEnd = [];
-        private readonly Action<IThreadPoolWorkItem> _postAnswer;
-
-        public ReadingPlace() => _postAnswer = Answers.Add;
-
-        public List<IThreadPoolWorkItem> Answers { get; } = [];
-
-        public ReadClient Client(CancellationToken cancellation = default) => new ReadClient(_postAnswer, _atTheEnd.Add, cancellation);
-
-        public void EndReading()
-        {
-            foreach (IThreadPoolWorkItem work in _atTheEnd)
-                work.Execute();
-            _atTheEnd.Clear();
-        }
-    }
-
-    private sealed record ReadClient(Action<IThreadPoolWorkItem>? PostCompletion, Action<IThreadPoolWorkItem>? PostBatch, CancellationToken Cancellation) : IWaitingClient
-    {
-        public TimeSpan? TimeLeft => null;
+        _gate.Confirmed(2, index: 0);
+        await stays.WaitAsync(Deadline.Limit);
     }
 }

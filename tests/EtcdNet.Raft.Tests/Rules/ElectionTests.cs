@@ -47,6 +47,22 @@ public sealed class ElectionTests
             (MessageType.VoteResp, 4ul, 2ul, true), (response.Type, response.To, response.Term, response.Reject));
     }
 
+    [Theory]
+    [InlineData(1ul, false)]
+    [InlineData(4ul, true)]
+    public void A_member_that_cannot_campaign_tells_its_term_to_a_stale_leader(ulong id, bool tells)
+    {
+        var cluster = new Cluster(3, s => s with { PreVote = false, CheckQuorum = false });
+        cluster.Add(4, configure: s => s with { PreVote = false, CheckQuorum = false });
+        var member = cluster[id];
+        member.Raft.Step(new Message { Type = MessageType.Vote, To = id, From = 2, Term = 5 });
+        member.Work();
+
+        member.Raft.Step(new Message { Type = MessageType.Heartbeat, To = id, From = 3, Term = 4 });
+
+        Assert.Equal(tells, member.Work().Any(m => m is { Type: MessageType.AppResp, To: 3, Term: 5 }));
+    }
+
     [Fact]
     public void A_voter_grants_one_vote_a_term_and_repeats_it()
     {

@@ -39,7 +39,7 @@ internal static class MutationTable
     /// Returns the failures that reveal a bug. A stuck joint configuration does not, as it also occurs without one.
     /// </summary>
     public static (int Seed, string Failure)[] Detections(int from, int count, long length, Mutation mutation) =>
-        [.. Runs.Many(from, count, length, mutation).Where(static run => !StuckSeeds.IsStuck(run.Failure))];
+        [.. Runs.Many(from, count, length, mutation).Where(static run => !StuckRuns.IsStuck(run.Failure))];
 
     /// <summary>Prints the table. Returns true if every bug was detected.</summary>
     public static bool Print(long length, TextWriter output)

@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using EtcdNet.AspNetCore.Http.V2.Auth;
+using EtcdNet.Core.Calls;
 using EtcdNet.Core.Consensus.Proposals;
 using EtcdNet.Core.Metrics;
 using EtcdNet.Core.V2;
@@ -136,7 +137,8 @@ internal sealed class KeysEndpoint(
             await context.Memory().GrowToAsync(bytes, context.RequestAborted).ConfigureAwait(false);
         }
         V2Result? result = access == V2KeyAccess.Granted
-            ? await service.DoAsync(request, context.RequestAborted).ConfigureAwait(false)
+            ? await service.DoAsync(request, new CallContext { MayRunRaftLoop = true }, context.RequestAborted)
+                .ConfigureAwait(false)
             : await WriteDirectoryAsync(request, context.RequestAborted).ConfigureAwait(false);
         if (result is not null && Permits(access, request, result.Event))
             await RespondAsync(context, result, omitsNodes, admission).ConfigureAwait(false);

@@ -39,7 +39,6 @@ internal sealed class Applier
     private readonly Mailbox<ApplierWork> _inbox = new();
     private readonly List<Message> _messages = [];
     private readonly List<AppliedProposal> _settled = [];
-    private readonly CompletionDispatcher _answers = new();
     private List<ApplierWork> _batch = [];
     private ConfState _configuration;
     private readonly ulong _catchUpTo;
@@ -302,7 +301,8 @@ internal sealed class Applier
     private void Settle()
     {
         // Clear the list only afterwards: if notifying the clients throws, FailClients completes the proposals in it.
-        _answers.Tell(_settled);
+        foreach (AppliedProposal settled in _settled)
+            settled.Tell();
         _settled.Clear();
     }
 

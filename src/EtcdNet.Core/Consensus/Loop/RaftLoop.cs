@@ -108,12 +108,12 @@ public sealed class RaftLoop
         _inbox.Post(RaftInput.Proposal(id, data), Urgency.Soon);
 
     /// <summary>
-    /// Queues a batch of proposals and runs the loop inline if it is asleep. The caller must not hold a lock or own a
+    /// Queues a proposal and runs the loop inline if it is asleep. The caller must not hold a lock or own a
     /// stage. Returns false if the loop has stopped.
     /// </summary>
-    internal bool ProposeInline(List<RaftInput> proposals)
+    internal bool ProposeInline(ulong id, ReadOnlyMemory<byte> data)
     {
-        bool isTaken = _inbox.PostWithoutWake(proposals, Urgency.Soon, out bool wouldWake);
+        bool isTaken = _inbox.PostWithoutWake(RaftInput.Proposal(id, data), Urgency.Soon, out bool wouldWake);
         if (wouldWake)
             RunInlineWhenDue();
         return isTaken;

@@ -37,8 +37,16 @@ public interface IProposer
 }
 
 /// <summary>The client that waits for a write.</summary>
-public interface IProposalClient : IWaitingClient
+public interface IProposalClient
 {
+    /// <summary>The time until the deadline: zero or negative if it has passed, and null if there is none.</summary>
+    TimeSpan? TimeLeft { get; }
+
+    /// <summary>
+    /// Whether the proposing thread may run the Raft loop inline, because it holds no lock and owns no stage.
+    /// </summary>
+    bool MayRunRaftLoop { get; }
+
     /// <summary>Records the timing of the apply. It is called by the apply stage and must do nothing else.</summary>
     /// <param name="startedAt">The start time, in <see cref="System.Diagnostics.Stopwatch"/> ticks.</param>
     /// <param name="took">The duration.</param>
@@ -53,13 +61,6 @@ public interface IReadIndexGate
     /// </summary>
     /// <exception cref="StateMachine.Errors.EtcdException">No leader, leader changed, or timed out.</exception>
     ValueTask WaitAsync(CancellationToken cancellation);
-
-    /// <summary>
-    /// Waits for a linearizable read together with the other requests in the client's batch. The continuation runs on a
-    /// shared thread and must be short.
-    /// </summary>
-    /// <exception cref="StateMachine.Errors.EtcdException">No leader, leader changed, or timed out.</exception>
-    ValueTask WaitAsync(IWaitingClient client) => WaitAsync(client.Cancellation);
 }
 
 /// <summary>A consistent copy of this member's view of the consensus state, usable on any thread.</summary>

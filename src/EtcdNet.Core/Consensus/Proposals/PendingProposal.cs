@@ -22,8 +22,6 @@ internal sealed class PendingProposal : IValueTaskSource<IMessage>
     {
         (Id, Data, Deadline, IsClientDeadline, Client) = (id, data, deadline, isClientDeadline, client);
         Request = request;
-        if (Request is { Put: not null } or { Txn: not null } or { DeleteRange: not null } or { V2: not null })
-            PostCompletion = client?.PostCompletion;
     }
 
     /// <summary>Request id in the entry's header.</summary>
@@ -41,26 +39,11 @@ internal sealed class PendingProposal : IValueTaskSource<IMessage>
     /// <summary>The client to notify of the apply timing, or null.</summary>
     public IProposalClient? Client { get; }
 
-    /// <summary>
-    /// Schedules a batched completion (<see cref="CompletionDispatcher"/>); null if the proposal is completed
-    /// individually.
-    /// </summary>
-    public Action<IThreadPoolWorkItem>? PostCompletion { get; }
-
     /// <summary>The clock timestamp at which the wait times out.</summary>
     public long Deadline { get; }
 
     /// <summary>Whether the deadline comes from the client rather than from the member's request timeout.</summary>
     public bool IsClientDeadline { get; }
-
-    /// <summary>
-    /// Whether completion runs the client's continuation inline; false by default. Set it only on a thread that holds
-    /// no lock and owns no stage.
-    /// </summary>
-    public bool ContinuesInline
-    {
-        set => _core.RunContinuationsAsynchronously = !value;
-    }
 
     public ValueTask<IMessage> Task => new(this, _core.Version);
 

@@ -41,7 +41,6 @@ internal sealed class Proposer : IProposer, IDisposable
     private readonly PendingProposals _pending;
     private readonly RequestIdGenerator _ids;
     private readonly RaftLoop _loop;
-    private readonly ProposalBatch _batch;
     private readonly TimeProvider _time;
     private readonly ProposerLimits _limits;
     private readonly long _timeoutTicks;
@@ -56,7 +55,6 @@ internal sealed class Proposer : IProposer, IDisposable
         _pending = pending;
         _ids = ids;
         _loop = loop;
-        _batch = new ProposalBatch(loop, pending);
         _limits = limits;
         _time = time;
         _timeoutTicks = (long)(limits.RequestTimeout.TotalSeconds * time.TimestampFrequency);
@@ -116,11 +114,12 @@ internal sealed class Proposer : IProposer, IDisposable
         PendingProposal pending = _pending.Add(id, request, data, deadline, isClientDeadline, client);
         if (isClientDeadline)
             _deadlines.Expect(deadline);
-        // A transport without work queues runs the batch at once. That saves a wake-up for a lone write, but would send
-        // concurrent ones to the peers in separate messages.
-        if (term == 0 && client?.PostBatch is { } post && (client.PostCompletion is not null || _pending.Count == 1))
-            _batch.Add(pending, post);
-        else if (!(term != 0 ? _loop.ProposeAsLeader(id, data, term) : _loop.Propose(id, data)))
+        // Running the Raft loop inline saves a wake-up for a lone write, but would send concurrent ones to the peers in
+        // separate messages.
+        bool isQueued = term != 0 ? _loop.ProposeAsLeader(id, data, term)
+            : client is { MayRunRaftLoop: true } && _pending.Count == 1 ? _loop.ProposeInline(id, data)
+            : _loop.Propose(id, data);
+        if (!isQueued)
             _pending.Remove(id)?.Fail(EtcdError.Stopped.ToException());
         return pending;
     }

@@ -21,7 +21,6 @@ internal sealed class ReadIndexGate : IReadIndexGate
     // Holds every confirmation round until its reads have been notified, so that no read is left waiting if the thread
     // that should notify them fails.
     private readonly List<ReadRound> _open = [];
-    private readonly NextRoundWorkItem _startOfNext;
     private ReadRound? _next;
     private ReadRound? _running;
     private ulong _lastRound;
@@ -42,7 +41,6 @@ internal sealed class ReadIndexGate : IReadIndexGate
         _startRound = startRound;
         _requestTimeout = requestTimeout;
         _time = time;
-        _startOfNext = new NextRoundWorkItem(this);
     }
 
     /// <summary>The number of failed leadership confirmation rounds (etcd_server_read_indexes_failed_total).</summary>
@@ -64,32 +62,10 @@ internal sealed class ReadIndexGate : IReadIndexGate
         {
             if (_closedBy is not null)
                 return ValueTask.FromException(_closedBy);
-            done = NextUnderLock().Join();
-            StartNextUnderLock(isComplete: true);
+            done = NextUnderLock().Done;
+            StartNextUnderLock();
         }
         return new ValueTask(done.WaitAsync(cancellation));
-    }
-
-    /// <inheritdoc/>
-    public ValueTask WaitAsync(IWaitingClient client)
-    {
-        if (_state.CanReadLocally)
-            return ValueTask.CompletedTask;
-        if (client is not { PostCompletion: { } answer, PostBatch: { } batch })
-            return WaitAsync(client.Cancellation);
-        bool isFirst;
-        ValueTask done;
-        lock (_gate)
-        {
-            if (_closedBy is not null)
-                return ValueTask.FromException(_closedBy);
-            done = NextUnderLock().Join(client, answer, out isFirst);
-        }
-        // Connections may run their work on different schedulers. Queue the work item that starts the confirmation
-        // round once on each scheduler, so that slow work on one does not delay the reads from another.
-        if (isFirst)
-            batch(_startOfNext);
-        return done;
     }
 
     /// <summary>
@@ -146,20 +122,14 @@ internal sealed class ReadIndexGate : IReadIndexGate
         lost.End(EtcdError.LeaderChanged.ToException());
     }
 
-    /// <summary>
-    /// Retries unconfirmed rounds, and fails reads that timed out or were cancelled. The Raft loop calls it every tick.
-    /// </summary>
+    /// <summary>Retries unconfirmed rounds, and fails reads that timed out. Raft loop only, once per tick.</summary>
     public void Tick()
     {
         List<ReadRound> unapplied;
         ReadRound? unconfirmed = null;
-        var cancelled = new List<PendingRead>();
         lock (_gate)
         {
-            _open.RemoveAll(static round => round.HasEnded);
-            _next?.RemoveCancelled(cancelled);
-            _running?.RemoveCancelled(cancelled);
-            _waitingForApply.ForEach(round => round.RemoveCancelled(cancelled));
+            _open.RemoveAll(static round => round.Done.IsCompleted);
             unapplied = _waitingForApply.FindAll(IsOver);
             _waitingForApply.RemoveAll(unapplied.Contains);
             if (_running is { } running && IsOver(running))
@@ -177,8 +147,6 @@ internal sealed class ReadIndexGate : IReadIndexGate
         }
         unapplied.ForEach(static round => round.End(EtcdError.TimeoutWaitAppliedIndex.ToException()));
         unconfirmed?.End(EtcdError.Timeout.ToException());
-        foreach (PendingRead read in cancelled)
-            read.Client.PostCompletion!(new CompletionBatch<PendingRead>([read]));
     }
 
     /// <summary>Fails all current and future reads with the given error.</summary>
@@ -188,13 +156,13 @@ internal sealed class ReadIndexGate : IReadIndexGate
         lock (_gate)
         {
             _closedBy = error;
-            all = [.. _open.Where(static round => !round.HasEnded)];
+            all = [.. _open.Where(static round => !round.Done.IsCompleted)];
             _open.Clear();
             (_running, _next) = (null, null);
             _waitingForApply.Clear();
         }
         foreach (ReadRound round in all)
-            round.End(error, usesThreadPool: true);
+            round.End(error);
     }
 
     private bool IsOver(ReadRound round) => _time.GetElapsedTime(round.Started) >= _requestTimeout;
@@ -203,39 +171,21 @@ internal sealed class ReadIndexGate : IReadIndexGate
     {
         if (_next is null)
         {
-            _open.RemoveAll(static round => round.HasEnded);
+            _open.RemoveAll(static round => round.Done.IsCompleted);
             _open.Add(new ReadRound(++_lastRound));
             _next = _open[^1];
         }
         return _next;
     }
 
-    /// <summary>
-    /// Starts the next confirmation round if none is running and the reads that arrived together have all joined it.
-    /// </summary>
-    /// <param name="isComplete">True if the caller knows that those reads have all joined.</param>
-    private void StartNextUnderLock(bool isComplete = false)
+    /// <summary>Starts the next confirmation round if reads wait for it and none is running.</summary>
+    private void StartNextUnderLock()
     {
-        if (_next is not { } next)
-            return;
-        next.IsComplete |= isComplete;
-        if (_running is not null || !next.IsComplete)
+        if (_running is not null || _next is not { } next)
             return;
         _next = null;
         _running = next;
         next.Started = next.Asked = _time.GetTimestamp();
         _startRound(next.Number);
-    }
-
-    /// <summary>
-    /// Starts the next confirmation round once the transport has read all requests that arrived together.
-    /// </summary>
-    private sealed class NextRoundWorkItem(ReadIndexGate gate) : IThreadPoolWorkItem
-    {
-        public void Execute()
-        {
-            lock (gate._gate)
-                gate.StartNextUnderLock(isComplete: true);
-        }
     }
 }
