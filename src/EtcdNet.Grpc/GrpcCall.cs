@@ -29,6 +29,7 @@ public sealed partial class GrpcCall : IServiceProvidersFeature, IServiceProvide
     private ServerCallContext? _context;
     private Status? _rejection;
     private CancellationTokenSource? _ended;
+    private CancellationTokenSource? _expiry;
     private GrpcOutput? _output;
     private volatile bool _hasLeft;
 
@@ -50,6 +51,21 @@ public sealed partial class GrpcCall : IServiceProvidersFeature, IServiceProvide
 
     /// <summary>The time until the deadline: zero or negative once it has passed, and null if there is none.</summary>
     public TimeSpan? TimeLeft => _timeout is { } timeout ? timeout - Stopwatch.GetElapsedTime(_startedAt) : null;
+
+    /// <summary>
+    /// Fires when the deadline has passed, even if the client is gone. It is the only timer of the call's deadline, and
+    /// is created on first use. Its registrations end with the call.
+    /// </summary>
+    public CancellationToken Expiry
+    {
+        get
+        {
+            if (_timeout is null)
+                return default;
+            ThrowIfEnded();
+            return (Volatile.Read(ref _expiry) ?? Publish(ref _expiry, StartTimer())).Token;
+        }
+    }
 
     /// <summary>
     /// Fires when the client is gone, the deadline has passed or, for long-lived calls, the host stops.
@@ -219,6 +235,7 @@ public sealed partial class GrpcCall : IServiceProvidersFeature, IServiceProvide
         Status status = _rejection ?? _context?.Status ?? StatusOfRejectedRequest();
         _host.Observer?.CallHandled(this, status.StatusCode, status.Detail ?? "", Stopwatch.GetElapsedTime(_startedAt));
         _ended?.Dispose();
+        _expiry?.Dispose();
         _http = null;
         // Kestrel's pooled streams keep the call reachable after its messages have left the memory budget.
         (State, ObserverState, Answer) = (null, null, null);
@@ -233,14 +250,28 @@ public sealed partial class GrpcCall : IServiceProvidersFeature, IServiceProvide
     {
         if (Volatile.Read(ref _ended) is { } known)
             return known;
-        CancellationToken stopping = Method.IsLongLived ? _host.Stopping : default;
-        var made = CancellationTokenSource.CreateLinkedTokenSource(_lifetime.RequestAborted, stopping);
+        CancellationToken aborted = _lifetime.RequestAborted;
+        CancellationTokenSource made = Method.IsLongLived && _timeout is not null
+            ? CancellationTokenSource.CreateLinkedTokenSource(aborted, _host.Stopping, Expiry)
+            : CancellationTokenSource.CreateLinkedTokenSource(aborted, Method.IsLongLived ? _host.Stopping : Expiry);
+        return Publish(ref _ended, made);
+    }
+
+    private CancellationTokenSource StartTimer()
+    {
+        var made = new CancellationTokenSource();
         TimeSpan? left = TimeLeft;
         if (left <= TimeSpan.Zero)
             made.Cancel();
         else if (left <= GrpcTimeout.LongestTimer)
             made.CancelAfter(left.Value + GrpcTimeout.TimerError);
-        if (Interlocked.CompareExchange(ref _ended, made, null) is not { } first)
+        return made;
+    }
+
+    /// <summary>Stores a source and returns it, or returns the one that another thread has stored first.</summary>
+    private static CancellationTokenSource Publish(ref CancellationTokenSource? place, CancellationTokenSource made)
+    {
+        if (Interlocked.CompareExchange(ref place, made, null) is not { } first)
             return made;
         made.Dispose();
         return first;

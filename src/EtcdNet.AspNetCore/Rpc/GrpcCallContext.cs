@@ -38,6 +38,8 @@ internal sealed class GrpcCallContext(GrpcCall call, bool certificatesAreUsers) 
 
     public override TimeSpan? TimeLeft => call.TimeLeft;
 
+    public override CancellationToken Expiry => call.Expiry;
+
     public override bool MayRunRaftLoop => true;
 
     public override string? Token => BearerToken.Of(call.Metadata("token") ?? call.Metadata("authorization"));

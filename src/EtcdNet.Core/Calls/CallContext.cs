@@ -29,8 +29,11 @@ public class CallContext : IProposalClient
     /// <summary>Whether the client can no longer receive responses. A shutdown does not count.</summary>
     public virtual bool IsAborted => Cancellation.IsCancellationRequested;
 
-    /// <inheritdoc/>
+    /// <summary>The time until the deadline: zero or negative if it has passed, and null if there is none.</summary>
     public virtual TimeSpan? TimeLeft { get; init; }
+
+    /// <inheritdoc/>
+    public virtual CancellationToken Expiry { get; init; }
 
     /// <inheritdoc/>
     public virtual bool MayRunRaftLoop { get; init; }

@@ -177,7 +177,6 @@ internal sealed class MemberCore : IDisposable
         EndWaits();
         _stopped.Dispose();
         CatchUps.Dispose();
-        Proposer.Dispose();
         Outgoing.Dispose();
     }
 

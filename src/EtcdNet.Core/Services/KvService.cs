@@ -20,9 +20,8 @@ namespace EtcdNet.Core.Services;
 /// </summary>
 public sealed partial class KvService
 {
-    // Writes are proposed without the call's cancellation token. A proposal cannot be withdrawn, and the proposer
-    // enforces the client's deadline and its own timeout. Ignoring cancellation saves a token and a registration per
-    // request.
+    // A proposal cannot be withdrawn, so a write keeps waiting, and keeps its memory reserved, if its client
+    // disconnects. The wait ends with the call's Expiry or the request timeout.
     private static readonly CancellationToken NotCancelled = CancellationToken.None;
 
     private readonly MvccStore _store;

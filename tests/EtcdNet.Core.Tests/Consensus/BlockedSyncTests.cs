@@ -89,7 +89,8 @@ public sealed class BlockedSyncTests
                 error = null;
                 try
                 {
-                    var call = new CallContext { TimeLeft = TimeSpan.FromMilliseconds(200) };
+                    using var expiry = new CancellationTokenSource(TimeSpan.FromMilliseconds(200));
+                    var call = new CallContext { Expiry = expiry.Token };
                     await _member.Services.Kv.PutAsync(_put, call).AsTask().WaitAsync(_limit);
                 }
                 catch (EtcdException late)

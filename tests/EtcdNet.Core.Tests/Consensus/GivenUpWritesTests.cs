@@ -37,7 +37,7 @@ public sealed class GivenUpWritesTests
             var answers = new List<string>();
             do
             {
-                var call = new CallContext { TimeLeft = TimeSpan.FromMilliseconds(10) };
+                var call = new CallContext { Expiry = new CancellationToken(canceled: true) };
                 answers.Add((await Assert.ThrowsAsync<EtcdException>(async () => await world[1].Services.Kv.PutAsync(put, call).AsTask().WaitAsync(Deadline.Limit))).Message);
             }
             while (answers[^1] == EtcdError.DeadlineExceeded.Message && answers.Count * ValueBytes < world.DiskOf(1).Free);
@@ -55,7 +55,7 @@ public sealed class GivenUpWritesTests
     {
         var member = new LoopOfThree();
         member.Lead();
-        using var proposer = NewProposer(member);
+        var proposer = NewProposer(member);
         using var client = new CancellationTokenSource();
         ValueTask<IMessage> write = proposer.ProposeAsync(Put(), client.Token);
         member.Settle();
@@ -71,7 +71,7 @@ public sealed class GivenUpWritesTests
     public async Task What_waits_for_a_leader_is_let_go_with_its_client()
     {
         var member = new LoopOfThree();
-        using var proposer = NewProposer(member);
+        var proposer = NewProposer(member);
         using var client = new CancellationTokenSource();
         ValueTask<IMessage> write = proposer.ProposeAsync(Put(), client.Token);
         member.Settle();

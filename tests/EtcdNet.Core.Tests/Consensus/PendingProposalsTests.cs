@@ -46,16 +46,13 @@ public sealed class PendingProposalsTests
         for (ulong id = 1; id <= 3000; id++)
         {
             byte[] entry = new byte[random.Next(1, 1000)];
-            pending.Add(id, null, entry, deadline: (long)id + random.Next(50), isClientDeadline: random.Next(2) == 0).Task.Preserve();
+            pending.Add(id, null, entry, deadline: (long)id + random.Next(50)).Task.Preserve();
             underWay.Add(id, entry);
             ulong other = underWay.Keys.ElementAt(random.Next(underWay.Count));
             switch (random.Next(8))
             {
-                case 0:
+                case 0 or 1:
                     pending.GiveUp(other);
-                    break;
-                case 1:
-                    pending.ExpireClients((long)id);
                     break;
                 case 2:
                     pending.Expire((long)id, static _ => new TimeoutException());

@@ -26,8 +26,8 @@ public interface IProposer
     int RequestBytesMax { get; }
 
     /// <summary>
-    /// Proposes a request for a client that may have a deadline, which needs no cancellation token. The client is
-    /// notified of the apply timing before it gets the response.
+    /// Proposes a request for a client, and waits no longer than its deadline. The client is notified of the apply
+    /// timing before it gets the response.
     /// </summary>
     /// <exception cref="StateMachine.Errors.EtcdException">
     /// DeadlineExceeded, or any error of a normal proposal.
@@ -39,8 +39,11 @@ public interface IProposer
 /// <summary>The client that waits for a write.</summary>
 public interface IProposalClient
 {
-    /// <summary>The time until the deadline: zero or negative if it has passed, and null if there is none.</summary>
-    TimeSpan? TimeLeft { get; }
+    /// <summary>
+    /// Cancelled when the client's deadline passes, but not when it disconnects. It must not outlive the call, because
+    /// the proposer does not unregister from it.
+    /// </summary>
+    CancellationToken Expiry { get; }
 
     /// <summary>
     /// Whether the proposing thread may run the Raft loop inline, because it holds no lock and owns no stage.

@@ -17,10 +17,9 @@ internal sealed class PendingProposal : IValueTaskSource<IMessage>
 
     /// <summary>See <see cref="PendingProposals.Add"/>.</summary>
     public PendingProposal(
-        ulong id, InternalRaftRequest? request, ReadOnlyMemory<byte> data, long deadline, bool isClientDeadline,
-        IProposalClient? client)
+        ulong id, InternalRaftRequest? request, ReadOnlyMemory<byte> data, long deadline, IProposalClient? client)
     {
-        (Id, Data, Deadline, IsClientDeadline, Client) = (id, data, deadline, isClientDeadline, client);
+        (Id, Data, Deadline, Client) = (id, data, deadline, client);
         Request = request;
     }
 
@@ -39,11 +38,8 @@ internal sealed class PendingProposal : IValueTaskSource<IMessage>
     /// <summary>The client to notify of the apply timing, or null.</summary>
     public IProposalClient? Client { get; }
 
-    /// <summary>The clock timestamp at which the wait times out.</summary>
+    /// <summary>The clock timestamp at which the member's request timeout ends the wait.</summary>
     public long Deadline { get; }
-
-    /// <summary>Whether the deadline comes from the client rather than from the member's request timeout.</summary>
-    public bool IsClientDeadline { get; }
 
     public ValueTask<IMessage> Task => new(this, _core.Version);
 

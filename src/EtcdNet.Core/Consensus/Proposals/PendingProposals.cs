@@ -36,14 +36,13 @@ internal sealed class PendingProposals
     /// <param name="request">The request, or null for a configuration change.</param>
     /// <param name="data">The serialized request.</param>
     /// <param name="deadline">The clock timestamp at which the wait times out.</param>
-    /// <param name="isClientDeadline">Whether the client set the deadline.</param>
     /// <param name="client">The waiting client, or null.</param>
     /// <exception cref="EtcdException">The member is stopping.</exception>
     public PendingProposal Add(
         ulong id, InternalRaftRequest? request, ReadOnlyMemory<byte> data, long deadline,
-        bool isClientDeadline = false, IProposalClient? client = null)
+        IProposalClient? client = null)
     {
-        var pending = new PendingProposal(id, request, data, deadline, isClientDeadline, client);
+        var pending = new PendingProposal(id, request, data, deadline, client);
         lock (_gate)
         {
             if (_closedBy is not null)
@@ -111,26 +110,7 @@ internal sealed class PendingProposals
     /// <param name="now">The current clock timestamp.</param>
     /// <param name="error">Creates the error for a proposal with the given deadline.</param>
     public int Expire(long now, Func<long, Exception> error) =>
-        FailAll(pending => !pending.IsClientDeadline && pending.Deadline <= now, TakeAbandoned, pending => error(pending.Deadline));
-
-    /// <summary>Fails the proposals whose client deadline has passed. Thread-safe.</summary>
-    public int ExpireClients(long now) =>
-        FailAll(pending => pending.IsClientDeadline && pending.Deadline <= now, TakeAbandoned, static _ => EtcdError.DeadlineExceeded.ToException());
-
-    /// <summary>Returns the earliest client deadline, or <see cref="long.MaxValue"/> if there is none.</summary>
-    public long EarliestClientDeadline()
-    {
-        long earliest = long.MaxValue;
-        lock (_gate)
-        {
-            foreach (PendingProposal pending in _byId.Values)
-            {
-                if (pending.IsClientDeadline && pending.Deadline < earliest)
-                    earliest = pending.Deadline;
-            }
-        }
-        return earliest;
-    }
+        FailAll(pending => pending.Deadline <= now, TakeAbandoned, pending => error(pending.Deadline));
 
     /// <summary>Fails the proposals up to a request ID as lost, except for the queued ones. Thread-safe.</summary>
     public int FailUpTo(ulong id, Exception error, IReadOnlySet<ulong>? queued = null)

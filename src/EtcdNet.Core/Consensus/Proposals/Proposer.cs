@@ -35,8 +35,14 @@ public sealed record ProposerLimits
 /// <summary>
 /// Encodes requests as entries and submits them to the Raft loop. The applier completes the returned tasks.
 /// </summary>
-internal sealed class Proposer : IProposer, IDisposable
+internal sealed class Proposer : IProposer
 {
+    private static readonly Action<object?> s_expire = static state =>
+    {
+        (Proposer proposer, ulong id) = ((Proposer, ulong))state!;
+        proposer.Expire(id);
+    };
+
     private readonly ConsensusState _state;
     private readonly PendingProposals _pending;
     private readonly RequestIdGenerator _ids;
@@ -44,7 +50,6 @@ internal sealed class Proposer : IProposer, IDisposable
     private readonly TimeProvider _time;
     private readonly ProposerLimits _limits;
     private readonly long _timeoutTicks;
-    private readonly ClientDeadlines _deadlines;
     private long _expired;
 
     public Proposer(
@@ -58,7 +63,6 @@ internal sealed class Proposer : IProposer, IDisposable
         _limits = limits;
         _time = time;
         _timeoutTicks = (long)(limits.RequestTimeout.TotalSeconds * time.TimestampFrequency);
-        _deadlines = new ClientDeadlines(time, ExpireClients);
     }
 
     /// <inheritdoc cref="EntryLimits.AbandonedMax"/>
@@ -110,10 +114,8 @@ internal sealed class Proposer : IProposer, IDisposable
     private PendingProposal Submit(
         ulong id, InternalRaftRequest request, ReadOnlyMemory<byte> data, IProposalClient? client, ulong term)
     {
-        (long deadline, bool isClientDeadline) = DeadlineOf(client);
-        PendingProposal pending = _pending.Add(id, request, data, deadline, isClientDeadline, client);
-        if (isClientDeadline)
-            _deadlines.Expect(deadline);
+        CancellationToken expiry = client?.Expiry ?? default;
+        PendingProposal pending = _pending.Add(id, request, data, _time.GetTimestamp() + _timeoutTicks, client);
         // Running the Raft loop inline saves a wake-up for a lone write, but would send concurrent ones to the peers in
         // separate messages.
         bool isQueued = term != 0 ? _loop.ProposeAsLeader(id, data, term)
@@ -121,6 +123,8 @@ internal sealed class Proposer : IProposer, IDisposable
             : _loop.Propose(id, data);
         if (!isQueued)
             _pending.Remove(id)?.Fail(EtcdError.Stopped.ToException());
+        if (expiry.CanBeCanceled)
+            expiry.UnsafeRegister(s_expire, (this, id));
         return pending;
     }
 
@@ -152,22 +156,14 @@ internal sealed class Proposer : IProposer, IDisposable
         return cancellation.CanBeCanceled ? WithCancellation(id, outcome, cancellation) : outcome;
     }
 
-    /// <inheritdoc/>
-    public void Dispose() => _deadlines.Dispose();
-
-    /// <summary>Returns the earlier of the client's deadline and the member's request timeout.</summary>
-    private (long Deadline, bool IsClients) DeadlineOf(IProposalClient? client)
+    /// <summary>Ends a client's wait at its deadline. The proposal may still be applied.</summary>
+    private void Expire(ulong id)
     {
-        long now = _time.GetTimestamp();
-        return client?.TimeLeft is { } left && left < _limits.RequestTimeout
-            ? (now + (long)(left.TotalSeconds * _time.TimestampFrequency), true)
-            : (now + _timeoutTicks, false);
-    }
-
-    private long ExpireClients()
-    {
-        Interlocked.Add(ref _expired, _pending.ExpireClients(_time.GetTimestamp()));
-        return _pending.EarliestClientDeadline();
+        EtcdException error = EtcdError.DeadlineExceeded.ToException();
+        if (_pending.GiveUp(id) is not { } pending)
+            return;
+        Interlocked.Increment(ref _expired);
+        pending.Fail(error);
     }
 
     private async ValueTask<IMessage> WithCancellation(ulong id, ValueTask<IMessage> outcome, CancellationToken cancellation)
