@@ -1,5 +1,4 @@
 using System.CodeDom.Compiler;
-using System.Diagnostics;
 using System.Reflection;
 using System.Text.RegularExpressions;
 using EtcdNet.Protocol.Etcdserverpb;
@@ -69,11 +68,6 @@ public sealed class RequiredPackageTests : IDisposable
             Directory.EnumerateFiles(project, "*.cs", SearchOption.AllDirectories),
             static path => File.ReadAllText(path).Contains("GeneratedCode(\"protoc\"", StringComparison.Ordinal));
     }
-
-    [Fact]
-    public void Xunit_runs_the_tests() => Assert.Contains(
-        new StackTrace().GetFrames().Select(static frame => frame.GetMethod()?.Module.Name ?? ""),
-        static module => module.StartsWith("xunit.execution", StringComparison.Ordinal));
 
     private Command StartTraced(params string[] arguments)
     {

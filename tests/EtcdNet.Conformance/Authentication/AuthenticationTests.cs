@@ -47,6 +47,22 @@ public sealed class AuthenticationTests : IDisposable
     }
 
     [Fact]
+    public async Task Users_and_tokens_survive_a_restart()
+    {
+        Skip.IfNot(ServerTarget.UnderTest.IsEtcdNet, "etcd does not store tokens");
+        await using var server = await StartAsync();
+        var before = await TokenAsync(server);
+        for (int restart = 0; restart < 2; restart++)
+        {
+            await server.TerminateAsync();
+            await server.StartAsync();
+            Assert.Equal((HttpStatusCode.OK, ""), await PutAsync(server, before));
+        }
+        Assert.Equal(HttpStatusCode.Unauthorized, (await PutAsync(server, before + "1")).Status);
+        Assert.Equal((HttpStatusCode.OK, ""), await PutAsync(server, await TokenAsync(server)));
+    }
+
+    [Fact]
     public async Task Users_and_tokens_survive_kill_9_and_passwords_are_nowhere_to_be_read()
     {
         await using var server = await StartAsync();

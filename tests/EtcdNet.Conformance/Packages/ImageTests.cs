@@ -6,7 +6,7 @@ namespace EtcdNet.Conformance.Packages;
 /// <summary>The container image, started by buildah, which needs no daemon.</summary>
 public sealed class ImageTests : IDisposable
 {
-    /// <summary>The limit of the executable, 48 MB, plus the system libraries.</summary>
+    /// <summary>The limit for the executable and the system libraries.</summary>
     private const long BytesMax = 58_000_000;
 
     private readonly TempDirectory _directory = new();

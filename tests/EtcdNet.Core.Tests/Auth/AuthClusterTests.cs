@@ -291,18 +291,6 @@ public sealed class AuthClusterTests
             async () => await services.Kv.PutAsync(Put("b1"), new CallContext { CertificateUser = "" }));
     }
 
-    [Fact]
-    public async Task Tokens_do_not_survive_a_restart_but_users_do()
-    {
-        await using ClusterWorld world = await StartAsync(1);
-        string token = await TokenAsync(world[1], "bob");
-        await world[1].Services.Kv.PutAsync(Put("b1"), As(token));
-        await world.StopAsync(1);
-        await world.StartAsync(1);
-        await DeniedAsync(EtcdError.InvalidAuthToken, async () => await world[1].Services.Kv.PutAsync(Put("b1"), As(token)));
-        await world[1].Services.Kv.PutAsync(Put("b1"), As(await TokenAsync(world[1], "bob")));
-    }
-
     private static async Task<string> ReadAsync(RunningMember member, CallContext call, int way)
     {
         var range = new RangeRequest { Key = s_secret, Serializable = way % 2 == 0 };
