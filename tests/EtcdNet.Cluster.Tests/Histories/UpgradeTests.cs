@@ -87,13 +87,15 @@ public sealed class UpgradeTests
         await clients.VerifyAsync(CancellationToken.None);
     }
 
-    /// <summary>In 0.4.0, a small member with a cleartext client URL chose its own HTTP/2 server.</summary>
+    /// <summary>0.4.0 had a second HTTP/2 server. As Upgrading says, the members lose its argument.</summary>
     [Fact]
     public async Task Members_that_ran_on_epoll_are_upgraded_under_load()
     {
+        const string Epoll = "--etcdnet-transport=epoll";
         await using ProcessCluster cluster = await ProcessCluster.StartAsync(new()
         {
-            Target = ServerTarget.ReleasedAt(PreviousRelease), HeapMebibytes = 384, Flags = ["--enable-v2"],
+            Target = ServerTarget.ReleasedAt(PreviousRelease), HasTls = true, HasAuthentication = true,
+            HeapMebibytes = 384, Flags = ["--enable-v2", Epoll],
         });
         Assert.All(cluster.Members, static member => Assert.Contains("\"etcdnet-transport\":\"epoll\"", member.Log));
         await GrantLeaseAsync(cluster);
@@ -102,6 +104,7 @@ public sealed class UpgradeTests
         await using var clients = new SteadyClients(cluster.RootEndpoints, new CallLog());
         await clients.StartAsync(data);
 
+        Assert.All(cluster.Members, static member => Assert.True(member.Flags.Remove(Epoll)));
         await SwitchToAsync(cluster, ServerTarget.EtcdNet, isPlanned: true);
         await clients.CheckAsync();
         await clients.VerifyAsync(CancellationToken.None);
