@@ -20,9 +20,6 @@ internal sealed class ComposedService(string file, ServerPlace place, string dat
     private string[] _check = [];
     private Command? _program;
 
-    /// <summary>Variables that an override file adds to the service's environment.</summary>
-    public Dictionary<string, string> Overrides { get; } = [];
-
     /// <summary>Starts or restarts the service with the given variables, like <c>docker compose up -d</c>.</summary>
     public async Task UpAsync(IReadOnlyDictionary<string, string> variables)
     {
@@ -34,8 +31,6 @@ internal sealed class ComposedService(string file, ServerPlace place, string dat
             _environment[name] = Here(value);
         foreach (var (name, value) in ((YamlMappingNode)service.Under("environment")).Merged())
             _environment[name] = Here(value.ToString());
-        foreach (var (name, value) in Overrides)
-            _environment[name] = value;
         _check = [.. ((YamlSequenceNode)service.Under("healthcheck", "test")).Skip(1).Select(word => Here(word.ToString()))];
         _program = Start(Program);
     }
