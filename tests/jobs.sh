@@ -18,7 +18,7 @@
 # Unit tests, which run while the native executable is compiled.
 job core Core.Tests 10
 job host Host.Tests 7
-job grpc Grpc.Tests 7
+job transport Transport.Tests 7
 job peer Peer.Tests 7
 job storage Storage.Tests 7
 job repo-rules RepoRules.Tests 7

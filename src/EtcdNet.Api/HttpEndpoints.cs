@@ -1,18 +1,19 @@
-using EtcdNet.AspNetCore.Common;
-using EtcdNet.AspNetCore.Configuration;
-using EtcdNet.AspNetCore.Http.Gateway;
-using EtcdNet.AspNetCore.Http.V2;
-using EtcdNet.AspNetCore.Http.WebConsole;
-using EtcdNet.AspNetCore.Tls;
+using EtcdNet.Api.Gateway;
+using EtcdNet.Api.Http;
+using EtcdNet.Api.Monitoring;
+using EtcdNet.Api.V2;
+using EtcdNet.Api.WebConsole;
+using EtcdNet.Configuration;
 using EtcdNet.Core.Consensus.Peers;
 using EtcdNet.Core.Metrics;
 using EtcdNet.Peer.Wire;
+using EtcdNet.Tls;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 using Prometheus;
 using Serilog;
 
-namespace EtcdNet.AspNetCore.Http;
+namespace EtcdNet.Api;
 
 /// <summary>
 /// Routes the HTTP requests that are not gRPC: the JSON gateway, version, health and metrics. There is one

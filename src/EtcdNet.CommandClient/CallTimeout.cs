@@ -1,7 +1,7 @@
-using EtcdNet.Memory;
+using EtcdNet.Runtime;
 using Grpc.Core;
 
-namespace EtcdNet.AspNetCore.Client;
+namespace EtcdNet.CommandClient;
 
 /// <summary>
 /// Limits the duration of a gRPC call. The gRPC client takes a date as the deadline and keeps waiting for it if the

@@ -1,6 +1,6 @@
 using Grpc.Core;
 
-namespace EtcdNet.AspNetCore.Client;
+namespace EtcdNet.CommandClient;
 
 /// <summary>A failed client call whose status detail is a complete message for the user.</summary>
 internal sealed class ClientCallException(StatusCode code, string message)

@@ -1,7 +1,6 @@
 using System.Net.Security;
-using EtcdNet.AspNetCore.Common;
-using EtcdNet.AspNetCore.Configuration;
-using EtcdNet.AspNetCore.Configuration.Options;
+using EtcdNet.Configuration;
+using EtcdNet.Configuration.Options;
 using EtcdNet.Peer.Transport;
 using EtcdNet.Protocol.Etcdserverpb;
 using Google.Protobuf;
@@ -9,7 +8,7 @@ using Grpc.Core;
 using Grpc.Net.Client;
 using Metadata = Grpc.Core.Metadata;
 
-namespace EtcdNet.AspNetCore.Client;
+namespace EtcdNet.CommandClient;
 
 /// <summary>A client connection to one etcd endpoint. Calls fail only with <see cref="RpcException"/>.</summary>
 internal sealed class ClientConnection : IDisposable

@@ -1,10 +1,10 @@
 using System.Net.Sockets;
 using System.Security.Authentication;
-using EtcdNet.AspNetCore.Configuration.Options;
+using EtcdNet.Configuration.Options;
 using EtcdNet.StateMachine.Errors;
 using Grpc.Core;
 
-namespace EtcdNet.AspNetCore.Client;
+namespace EtcdNet.CommandClient;
 
 /// <summary>Builds error messages that name the likely cause of a failed client call and how to fix it.</summary>
 internal static class ClientFailure

@@ -2,11 +2,11 @@ using System.Net.Security;
 using System.Security.Authentication;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
-using EtcdNet.AspNetCore.Common;
-using EtcdNet.AspNetCore.Configuration.Options;
-using EtcdNet.AspNetCore.Tls;
+using EtcdNet.Configuration;
+using EtcdNet.Configuration.Options;
+using EtcdNet.Tls;
 
-namespace EtcdNet.AspNetCore.Client;
+namespace EtcdNet.CommandClient;
 
 /// <summary>Loads a client's TLS settings from PEM files. Certificate validation never uses the network.</summary>
 internal static class ClientTls

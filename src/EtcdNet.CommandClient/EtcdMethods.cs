@@ -5,7 +5,7 @@ using EtcdNet.Protocol.Wire;
 using Google.Protobuf;
 using Grpc.Core;
 
-namespace EtcdNet.AspNetCore.Client;
+namespace EtcdNet.CommandClient;
 
 /// <summary>The gRPC methods that the commands and discovery call.</summary>
 internal static class EtcdMethods

@@ -1,8 +1,7 @@
-using EtcdNet.AspNetCore.Common;
-using EtcdNet.AspNetCore.Configuration.Flags;
+using EtcdNet.Configuration.Flags;
 using EtcdNet.Operations.AutoRecovery;
 
-namespace EtcdNet.AspNetCore.Configuration;
+namespace EtcdNet.Configuration;
 
 /// <summary>Reads and validates the flags of automatic promotion and disarming.</summary>
 internal static class AutoRecoveryReader

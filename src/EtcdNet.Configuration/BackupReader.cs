@@ -1,9 +1,8 @@
 using System.Globalization;
-using EtcdNet.AspNetCore.Common;
-using EtcdNet.AspNetCore.Configuration.Flags;
+using EtcdNet.Configuration.Flags;
 using EtcdNet.Operations.Backups;
 
-namespace EtcdNet.AspNetCore.Configuration;
+namespace EtcdNet.Configuration;
 
 /// <summary>Reads and validates the backup flags.</summary>
 internal static class BackupReader

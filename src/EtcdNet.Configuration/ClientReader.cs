@@ -1,8 +1,7 @@
-using EtcdNet.AspNetCore.Common;
-using EtcdNet.AspNetCore.Configuration.Flags;
-using EtcdNet.AspNetCore.Configuration.Options;
+using EtcdNet.Configuration.Flags;
+using EtcdNet.Configuration.Options;
 
-namespace EtcdNet.AspNetCore.Configuration;
+namespace EtcdNet.Configuration;
 
 /// <summary>Reads client flags with the semantics of etcd's clients.</summary>
 /// <param name="values">The flag values.</param>

@@ -1,4 +1,4 @@
-namespace EtcdNet.AspNetCore.Common;
+namespace EtcdNet.Configuration;
 
 /// <summary>The configuration is invalid, and the process exits with <see cref="ExitCode"/>.</summary>
 /// <param name="message">The message for the user; the same as etcd's where one exists.</param>

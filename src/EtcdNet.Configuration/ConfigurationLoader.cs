@@ -1,12 +1,11 @@
-using EtcdNet.AspNetCore.Common;
-using EtcdNet.AspNetCore.Configuration.Files;
-using EtcdNet.AspNetCore.Configuration.Flags;
-using EtcdNet.AspNetCore.Configuration.Options;
-using EtcdNet.AspNetCore.Logging;
+using EtcdNet.Configuration.Files;
+using EtcdNet.Configuration.Flags;
+using EtcdNet.Configuration.Options;
 using EtcdNet.Core.Auth;
+using EtcdNet.Core.Logging;
 using Serilog;
 
-namespace EtcdNet.AspNetCore.Configuration;
+namespace EtcdNet.Configuration;
 
 /// <summary>
 /// Builds validated options from flags, environment variables and the configuration file, for both the server and

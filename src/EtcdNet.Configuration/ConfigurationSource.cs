@@ -1,7 +1,7 @@
-using EtcdNet.AspNetCore.Configuration.Flags;
+using EtcdNet.Configuration.Flags;
 using Serilog.Core;
 
-namespace EtcdNet.AspNetCore.Configuration;
+namespace EtcdNet.Configuration;
 
 /// <summary>Where a running member got its settings, so that it can read them again as its next start would.</summary>
 /// <param name="args">The command line.</param>

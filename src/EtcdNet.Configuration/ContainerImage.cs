@@ -1,11 +1,10 @@
-using EtcdNet.AspNetCore.Common;
-using EtcdNet.AspNetCore.Configuration.Flags;
-using EtcdNet.AspNetCore.Logging;
+using EtcdNet.Configuration.Flags;
+using EtcdNet.Core.Logging;
 using EtcdNet.Storage.Disk;
 using Serilog;
-using static EtcdNet.AspNetCore.Configuration.DefaultDataDirectory;
+using static EtcdNet.Configuration.DefaultDataDirectory;
 
-namespace EtcdNet.AspNetCore.Configuration;
+namespace EtcdNet.Configuration;
 
 /// <summary>
 /// Adapts the configuration of a container that was written for etcd's or Bitnami's image, so that changing the image

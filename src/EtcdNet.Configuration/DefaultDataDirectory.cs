@@ -1,9 +1,9 @@
-using EtcdNet.AspNetCore.Logging;
+using EtcdNet.Core.Logging;
 using EtcdNet.Storage;
 using EtcdNet.Storage.Disk;
 using Serilog;
 
-namespace EtcdNet.AspNetCore.Configuration;
+namespace EtcdNet.Configuration;
 
 /// <summary>
 /// Chooses the data directory when <c>--data-dir</c> is not given: <c>NAME.etcdnet</c>, unless only <c>NAME.etcd</c>

@@ -1,4 +1,4 @@
-namespace EtcdNet.AspNetCore.Common;
+namespace EtcdNet.Configuration;
 
 /// <summary>Suggests a correction for a mistyped name.</summary>
 internal static class DidYouMean

@@ -1,10 +1,9 @@
-using EtcdNet.AspNetCore.Common;
-using EtcdNet.AspNetCore.Configuration.Flags;
-using EtcdNet.AspNetCore.Configuration.Options;
-using EtcdNet.AspNetCore.Logging;
+using EtcdNet.Configuration.Flags;
+using EtcdNet.Configuration.Options;
+using EtcdNet.Core.Logging;
 using Serilog;
 
-namespace EtcdNet.AspNetCore.Configuration;
+namespace EtcdNet.Configuration;
 
 /// <summary>Reads the discovery flags, and rejects more than one bootstrap method.</summary>
 public static class DiscoveryReader

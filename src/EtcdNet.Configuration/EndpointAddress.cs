@@ -1,6 +1,6 @@
 using System.Text;
 
-namespace EtcdNet.AspNetCore.Configuration;
+namespace EtcdNet.Configuration;
 
 /// <summary>Converts etcd endpoints to addresses for an HTTP client.</summary>
 internal static class EndpointAddress

@@ -1,11 +1,10 @@
-using EtcdNet.AspNetCore.Common;
-using EtcdNet.AspNetCore.Configuration.Flags;
-using EtcdNet.AspNetCore.Configuration.Options;
-using EtcdNet.AspNetCore.Logging;
+using EtcdNet.Configuration.Flags;
+using EtcdNet.Configuration.Options;
+using EtcdNet.Core.Logging;
 using EtcdNet.Storage.WriteAhead;
 using Serilog;
 
-namespace EtcdNet.AspNetCore.Configuration;
+namespace EtcdNet.Configuration;
 
 /// <summary>
 /// Replaces flag values with which etcd starts, but which EtcdNet cannot use, and logs a warning for each. None of the

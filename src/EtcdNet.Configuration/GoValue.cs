@@ -2,7 +2,7 @@ using System.Buffers;
 using System.Globalization;
 using System.Text;
 
-namespace EtcdNet.AspNetCore.Common;
+namespace EtcdNet.Configuration;
 
 /// <summary>Booleans, numbers and durations in the notation of Go's flags.</summary>
 public static class GoValue

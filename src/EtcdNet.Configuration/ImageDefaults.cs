@@ -1,9 +1,8 @@
-using EtcdNet.AspNetCore.Common;
-using EtcdNet.AspNetCore.Configuration.Flags;
-using EtcdNet.AspNetCore.Logging;
+using EtcdNet.Configuration.Flags;
+using EtcdNet.Core.Logging;
 using Serilog;
 
-namespace EtcdNet.AspNetCore.Configuration;
+namespace EtcdNet.Configuration;
 
 /// <summary>
 /// Defaults that a container image or a Compose file sets in <c>ETCDNET_DEFAULT_*</c> variables. Unlike <c>ETCD_*</c>

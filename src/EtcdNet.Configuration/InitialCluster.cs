@@ -1,6 +1,4 @@
-using EtcdNet.AspNetCore.Common;
-
-namespace EtcdNet.AspNetCore.Configuration;
+namespace EtcdNet.Configuration;
 
 /// <summary>The members named by <c>--initial-cluster</c>, each with its peer URLs.</summary>
 public sealed class InitialCluster

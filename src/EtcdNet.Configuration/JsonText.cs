@@ -1,7 +1,7 @@
 using System.Text.Encodings.Web;
 using System.Text.Json;
 
-namespace EtcdNet.AspNetCore.Common;
+namespace EtcdNet.Configuration;
 
 /// <summary>Encodes JSON strings.</summary>
 internal static class JsonText

@@ -1,6 +1,6 @@
 using System.Net;
 
-namespace EtcdNet.AspNetCore.Configuration;
+namespace EtcdNet.Configuration;
 
 /// <summary>Selects the source address of peer connections (feature gate SetMemberLocalAddr).</summary>
 public static class LocalAddress

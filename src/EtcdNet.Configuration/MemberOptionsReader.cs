@@ -1,11 +1,10 @@
-using EtcdNet.AspNetCore.Common;
-using EtcdNet.AspNetCore.Configuration.Flags;
-using EtcdNet.AspNetCore.Configuration.Options;
+using EtcdNet.Configuration.Flags;
+using EtcdNet.Configuration.Options;
 using EtcdNet.Core.Auth;
 using EtcdNet.Core.Consensus;
 using EtcdNet.Core.Options;
 
-namespace EtcdNet.AspNetCore.Configuration;
+namespace EtcdNet.Configuration;
 
 /// <summary>Converts the values of the flags that the member's core acts on to <see cref="MemberOptions"/>.</summary>
 internal static class MemberOptionsReader

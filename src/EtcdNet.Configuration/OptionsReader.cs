@@ -1,10 +1,8 @@
-using EtcdNet.AspNetCore.Common;
-using EtcdNet.AspNetCore.Configuration.Flags;
-using EtcdNet.AspNetCore.Configuration.Options;
-using EtcdNet.AspNetCore.Logging;
+using EtcdNet.Configuration.Flags;
+using EtcdNet.Configuration.Options;
 using Serilog.Events;
 
-namespace EtcdNet.AspNetCore.Configuration;
+namespace EtcdNet.Configuration;
 
 /// <summary>
 /// Converts flag values to <see cref="EtcdOptions"/>. <see cref="MemberOptionsReader"/> reads the core's flags.

@@ -2,7 +2,7 @@ using System.Net;
 using System.Net.Sockets;
 using Serilog;
 
-namespace EtcdNet.AspNetCore.Configuration;
+namespace EtcdNet.Configuration;
 
 /// <summary>
 /// Compares lists of peer URLs, matching host names with their addresses. As in etcd, identical URLs need no lookup.

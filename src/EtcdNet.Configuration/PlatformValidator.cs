@@ -1,9 +1,7 @@
 using System.Runtime.InteropServices;
-using EtcdNet.AspNetCore.Common;
-using EtcdNet.AspNetCore.Configuration.Options;
-using EtcdNet.AspNetCore.Logging;
+using EtcdNet.Configuration.Options;
 
-namespace EtcdNet.AspNetCore.Configuration;
+namespace EtcdNet.Configuration;
 
 /// <summary>Rejects options that the operating system cannot honor, instead of silently ignoring them.</summary>
 internal static class PlatformValidator

@@ -1,8 +1,7 @@
-using EtcdNet.AspNetCore.Common;
-using EtcdNet.AspNetCore.Configuration.Flags;
-using EtcdNet.AspNetCore.Configuration.Options;
+using EtcdNet.Configuration.Flags;
+using EtcdNet.Configuration.Options;
 
-namespace EtcdNet.AspNetCore.Configuration;
+namespace EtcdNet.Configuration;
 
 /// <summary>Rejects a configuration that asks for an access restriction which the member would not enforce.</summary>
 internal static class RestrictionValidator

@@ -1,13 +1,12 @@
 using System.Text;
-using EtcdNet.AspNetCore.Common;
-using EtcdNet.AspNetCore.Configuration.Files;
-using EtcdNet.AspNetCore.Logging;
+using EtcdNet.Configuration.Files;
 using EtcdNet.Core.Auth;
+using EtcdNet.Core.Logging;
 using EtcdNet.Protocol.Wire;
 using EtcdNet.StateMachine.Auth;
 using Serilog;
 
-namespace EtcdNet.AspNetCore.Configuration;
+namespace EtcdNet.Configuration;
 
 /// <summary>
 /// Reads the first user of a cluster from the variables that many Compose files set for third-party etcd images. They

@@ -1,9 +1,8 @@
 using System.Security.Authentication;
-using EtcdNet.AspNetCore.Common;
-using EtcdNet.AspNetCore.Configuration.Flags;
-using EtcdNet.AspNetCore.Configuration.Options;
+using EtcdNet.Configuration.Flags;
+using EtcdNet.Configuration.Options;
 
-namespace EtcdNet.AspNetCore.Configuration;
+namespace EtcdNet.Configuration;
 
 /// <summary>Reads the TLS settings of clients and members.</summary>
 internal static class TlsReader

@@ -1,10 +1,9 @@
 using System.Security.Authentication;
-using EtcdNet.AspNetCore.Common;
-using EtcdNet.AspNetCore.Configuration.Options;
-using EtcdNet.AspNetCore.Logging;
+using EtcdNet.Configuration.Options;
+using EtcdNet.Core.Logging;
 using Serilog;
 
-namespace EtcdNet.AspNetCore.Configuration;
+namespace EtcdNet.Configuration;
 
 /// <summary>Checks, without reading any files, that the TLS settings fit the scheme of each listener.</summary>
 internal static class TlsValidator

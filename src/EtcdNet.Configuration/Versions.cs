@@ -1,9 +1,8 @@
 using System.Reflection;
 using System.Runtime.InteropServices;
-using EtcdNet.AspNetCore.Common;
 using EtcdNet.Core.Versioning;
 
-namespace EtcdNet.AspNetCore.Configuration;
+namespace EtcdNet.Configuration;
 
 /// <summary>The versions that the program reports.</summary>
 public static class Versions

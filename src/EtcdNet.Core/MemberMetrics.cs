@@ -9,7 +9,7 @@ using EtcdNet.Core.Persistence;
 using EtcdNet.Core.Versioning;
 using EtcdNet.Core.Watch;
 using EtcdNet.Core.Wiring;
-using EtcdNet.Memory;
+using EtcdNet.Runtime;
 using EtcdNet.Storage.WriteAhead;
 using Prometheus;
 

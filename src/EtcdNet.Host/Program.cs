@@ -1,16 +1,16 @@
 using System.Runtime.InteropServices;
 using System.Text;
-using EtcdNet.AspNetCore;
-using EtcdNet.AspNetCore.Common;
-using EtcdNet.AspNetCore.Configuration.Flags;
-using EtcdNet.AspNetCore.Configuration.Options;
-using EtcdNet.AspNetCore.Observability;
-using EtcdNet.AspNetCore.Platform;
 using EtcdNet.Cli.Commands;
 using EtcdNet.Cli.Commands.Admin;
 using EtcdNet.Cli.Commands.Etcdctl;
 using EtcdNet.Cli.Migration;
 using EtcdNet.Cli.Terminal;
+using EtcdNet.Configuration;
+using EtcdNet.Configuration.Flags;
+using EtcdNet.Configuration.Options;
+using EtcdNet.Hosting;
+using EtcdNet.Observability;
+using EtcdNet.Platform;
 using Serilog.Events;
 
 IReadOnlyDictionary<string, string> environment = EnvironmentReader.OfProcess();

@@ -1,19 +1,19 @@
-using EtcdNet.AspNetCore.Configuration.Options;
-using EtcdNet.AspNetCore.Joining;
-using EtcdNet.AspNetCore.Logging;
-using EtcdNet.AspNetCore.Observability;
-using EtcdNet.AspNetCore.Tls;
+using EtcdNet.Configuration.Options;
 using EtcdNet.Core;
+using EtcdNet.Core.Logging;
 using EtcdNet.Core.Options;
 using EtcdNet.Core.Persistence;
+using EtcdNet.Hosting.Joining;
+using EtcdNet.Observability;
 using EtcdNet.Operations.Joining;
 using EtcdNet.Storage;
 using EtcdNet.Storage.Disk;
 using EtcdNet.Storage.Etcd;
 using EtcdNet.Storage.Progress;
+using EtcdNet.Tls;
 using Prometheus;
 
-namespace EtcdNet.AspNetCore;
+namespace EtcdNet.Hosting;
 
 /// <summary>Decides how a member with <c>--etcdnet-join</c> starts, instead of <see cref="Bootstrap"/>.</summary>
 internal sealed class AutomaticJoin(EtcdOptions options, MemberTls tls, TimeProvider time, ServerLog serverLog)

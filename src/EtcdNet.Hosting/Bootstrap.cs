@@ -1,14 +1,13 @@
 using System.Net.Security;
-using EtcdNet.AspNetCore.Common;
-using EtcdNet.AspNetCore.Configuration;
-using EtcdNet.AspNetCore.Configuration.Options;
-using EtcdNet.AspNetCore.Discovery;
-using EtcdNet.AspNetCore.Joining;
-using EtcdNet.AspNetCore.Logging;
+using EtcdNet.Configuration;
+using EtcdNet.Configuration.Options;
+using EtcdNet.Core.Logging;
 using EtcdNet.Core.Membership;
 using EtcdNet.Core.Options;
 using EtcdNet.Core.Persistence;
 using EtcdNet.Core.Versioning;
+using EtcdNet.Hosting.Discovery;
+using EtcdNet.Hosting.Joining;
 using EtcdNet.Peer.Bootstrap;
 using EtcdNet.Peer.Transport;
 using EtcdNet.StateMachine.Cluster;
@@ -17,9 +16,9 @@ using EtcdNet.Storage.Disk;
 using EtcdNet.Storage.Progress;
 using EtcdNet.Storage.WriteAhead;
 using Serilog;
-using static EtcdNet.AspNetCore.Configuration.MemberOptionsReader;
+using static EtcdNet.Configuration.MemberOptionsReader;
 
-namespace EtcdNet.AspNetCore;
+namespace EtcdNet.Hosting;
 
 /// <summary>
 /// Decides how a member starts. A member with data restarts regardless of the flags. A member without data bootstraps a

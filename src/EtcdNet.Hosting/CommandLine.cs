@@ -1,13 +1,12 @@
-using EtcdNet.AspNetCore.Common;
-using EtcdNet.AspNetCore.Configuration;
-using EtcdNet.AspNetCore.Configuration.Flags;
-using EtcdNet.AspNetCore.Configuration.Options;
-using EtcdNet.AspNetCore.Logging;
-using EtcdNet.AspNetCore.Observability;
+using EtcdNet.Configuration;
+using EtcdNet.Configuration.Flags;
+using EtcdNet.Configuration.Options;
+using EtcdNet.Core.Logging;
+using EtcdNet.Observability;
 using Serilog;
 using Serilog.Events;
 
-namespace EtcdNet.AspNetCore;
+namespace EtcdNet.Hosting;
 
 /// <summary>The result of parsing the command line: options to start with, or an exit code.</summary>
 /// <param name="Options">The validated options, or null.</param>

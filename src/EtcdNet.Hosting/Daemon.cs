@@ -1,29 +1,28 @@
 using System.Net.Sockets;
-using EtcdNet.AspNetCore.Common;
-using EtcdNet.AspNetCore.Configuration;
-using EtcdNet.AspNetCore.Configuration.Options;
-using EtcdNet.AspNetCore.Inspection;
-using EtcdNet.AspNetCore.Joining;
-using EtcdNet.AspNetCore.Logging;
-using EtcdNet.AspNetCore.Observability;
-using EtcdNet.AspNetCore.Platform;
-using EtcdNet.AspNetCore.Policies;
-using EtcdNet.AspNetCore.Tls;
+using EtcdNet.Configuration;
+using EtcdNet.Configuration.Options;
 using EtcdNet.Core;
+using EtcdNet.Core.Logging;
 using EtcdNet.Core.Membership;
 using EtcdNet.Core.Metrics;
 using EtcdNet.Core.Options;
-using EtcdNet.Grpc;
-using EtcdNet.Memory;
+using EtcdNet.Hosting.Inspection;
+using EtcdNet.Hosting.Joining;
+using EtcdNet.Hosting.Policies;
+using EtcdNet.Observability;
 using EtcdNet.Operations.Backups;
 using EtcdNet.Peer.Bootstrap;
+using EtcdNet.Platform;
+using EtcdNet.Runtime;
 using EtcdNet.Storage;
 using EtcdNet.Storage.Progress;
 using EtcdNet.Storage.WriteAhead;
+using EtcdNet.Tls;
+using EtcdNet.Transport;
 using Prometheus;
 using Serilog;
 
-namespace EtcdNet.AspNetCore;
+namespace EtcdNet.Hosting;
 
 /// <summary>
 /// Runs a member in four phases: prepare (<see cref="IStartupMode"/>), <see cref="OpenPhase"/>,
@@ -225,6 +224,7 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
         HeapLimit = HeapLimit ?? settings.HeapLimit,
         SoftHeapLimit = SoftHeapLimit,
         ProcessMemory = ProcessMemory ?? settings.ProcessMemory,
+        SessionScale = GrpcHost.SessionScale,
         ProposalDropped = serverLog.Limits.ReportDroppedProposal,
         TokensDropped = serverLog.Limits.ReportDroppedTokens,
     };

@@ -1,12 +1,11 @@
 using System.Globalization;
 using System.Net;
-using EtcdNet.AspNetCore.Common;
-using EtcdNet.AspNetCore.Configuration;
-using EtcdNet.AspNetCore.Configuration.Options;
-using EtcdNet.AspNetCore.Platform;
+using EtcdNet.Configuration;
+using EtcdNet.Configuration.Options;
+using EtcdNet.Platform;
 using Serilog;
 
-namespace EtcdNet.AspNetCore;
+namespace EtcdNet.Hosting;
 
 /// <summary>
 /// Finds the initial members in the SRV records <c>_etcd-server-ssl._tcp</c> and <c>_etcd-server._tcp</c>

@@ -1,7 +1,7 @@
-using EtcdNet.AspNetCore.Platform;
 using EtcdNet.Core;
+using EtcdNet.Platform;
 
-namespace EtcdNet.AspNetCore;
+namespace EtcdNet.Hosting;
 
 /// <summary>The host of a member: the server process, or an application that embeds it.</summary>
 internal interface IMemberHost

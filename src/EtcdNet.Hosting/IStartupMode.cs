@@ -1,10 +1,10 @@
-using EtcdNet.AspNetCore.Joining;
 using EtcdNet.Core;
 using EtcdNet.Core.Options;
+using EtcdNet.Hosting.Joining;
 using EtcdNet.Storage.Progress;
 using Prometheus;
 
-namespace EtcdNet.AspNetCore;
+namespace EtcdNet.Hosting;
 
 /// <summary>
 /// Decides how a member gets into its cluster: by etcd's flags (<see cref="Bootstrap"/>) or with

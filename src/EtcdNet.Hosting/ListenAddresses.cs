@@ -1,14 +1,14 @@
 using System.Net;
 using System.Net.Sockets;
-using EtcdNet.AspNetCore.Configuration.Options;
-using EtcdNet.AspNetCore.Tls;
-using EtcdNet.AspNetCore.Tls.Validation;
-using EtcdNet.Grpc;
+using EtcdNet.Configuration.Options;
 using EtcdNet.Peer.Transport;
 using EtcdNet.Storage.Disk;
+using EtcdNet.Tls;
+using EtcdNet.Tls.Validation;
+using EtcdNet.Transport;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 
-namespace EtcdNet.AspNetCore;
+namespace EtcdNet.Hosting;
 
 /// <summary>
 /// Binds all listen addresses before a member is bootstrapped, so that a port conflict leaves no data behind.

@@ -1,31 +1,34 @@
-using EtcdNet.AspNetCore.Common;
-using EtcdNet.AspNetCore.Configuration.Options;
-using EtcdNet.AspNetCore.Http;
-using EtcdNet.AspNetCore.Http.Gateway;
-using EtcdNet.AspNetCore.Http.V2;
-using EtcdNet.AspNetCore.Http.WebConsole;
-using EtcdNet.AspNetCore.Inspection;
-using EtcdNet.AspNetCore.Joining;
-using EtcdNet.AspNetCore.Logging;
-using EtcdNet.AspNetCore.Observability;
-using EtcdNet.AspNetCore.Platform;
-using EtcdNet.AspNetCore.Policies;
-using EtcdNet.AspNetCore.Rpc;
-using EtcdNet.AspNetCore.Tls;
-using EtcdNet.AspNetCore.Tls.Validation;
+using EtcdNet.Api;
+using EtcdNet.Api.Gateway;
+using EtcdNet.Api.Http;
+using EtcdNet.Api.Monitoring;
+using EtcdNet.Api.Rpc;
+using EtcdNet.Api.V2;
+using EtcdNet.Api.WebConsole;
+using EtcdNet.Configuration;
+using EtcdNet.Configuration.Options;
 using EtcdNet.Core;
 using EtcdNet.Core.Metrics;
-using EtcdNet.Grpc;
+using EtcdNet.Hosting.Inspection;
+using EtcdNet.Hosting.Joining;
+using EtcdNet.Hosting.Policies;
 using EtcdNet.Memory;
+using EtcdNet.Observability;
+using EtcdNet.Observability.Logging;
 using EtcdNet.Operations.Backups;
 using EtcdNet.Peer.Bootstrap;
+using EtcdNet.Platform;
+using EtcdNet.Runtime;
 using EtcdNet.StateMachine.Errors;
+using EtcdNet.Tls;
+using EtcdNet.Tls.Validation;
+using EtcdNet.Transport;
 using Microsoft.AspNetCore.Http;
 using Prometheus;
 using Serilog;
-using GrpcMethod = EtcdNet.Grpc.GrpcMethod;
+using GrpcMethod = EtcdNet.Transport.GrpcMethod;
 
-namespace EtcdNet.AspNetCore;
+namespace EtcdNet.Hosting;
 
 /// <summary>Runs the client, peer and metrics servers on the <see cref="ListenAddresses"/>.</summary>
 internal sealed class Listeners : IAsyncDisposable

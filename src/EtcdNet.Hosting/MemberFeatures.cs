@@ -1,10 +1,10 @@
-using EtcdNet.AspNetCore.Configuration.Options;
+using EtcdNet.Configuration.Options;
 using EtcdNet.Core;
 using EtcdNet.Core.Features;
 using EtcdNet.Operations.Backups;
 using Serilog;
 
-namespace EtcdNet.AspNetCore;
+namespace EtcdNet.Hosting;
 
 /// <summary>
 /// The operator features that run beside a member. Create it before the member is opened, so that a destination that

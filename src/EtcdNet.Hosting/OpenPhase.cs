@@ -1,15 +1,15 @@
-using EtcdNet.AspNetCore.Configuration.Options;
-using EtcdNet.AspNetCore.Platform;
+using EtcdNet.Configuration.Options;
 using EtcdNet.Core;
 using EtcdNet.Core.Metrics;
 using EtcdNet.Core.Options;
-using EtcdNet.Memory;
 using EtcdNet.Operations.Migration;
+using EtcdNet.Platform;
+using EtcdNet.Runtime;
 using EtcdNet.Storage;
 using EtcdNet.Storage.Disk;
 using Serilog;
 
-namespace EtcdNet.AspNetCore;
+namespace EtcdNet.Hosting;
 
 /// <summary>The second phase of <see cref="Daemon"/>: imports, creates or recovers the member's data.</summary>
 internal sealed class OpenPhase(EtcdOptions options, IMemberHost owner, ILogger log)

@@ -1,13 +1,13 @@
 using System.Net.Security;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
-using EtcdNet.AspNetCore.Configuration.Options;
-using EtcdNet.AspNetCore.Tls;
+using EtcdNet.Configuration.Options;
 using EtcdNet.Core;
 using EtcdNet.Peer.Endpoints.Access;
 using EtcdNet.StateMachine.Cluster;
+using EtcdNet.Tls;
 
-namespace EtcdNet.AspNetCore;
+namespace EtcdNet.Hosting;
 
 /// <summary>
 /// Restricts the peer port to the certificates of members if it trusts the clients' CA, and the client port limits what

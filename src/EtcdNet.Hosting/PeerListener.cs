@@ -1,7 +1,7 @@
-using EtcdNet.Grpc;
+using EtcdNet.Transport;
 using Microsoft.AspNetCore.Http;
 
-namespace EtcdNet.AspNetCore;
+namespace EtcdNet.Hosting;
 
 /// <summary>
 /// The HTTP server on the peer URLs. It normally starts once the member is open. A member with a damaged store starts

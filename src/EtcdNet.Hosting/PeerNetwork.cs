@@ -1,17 +1,17 @@
 using System.Net.Security;
-using EtcdNet.AspNetCore.Configuration.Options;
+using EtcdNet.Configuration.Options;
 using EtcdNet.Core;
 using EtcdNet.Core.Consensus.Peers;
 using EtcdNet.Core.Consensus.Proposals;
-using EtcdNet.Memory;
 using EtcdNet.Peer.Endpoints;
 using EtcdNet.Peer.Transport;
 using EtcdNet.Peer.Wire;
+using EtcdNet.Runtime;
 using Microsoft.AspNetCore.Http;
 using Prometheus;
 using Serilog;
 
-namespace EtcdNet.AspNetCore;
+namespace EtcdNet.Hosting;
 
 /// <summary>Connects a member to its peers, and handles their requests on the peer port.</summary>
 internal sealed class PeerNetwork : IAsyncDisposable

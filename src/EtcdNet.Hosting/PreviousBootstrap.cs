@@ -1,4 +1,4 @@
-using EtcdNet.AspNetCore.Configuration.Options;
+using EtcdNet.Configuration.Options;
 using EtcdNet.Peer.Bootstrap;
 using EtcdNet.StateMachine.Cluster;
 using EtcdNet.Storage;
@@ -6,7 +6,7 @@ using EtcdNet.Storage.Disk;
 using EtcdNet.Storage.WriteAhead;
 using Serilog;
 
-namespace EtcdNet.AspNetCore;
+namespace EtcdNet.Hosting;
 
 /// <summary>
 /// Handles a data directory that was bootstrapped with a different <c>--initial-cluster</c>. As in etcd the flag is

@@ -1,11 +1,11 @@
-using EtcdNet.AspNetCore.Configuration.Options;
-using EtcdNet.AspNetCore.Joining;
-using EtcdNet.AspNetCore.Platform;
+using EtcdNet.Configuration.Options;
 using EtcdNet.Core;
 using EtcdNet.Core.Options;
+using EtcdNet.Hosting.Joining;
+using EtcdNet.Platform;
 using Serilog;
 
-namespace EtcdNet.AspNetCore;
+namespace EtcdNet.Hosting;
 
 /// <summary>
 /// The third phase of <see cref="Daemon"/>: starts the member and its listeners, reports readiness, and waits for a

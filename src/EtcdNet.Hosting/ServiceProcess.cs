@@ -1,7 +1,7 @@
-using EtcdNet.AspNetCore.Platform;
 using EtcdNet.Core;
+using EtcdNet.Platform;
 
-namespace EtcdNet.AspNetCore;
+namespace EtcdNet.Hosting;
 
 /// <summary>
 /// Hosts a member in the server process, which stops on signals, exits with the member and may run under systemd.

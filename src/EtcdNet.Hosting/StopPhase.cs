@@ -1,10 +1,10 @@
-using EtcdNet.AspNetCore.Configuration.Options;
-using EtcdNet.AspNetCore.Logging;
-using EtcdNet.AspNetCore.Platform;
+using EtcdNet.Configuration.Options;
 using EtcdNet.Core;
+using EtcdNet.Core.Logging;
+using EtcdNet.Platform;
 using Serilog;
 
-namespace EtcdNet.AspNetCore;
+namespace EtcdNet.Hosting;
 
 /// <summary>
 /// The last phase of <see cref="Daemon"/>. <see cref="RunAsync"/> runs while the listeners are still open, and disposal

@@ -1,12 +1,12 @@
-using EtcdNet.AspNetCore.Configuration.Options;
-using EtcdNet.AspNetCore.Joining;
-using EtcdNet.AspNetCore.Observability;
-using EtcdNet.AspNetCore.Platform;
-using EtcdNet.AspNetCore.Tls;
-using EtcdNet.Grpc;
+using EtcdNet.Configuration.Options;
+using EtcdNet.Hosting.Joining;
+using EtcdNet.Observability;
+using EtcdNet.Platform;
+using EtcdNet.Tls;
+using EtcdNet.Transport;
 using Microsoft.AspNetCore.Http;
 
-namespace EtcdNet.AspNetCore;
+namespace EtcdNet.Hosting;
 
 /// <summary>Serves probes and the peer port while no member can start. It writes no files.</summary>
 internal sealed class WaitPhase(

@@ -1,3 +1,5 @@
+using EtcdNet.Runtime;
+
 namespace EtcdNet.Memory;
 
 /// <summary>Allocates on the large object heap, and tries again if the heap only appears to be full.</summary>

@@ -1,10 +1,10 @@
 using System.Diagnostics;
 using System.Globalization;
-using EtcdNet.AspNetCore.Configuration;
-using EtcdNet.Grpc;
+using EtcdNet.Configuration;
 using EtcdNet.Protocol;
+using EtcdNet.Transport;
 
-namespace EtcdNet.AspNetCore.Observability;
+namespace EtcdNet.Observability;
 
 /// <summary>
 /// Creates a server span for each sampled call, named as otelgrpc does in etcd 3.6. A <c>traceparent</c> header decides

@@ -1,8 +1,8 @@
-using EtcdNet.AspNetCore.Configuration.Flags;
+using EtcdNet.Configuration.Flags;
 using Serilog.Core;
 using Serilog.Events;
 
-namespace EtcdNet.AspNetCore.Observability;
+namespace EtcdNet.Observability;
 
 /// <summary>
 /// Adds the keys of the configuration file to warnings and errors that name flags. The messages stay unchanged, because

@@ -1,4 +1,4 @@
-namespace EtcdNet.AspNetCore.Observability;
+namespace EtcdNet.Observability;
 
 /// <summary>The grpc_server_* label values of one RPC.</summary>
 /// <param name="Service">Full name of the service, such as <c>etcdserverpb.KV</c>.</param>

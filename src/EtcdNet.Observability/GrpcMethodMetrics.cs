@@ -2,7 +2,7 @@ using EtcdNet.Core.Metrics;
 using EtcdNet.Protocol;
 using Prometheus;
 
-namespace EtcdNet.AspNetCore.Observability;
+namespace EtcdNet.Observability;
 
 /// <summary>The counters of one RPC.</summary>
 public sealed class GrpcMethodMetrics

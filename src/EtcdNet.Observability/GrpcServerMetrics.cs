@@ -2,7 +2,7 @@ using EtcdNet.Core.Metrics;
 using EtcdNet.Protocol;
 using Prometheus;
 
-namespace EtcdNet.AspNetCore.Observability;
+namespace EtcdNet.Observability;
 
 /// <summary>
 /// The grpc_server_* metrics. Dashboards compute open watch and lease streams as started minus handled, so both

@@ -5,7 +5,7 @@ using Prometheus;
 using Gauge = EtcdNet.Protocol.Otlp.Gauge;
 using Histogram = EtcdNet.Protocol.Otlp.Histogram;
 
-namespace EtcdNet.AspNetCore.Observability;
+namespace EtcdNet.Observability;
 
 /// <summary>
 /// Encodes the <c>/metrics</c> registry as OTLP metrics with the same names, labels and buckets, cumulative since

@@ -4,14 +4,14 @@ using System.Globalization;
 using System.Net;
 using System.Net.Http.Headers;
 using System.Net.Sockets;
-using EtcdNet.AspNetCore.Logging;
+using EtcdNet.Core.Logging;
 using EtcdNet.Peer.Transport;
 using EtcdNet.Protocol;
 using EtcdNet.Protocol.Otlp;
 using Google.Protobuf;
 using Serilog;
 
-namespace EtcdNet.AspNetCore.Observability;
+namespace EtcdNet.Observability;
 
 /// <summary>
 /// Exports spans, metrics and logs over OTLP/gRPC without TLS, like etcd's exporter. It logs once when the collector

@@ -1,15 +1,15 @@
 using System.Diagnostics;
-using EtcdNet.AspNetCore.Configuration.Options;
-using EtcdNet.AspNetCore.Logging;
+using EtcdNet.Configuration.Options;
+using EtcdNet.Core.Logging;
 using EtcdNet.Core.Metrics;
-using EtcdNet.Memory;
 using EtcdNet.Protocol.Otlp;
+using EtcdNet.Runtime;
 using EtcdNet.StateMachine.Errors;
 using Prometheus;
 using Serilog;
 using Serilog.Events;
 
-namespace EtcdNet.AspNetCore.Observability;
+namespace EtcdNet.Observability;
 
 /// <summary>
 /// Exports spans, metrics and logs to an OpenTelemetry collector. Exporting never blocks a request, and an unreachable

@@ -1,10 +1,11 @@
-using EtcdNet.AspNetCore.Logging;
-using EtcdNet.Memory;
+using EtcdNet.Configuration.Options;
+using EtcdNet.Observability.Logging;
 using EtcdNet.Protocol.Otlp;
+using EtcdNet.Runtime;
 using Google.Protobuf;
 using Serilog.Events;
 
-namespace EtcdNet.AspNetCore.Observability;
+namespace EtcdNet.Observability;
 
 /// <summary>Encodes log events as OTLP records, with the same message and field names as the log.</summary>
 internal sealed class OtlpLogEncoder(Resource resource)

@@ -1,4 +1,4 @@
-namespace EtcdNet.AspNetCore.Observability;
+namespace EtcdNet.Observability;
 
 /// <summary>The result of an export call.</summary>
 internal enum OtlpOutcome

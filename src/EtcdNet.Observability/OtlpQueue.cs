@@ -2,7 +2,7 @@ using System.Threading.Channels;
 using Google.Protobuf;
 using Prometheus;
 
-namespace EtcdNet.AspNetCore.Observability;
+namespace EtcdNet.Observability;
 
 /// <summary>
 /// A bounded queue of records that a background task exports in batches. Adding never blocks: if the collector is slow

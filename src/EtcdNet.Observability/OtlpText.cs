@@ -1,10 +1,9 @@
-using EtcdNet.AspNetCore.Common;
-using EtcdNet.AspNetCore.Configuration;
-using EtcdNet.AspNetCore.Configuration.Options;
-using EtcdNet.Memory;
+using EtcdNet.Configuration;
+using EtcdNet.Configuration.Options;
 using EtcdNet.Protocol.Otlp;
+using EtcdNet.Runtime;
 
-namespace EtcdNet.AspNetCore.Observability;
+namespace EtcdNet.Observability;
 
 /// <summary>
 /// Builds the OTLP parts that spans, metrics and logs share: attributes, timestamps and the resource.

@@ -1,8 +1,8 @@
-using EtcdNet.AspNetCore.Platform;
 using EtcdNet.Core.Metrics;
+using EtcdNet.Platform;
 using Prometheus;
 
-namespace EtcdNet.AspNetCore.Observability;
+namespace EtcdNet.Observability;
 
 /// <summary>
 /// The metrics of the process and the .NET runtime. etcd's go_* metrics do not apply; the runtime's metrics have the

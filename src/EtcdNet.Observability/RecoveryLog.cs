@@ -1,8 +1,8 @@
-using EtcdNet.AspNetCore.Logging;
+using EtcdNet.Core.Logging;
 using EtcdNet.Storage.Progress;
 using Serilog;
 
-namespace EtcdNet.AspNetCore.Observability;
+namespace EtcdNet.Observability;
 
 /// <summary>
 /// Logs the progress of a member's recovery after every five seconds of work, so a quick startup logs nothing. Its

@@ -1,6 +1,6 @@
 using Prometheus;
 
-namespace EtcdNet.AspNetCore.Observability;
+namespace EtcdNet.Observability;
 
 /// <summary>
 /// Reads a metrics registry in the form of etcd's <c>/metrics</c> output: families sorted by name, with empty ones

@@ -1,9 +1,9 @@
-using EtcdNet.AspNetCore.Platform;
 using EtcdNet.Core.Metrics;
+using EtcdNet.Platform;
 using Prometheus;
 using Serilog;
 
-namespace EtcdNet.AspNetCore.Observability;
+namespace EtcdNet.Observability;
 
 /// <summary>
 /// Reports when requests queue because the member lacks CPU time. It measures how long threads with work wait for a

@@ -1,14 +1,15 @@
 using System.Runtime.InteropServices;
-using EtcdNet.AspNetCore.Common;
-using EtcdNet.AspNetCore.Configuration.Options;
-using EtcdNet.AspNetCore.Logging;
-using EtcdNet.AspNetCore.Platform;
+using EtcdNet.Configuration;
+using EtcdNet.Configuration.Options;
+using EtcdNet.Core.Logging;
 using EtcdNet.Core.Metrics;
+using EtcdNet.Observability.Logging;
+using EtcdNet.Platform;
 using Serilog;
 using Serilog.Core;
 using Serilog.Events;
 
-namespace EtcdNet.AspNetCore.Observability;
+namespace EtcdNet.Observability;
 
 /// <summary>
 /// The log of one server process. Each output has a <see cref="LogQueue"/>. Disposing the log waits up to

@@ -3,7 +3,7 @@ using EtcdNet.Protocol.Otlp;
 using Google.Protobuf;
 using Span = EtcdNet.Protocol.Otlp.Span;
 
-namespace EtcdNet.AspNetCore.Observability;
+namespace EtcdNet.Observability;
 
 /// <summary>Encodes completed activities as OTLP spans.</summary>
 internal sealed class SpanEncoder(Resource resource)

@@ -1,6 +1,6 @@
 using System.Globalization;
 
-namespace EtcdNet.AspNetCore.Platform;
+namespace EtcdNet.Platform;
 
 /// <summary>What the threads of this process did in an interval, summed over all of them.</summary>
 /// <param name="Running">Their CPU time.</param>

@@ -1,6 +1,6 @@
 using Serilog;
 
-namespace EtcdNet.AspNetCore.Platform;
+namespace EtcdNet.Platform;
 
 /// <summary>
 /// Checks the permissions of data directories. The member creates them with 0700, but existing ones may differ.

@@ -4,7 +4,7 @@ using System.Text;
 using DnsClient;
 using DnsClient.Protocol;
 
-namespace EtcdNet.AspNetCore.Platform;
+namespace EtcdNet.Platform;
 
 /// <summary>The target of a DNS service record (RFC 2782).</summary>
 /// <param name="Target">The host name without the trailing dot; empty for ".", which means "no such service".</param>

@@ -1,6 +1,6 @@
 using System.Runtime.InteropServices;
 
-namespace EtcdNet.AspNetCore.Platform;
+namespace EtcdNet.Platform;
 
 /// <summary>Makes SIGHUP run a callback instead of terminating the process.</summary>
 internal static class HangupSignal

@@ -1,7 +1,7 @@
 using System.Globalization;
 using Serilog;
 
-namespace EtcdNet.AspNetCore.Platform;
+namespace EtcdNet.Platform;
 
 /// <summary>
 /// Keeps the heap limit at the configured value, or else at 75% of the container's limit. The runtime reads that limit

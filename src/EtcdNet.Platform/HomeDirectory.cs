@@ -1,4 +1,4 @@
-namespace EtcdNet.AspNetCore.Platform;
+namespace EtcdNet.Platform;
 
 /// <summary>
 /// Ensures that the process has a home directory. .NET looks for certificate stores there whenever it builds a chain,

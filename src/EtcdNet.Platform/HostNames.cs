@@ -1,7 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
 
-namespace EtcdNet.AspNetCore.Platform;
+namespace EtcdNet.Platform;
 
 /// <summary>Maps between host names and addresses as Go does: /etc/hosts first, then DNS.</summary>
 internal static class HostNames

@@ -1,4 +1,4 @@
-namespace EtcdNet.AspNetCore.Platform;
+namespace EtcdNet.Platform;
 
 /// <summary>
 /// Returns garbage to the operating system when the member is idle. The runtime collects only as a program allocates,

@@ -1,6 +1,6 @@
 using System.Runtime.InteropServices;
 
-namespace EtcdNet.AspNetCore.Platform;
+namespace EtcdNet.Platform;
 
 /// <summary>
 /// Re-enables signals that the process inherited as ignored: SIGINT in a script's background job, or SIGHUP under

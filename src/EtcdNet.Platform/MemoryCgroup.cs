@@ -1,6 +1,6 @@
 using System.Globalization;
 
-namespace EtcdNet.AspNetCore.Platform;
+namespace EtcdNet.Platform;
 
 /// <summary>Reads the memory limit of this process from its control group, of version 1 or 2.</summary>
 internal sealed class MemoryCgroup

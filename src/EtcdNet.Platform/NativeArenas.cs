@@ -1,6 +1,6 @@
 using System.Runtime.InteropServices;
 
-namespace EtcdNet.AspNetCore.Platform;
+namespace EtcdNet.Platform;
 
 /// <summary>
 /// Makes glibc use one arena in a small container, and return its free pages. Otherwise each arena keeps the peak of

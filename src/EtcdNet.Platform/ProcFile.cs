@@ -1,8 +1,8 @@
 using System.Diagnostics;
 using System.Globalization;
-using EtcdNet.Memory;
+using EtcdNet.Runtime;
 
-namespace EtcdNet.AspNetCore.Platform;
+namespace EtcdNet.Platform;
 
 /// <summary>
 /// Reads process statistics from /proc. On other systems, memory and time come from .NET, and the rest is 0.

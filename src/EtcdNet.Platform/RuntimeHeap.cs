@@ -1,7 +1,7 @@
 using System.Runtime;
 using EtcdNet.Memory;
 
-namespace EtcdNet.AspNetCore.Platform;
+namespace EtcdNet.Platform;
 
 /// <summary>The garbage collector's heap and its limit. Tests replace it.</summary>
 internal class RuntimeHeap

@@ -1,8 +1,8 @@
 using System.Runtime.InteropServices;
-using EtcdNet.Memory;
+using EtcdNet.Runtime;
 using Microsoft.Win32.SafeHandles;
 
-namespace EtcdNet.AspNetCore.Platform;
+namespace EtcdNet.Platform;
 
 /// <summary>
 /// Standard output or error, unbuffered. On Linux it bypasses <see cref="Console"/>, whose first write sends an escape

@@ -1,6 +1,6 @@
 using System.Runtime.InteropServices;
 
-namespace EtcdNet.AspNetCore.Platform;
+namespace EtcdNet.Platform;
 
 /// <summary>Records the first stop request, and tells a repeated signal from a later Ctrl+C. Thread-safe.</summary>
 /// <param name="time">The clock.</param>

@@ -1,7 +1,7 @@
 using System.Net.Sockets;
 using System.Text;
 
-namespace EtcdNet.AspNetCore.Platform;
+namespace EtcdNet.Platform;
 
 /// <summary>Reports the service state to systemd. Units of Type=notify wait for READY=1.</summary>
 public static class SystemdNotifier

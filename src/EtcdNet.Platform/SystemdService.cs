@@ -1,6 +1,6 @@
 using System.Globalization;
 
-namespace EtcdNet.AspNetCore.Platform;
+namespace EtcdNet.Platform;
 
 /// <summary>Finds the system service of systemd that runs this process.</summary>
 internal static class SystemdService

@@ -1,6 +1,6 @@
-using EtcdNet.Memory;
+using EtcdNet.Runtime;
 
-namespace EtcdNet.AspNetCore.Platform;
+namespace EtcdNet.Platform;
 
 /// <summary>How much work waits for the thread pool.</summary>
 internal enum PoolLoad

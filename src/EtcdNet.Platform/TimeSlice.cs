@@ -1,6 +1,6 @@
 using System.Runtime.InteropServices;
 
-namespace EtcdNet.AspNetCore.Platform;
+namespace EtcdNet.Platform;
 
 /// <summary>
 /// Requests short scheduler time slices to reduce wake-up latency. On a busy machine, a woken thread may have to wait

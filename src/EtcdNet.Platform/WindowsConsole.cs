@@ -1,7 +1,7 @@
 using System.Runtime.InteropServices;
 using Microsoft.Win32.SafeHandles;
 
-namespace EtcdNet.AspNetCore.Platform;
+namespace EtcdNet.Platform;
 
 /// <summary>The properties of Windows standard streams that <see cref="Console"/> does not expose.</summary>
 internal static partial class WindowsConsole

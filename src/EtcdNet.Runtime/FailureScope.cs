@@ -1,7 +1,7 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Runtime.ExceptionServices;
 
-namespace EtcdNet.Memory;
+namespace EtcdNet.Runtime;
 
 /// <summary>
 /// Reports the failures after which a member must stop. An <see cref="OutOfMemoryException"/>, which also stands for a

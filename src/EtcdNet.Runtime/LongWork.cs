@@ -1,6 +1,6 @@
 using System.Runtime.CompilerServices;
 
-namespace EtcdNet.Memory;
+namespace EtcdNet.Runtime;
 
 /// <summary>
 /// Runs long work on a bounded number of threads outside the thread pool, so that lease renewals, health checks and

@@ -1,4 +1,4 @@
-namespace EtcdNet.Memory;
+namespace EtcdNet.Runtime;
 
 /// <summary>The base of streams that cannot seek. A subclass overrides the reads and writes that it supports.</summary>
 /// <param name="access">The directions that the subclass supports.</param>

@@ -1,4 +1,4 @@
-namespace EtcdNet.Memory;
+namespace EtcdNet.Runtime;
 
 /// <summary>
 /// The only access to the date and time of day, which can be set back or forward at any moment. An analyzer forbids

@@ -1,9 +1,9 @@
 using System.Net;
 using System.Net.Sockets;
 using System.Security.Cryptography.X509Certificates;
-using EtcdNet.AspNetCore.Platform;
+using EtcdNet.Platform;
 
-namespace EtcdNet.AspNetCore.Tls;
+namespace EtcdNet.Tls;
 
 /// <summary>
 /// Checks a connection's remote address against the SANs of its certificate, by etcd's rules. A certificate without

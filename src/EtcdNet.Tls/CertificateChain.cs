@@ -1,8 +1,8 @@
 using System.Security.Cryptography.X509Certificates;
-using EtcdNet.AspNetCore.Tls.Validation;
-using EtcdNet.Memory;
+using EtcdNet.Runtime;
+using EtcdNet.Tls.Validation;
 
-namespace EtcdNet.AspNetCore.Tls;
+namespace EtcdNet.Tls;
 
 /// <summary>Connects <see cref="ChainValidator"/> to the certificate validation callback of SslStream.</summary>
 internal static class CertificateChain

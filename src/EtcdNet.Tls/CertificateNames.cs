@@ -1,9 +1,9 @@
 using System.Formats.Asn1;
 using System.Net;
 using System.Security.Cryptography.X509Certificates;
-using EtcdNet.AspNetCore.Tls.Validation;
+using EtcdNet.Tls.Validation;
 
-namespace EtcdNet.AspNetCore.Tls;
+namespace EtcdNet.Tls;
 
 /// <summary>Reads and matches the subject names of a certificate.</summary>
 internal static class CertificateNames

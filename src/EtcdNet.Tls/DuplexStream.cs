@@ -1,7 +1,7 @@
 using System.IO.Pipelines;
-using EtcdNet.Memory;
+using EtcdNet.Runtime;
 
-namespace EtcdNet.AspNetCore.Tls;
+namespace EtcdNet.Tls;
 
 /// <summary>Adapts the two pipes of a connection to the stream that SslStream needs.</summary>
 internal sealed class DuplexStream(IDuplexPipe pipes) : SequentialStream(FileAccess.ReadWrite)

@@ -1,4 +1,4 @@
-namespace EtcdNet.AspNetCore.Tls;
+namespace EtcdNet.Tls;
 
 /// <summary>A loaded file of certificates or CRLs, and when its entries expire.</summary>
 internal sealed class ExpiringFile

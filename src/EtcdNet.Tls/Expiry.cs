@@ -1,6 +1,6 @@
 using System.Security.Cryptography.X509Certificates;
 
-namespace EtcdNet.AspNetCore.Tls;
+namespace EtcdNet.Tls;
 
 /// <summary>When one certificate or CRL of a file expires.</summary>
 /// <param name="Kind">

@@ -1,11 +1,11 @@
 using System.Globalization;
-using EtcdNet.AspNetCore.Logging;
+using EtcdNet.Core.Logging;
 using EtcdNet.Core.Metrics;
-using EtcdNet.Memory;
+using EtcdNet.Runtime;
 using Prometheus;
 using Serilog;
 
-namespace EtcdNet.AspNetCore.Tls;
+namespace EtcdNet.Tls;
 
 /// <summary>
 /// Exports when the loaded certificates and CRLs expire, and logs a warning for those that expire soon: at startup,

@@ -2,10 +2,10 @@ using System.Net.Security;
 using System.Security.Authentication;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
-using EtcdNet.AspNetCore.Logging;
+using EtcdNet.Core.Logging;
 using Serilog;
 
-namespace EtcdNet.AspNetCore.Tls;
+namespace EtcdNet.Tls;
 
 /// <summary>
 /// Loads certificates and tests them in real handshakes, because OpenSSL rejects some that load without an error.

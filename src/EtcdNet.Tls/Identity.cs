@@ -3,9 +3,9 @@ using System.Net.Security;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using EtcdNet.Core.Auth;
-using EtcdNet.Memory;
+using EtcdNet.Runtime;
 
-namespace EtcdNet.AspNetCore.Tls;
+namespace EtcdNet.Tls;
 
 /// <summary>A certificate that this member presents, with its private key and intermediate certificates.</summary>
 internal sealed class Identity

@@ -1,12 +1,12 @@
 using System.Net.Security;
-using EtcdNet.AspNetCore.Common;
-using EtcdNet.AspNetCore.Configuration.Options;
-using EtcdNet.AspNetCore.Logging;
+using EtcdNet.Configuration;
+using EtcdNet.Configuration.Options;
+using EtcdNet.Core.Logging;
 using EtcdNet.Storage.Disk;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Serilog;
 
-namespace EtcdNet.AspNetCore.Tls;
+namespace EtcdNet.Tls;
 
 /// <summary>The TLS configuration of a member: the settings for each kind of listener and for dialling peers.</summary>
 internal sealed class MemberTls

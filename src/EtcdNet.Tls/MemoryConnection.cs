@@ -1,7 +1,7 @@
 using System.IO.Pipelines;
 using System.Net.Security;
 
-namespace EtcdNet.AspNetCore.Tls;
+namespace EtcdNet.Tls;
 
 /// <summary>Both ends of a TLS connection in memory. It uses no socket and runs on the calling thread.</summary>
 internal sealed class MemoryConnection : IDisposable

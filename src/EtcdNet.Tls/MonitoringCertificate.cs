@@ -1,6 +1,6 @@
 using System.Security.Cryptography.X509Certificates;
 
-namespace EtcdNet.AspNetCore.Tls;
+namespace EtcdNet.Tls;
 
 /// <summary>
 /// The client certificate that <c>etcdnet init</c> makes for Prometheus. It reads only metrics and health, whether or

@@ -1,7 +1,7 @@
 using System.Security.Cryptography.X509Certificates;
 using EtcdNet.Core.Auth;
 
-namespace EtcdNet.AspNetCore.Tls;
+namespace EtcdNet.Tls;
 
 /// <summary>Reads files for <see cref="Pem"/>, and names the file in its errors.</summary>
 internal static class PemFile

@@ -1,6 +1,6 @@
 using System.IO.Pipelines;
 
-namespace EtcdNet.AspNetCore.Tls;
+namespace EtcdNet.Tls;
 
 /// <summary>Two pipes as one end of a connection.</summary>
 internal sealed class Pipes(PipeReader input, PipeWriter output) : IDuplexPipe

@@ -1,9 +1,8 @@
 using System.Net;
-using EtcdNet.AspNetCore.Logging;
 using EtcdNet.Core.Logging;
 using Serilog;
 
-namespace EtcdNet.AspNetCore.Tls;
+namespace EtcdNet.Tls;
 
 /// <summary>
 /// Logs rejected connections with the certificate and the reason. Any client can trigger these lines, so they are

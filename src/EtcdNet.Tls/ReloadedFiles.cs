@@ -1,9 +1,9 @@
-using EtcdNet.AspNetCore.Logging;
+using EtcdNet.Core.Logging;
 using EtcdNet.Storage.Disk;
 using Microsoft.Win32.SafeHandles;
 using Serilog;
 
-namespace EtcdNet.AspNetCore.Tls;
+namespace EtcdNet.Tls;
 
 /// <summary>
 /// A value that is loaded from files and reloaded when they change. <see cref="Current"/> checks their modification

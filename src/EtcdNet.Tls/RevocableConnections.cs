@@ -1,9 +1,9 @@
 using System.Security.Cryptography.X509Certificates;
-using EtcdNet.AspNetCore.Logging;
+using EtcdNet.Core.Logging;
 using EtcdNet.Peer.Transport;
 using Serilog;
 
-namespace EtcdNet.AspNetCore.Tls;
+namespace EtcdNet.Tls;
 
 /// <summary>
 /// Closes the open connections that a changed revocation list rejects. It watches the file only while connections are

@@ -2,7 +2,7 @@ using System.Formats.Asn1;
 using System.Security.Cryptography.X509Certificates;
 using EtcdNet.Core.Auth;
 
-namespace EtcdNet.AspNetCore.Tls;
+namespace EtcdNet.Tls;
 
 /// <summary>
 /// The serial numbers of revoked certificates. As in etcd, the issuer is not compared: a listed number is rejected for

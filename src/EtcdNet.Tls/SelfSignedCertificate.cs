@@ -2,13 +2,13 @@ using System.Net;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using System.Text;
-using EtcdNet.AspNetCore.Logging;
 using EtcdNet.Core.Auth;
-using EtcdNet.Memory;
+using EtcdNet.Core.Logging;
+using EtcdNet.Runtime;
 using EtcdNet.Storage.Disk;
 using Serilog;
 
-namespace EtcdNet.AspNetCore.Tls;
+namespace EtcdNet.Tls;
 
 /// <summary>
 /// Generates the certificate for <c>--auto-tls</c> and <c>--peer-auto-tls</c>, in etcd's location and format. It

@@ -1,8 +1,8 @@
 using System.Security.Cryptography.X509Certificates;
-using EtcdNet.AspNetCore.Configuration.Options;
-using EtcdNet.AspNetCore.Tls.Validation;
+using EtcdNet.Configuration.Options;
+using EtcdNet.Tls.Validation;
 
-namespace EtcdNet.AspNetCore.Tls;
+namespace EtcdNet.Tls;
 
 /// <summary>Finds client certificates that the peer port also accepts, where users and roles do not apply.</summary>
 internal static class SharedTrust

@@ -1,4 +1,4 @@
-namespace EtcdNet.AspNetCore.Tls;
+namespace EtcdNet.Tls;
 
 /// <summary>A certificate, key or CRL file is unusable.</summary>
 /// <param name="what">The file, or the operation on it.</param>

@@ -1,4 +1,4 @@
-namespace EtcdNet.AspNetCore.Tls;
+namespace EtcdNet.Tls;
 
 /// <summary>The ends of a TLS connection at which a certificate is used.</summary>
 [Flags]

@@ -1,8 +1,8 @@
-using EtcdNet.AspNetCore.Common;
+using EtcdNet.Configuration;
 using EtcdNet.Core.Auth;
 using Serilog;
 
-namespace EtcdNet.AspNetCore.Tls;
+namespace EtcdNet.Tls;
 
 /// <summary>Reloads the JWT keys when their files change, in the same way as TLS certificates.</summary>
 internal static class TokenKeys

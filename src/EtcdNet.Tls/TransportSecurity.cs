@@ -1,12 +1,12 @@
 using System.Net.Security;
 using System.Security.Authentication;
 using System.Security.Cryptography.X509Certificates;
-using EtcdNet.AspNetCore.Configuration.Options;
-using EtcdNet.Memory;
+using EtcdNet.Configuration.Options;
 using EtcdNet.Peer.Transport;
+using EtcdNet.Runtime;
 using Serilog;
 
-namespace EtcdNet.AspNetCore.Tls;
+namespace EtcdNet.Tls;
 
 /// <summary>
 /// The TLS settings for either clients or peers: which certificate this member presents and which ones it accepts.

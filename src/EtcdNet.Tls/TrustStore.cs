@@ -1,9 +1,9 @@
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
-using EtcdNet.AspNetCore.Tls.Validation;
 using EtcdNet.Core.Auth;
+using EtcdNet.Tls.Validation;
 
-namespace EtcdNet.AspNetCore.Tls;
+namespace EtcdNet.Tls;
 
 /// <summary>The certificates of a CA bundle. Each is a trust anchor, as in Go, even if it is not self-signed.</summary>
 internal sealed class TrustStore

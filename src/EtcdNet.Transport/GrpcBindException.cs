@@ -1,4 +1,4 @@
-namespace EtcdNet.Grpc;
+namespace EtcdNet.Transport;
 
 /// <summary>A listener could not be opened; the message names the address and the reason.</summary>
 public sealed class GrpcBindException : IOException

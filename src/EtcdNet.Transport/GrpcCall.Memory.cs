@@ -1,13 +1,13 @@
 using System.Buffers;
 using System.IO.Pipelines;
 using System.Runtime.CompilerServices;
-using EtcdNet.Grpc.Hosting;
-using EtcdNet.Grpc.Transport;
 using EtcdNet.Memory;
+using EtcdNet.Transport.Connections;
+using EtcdNet.Transport.Dispatch;
 using Google.Protobuf;
 using Grpc.Core;
 
-namespace EtcdNet.Grpc;
+namespace EtcdNet.Transport;
 
 // Admits a call, its request and its response to the memory budget.
 public sealed partial class GrpcCall

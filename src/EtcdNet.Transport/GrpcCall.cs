@@ -1,14 +1,14 @@
 using System.Diagnostics;
 using System.Security.Cryptography.X509Certificates;
-using EtcdNet.Grpc.Hosting;
 using EtcdNet.Memory;
+using EtcdNet.Transport.Dispatch;
 using Grpc.AspNetCore.Server;
 using Grpc.Core;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 using Microsoft.Net.Http.Headers;
 
-namespace EtcdNet.Grpc;
+namespace EtcdNet.Transport;
 
 /// <summary>
 /// The context of one call, for its handler and the <c>IGrpcObserver</c>. It provides what

@@ -5,7 +5,7 @@ using Microsoft.AspNetCore.Connections.Features;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 
-namespace EtcdNet.Grpc;
+namespace EtcdNet.Transport;
 
 /// <summary>An HTTP/1.1 or HTTP/2 connection of a client, as the <see cref="IGrpcObserver"/> sees it.</summary>
 /// <param name="remote">The client's address.</param>
@@ -61,7 +61,7 @@ public abstract class GrpcConnection(EndPoint? remote)
     public static GrpcConnection? Of(IFeatureCollection request)
     {
         ArgumentNullException.ThrowIfNull(request);
-        return request.Get<Transport.ConnectionState>();
+        return request.Get<Connections.ConnectionState>();
     }
 
     /// <summary>

@@ -2,10 +2,11 @@ using System.Net;
 using System.Net.Security;
 using System.Net.Sockets;
 using System.Text;
-using EtcdNet.Grpc.Hosting;
-using EtcdNet.Grpc.Transport;
-using EtcdNet.Grpc.Transport.Kestrel;
 using EtcdNet.Memory;
+using EtcdNet.Runtime;
+using EtcdNet.Transport.Connections;
+using EtcdNet.Transport.Connections.Kestrel;
+using EtcdNet.Transport.Dispatch;
 using Grpc.AspNetCore.Server;
 using Grpc.AspNetCore.Server.Model;
 using Microsoft.AspNetCore.Connections;
@@ -23,7 +24,7 @@ using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
 
-namespace EtcdNet.Grpc;
+namespace EtcdNet.Transport;
 
 /// <summary>
 /// Serves a table of gRPC methods on Kestrel, and passes other requests to a delegate.

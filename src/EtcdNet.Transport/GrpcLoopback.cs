@@ -1,11 +1,11 @@
-using EtcdNet.Grpc.Hosting;
-using EtcdNet.Grpc.Transport;
 using EtcdNet.Memory;
+using EtcdNet.Transport.Connections;
+using EtcdNet.Transport.Dispatch;
 using Google.Protobuf;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 
-namespace EtcdNet.Grpc;
+namespace EtcdNet.Transport;
 
 /// <summary>
 /// Calls methods in-process, so that the fallback delegate can offer the same services in another protocol, such as

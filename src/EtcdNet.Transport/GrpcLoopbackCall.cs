@@ -1,14 +1,14 @@
 using System.Buffers;
 using System.IO.Pipelines;
-using EtcdNet.Grpc.Hosting;
-using EtcdNet.Grpc.Transport;
 using EtcdNet.Memory;
+using EtcdNet.Transport.Connections;
+using EtcdNet.Transport.Dispatch;
 using Google.Protobuf;
 using Grpc.Core;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 
-namespace EtcdNet.Grpc;
+namespace EtcdNet.Transport;
 
 /// <summary>
 /// One call of <see cref="GrpcLoopback"/>, which must be disposed. It supports one sender and one receiver at a time.

@@ -1,11 +1,11 @@
 using System.Buffers;
-using EtcdNet.Grpc.Hosting;
+using EtcdNet.Transport.Dispatch;
 using Google.Protobuf;
 using Google.Protobuf.Reflection;
 using Grpc.AspNetCore.Server.Model;
 using Grpc.Core;
 
-namespace EtcdNet.Grpc;
+namespace EtcdNet.Transport;
 
 /// <summary>
 /// A fast path for parsing request messages. It returns null to fall back to the generated parser. It must copy any

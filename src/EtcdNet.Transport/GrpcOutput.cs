@@ -1,10 +1,10 @@
 using System.Buffers;
 using System.IO.Pipelines;
-using EtcdNet.Grpc.Hosting;
+using EtcdNet.Transport.Dispatch;
 using Google.Protobuf;
 using Grpc.Core;
 
-namespace EtcdNet.Grpc;
+namespace EtcdNet.Transport;
 
 /// <summary>
 /// Sends the responses of a call through the stream writer of Grpc.AspNetCore: message objects, messages that are

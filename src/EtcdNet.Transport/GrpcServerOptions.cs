@@ -2,7 +2,7 @@ using EtcdNet.Memory;
 using Grpc.Core;
 using Microsoft.Extensions.Logging;
 
-namespace EtcdNet.Grpc;
+namespace EtcdNet.Transport;
 
 /// <summary>The limits and timers of a <see cref="GrpcHost"/>. They are read once, when the host is created.</summary>
 public sealed record GrpcServerOptions

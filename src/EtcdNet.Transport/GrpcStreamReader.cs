@@ -1,9 +1,9 @@
 using System.Runtime.CompilerServices;
-using EtcdNet.Grpc.Hosting;
+using EtcdNet.Transport.Dispatch;
 using Grpc.Core;
 using Microsoft.AspNetCore.Connections;
 
-namespace EtcdNet.Grpc;
+namespace EtcdNet.Transport;
 
 /// <summary>
 /// Reads the requests of a stream from Grpc.AspNetCore, and reports errors as grpc-go does. One reader at a time.

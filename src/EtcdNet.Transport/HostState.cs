@@ -1,9 +1,9 @@
-using EtcdNet.Grpc.Transport;
+using EtcdNet.Transport.Connections;
 using Grpc.Core;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
 
-namespace EtcdNet.Grpc;
+namespace EtcdNet.Transport;
 
 /// <summary>The state that all calls of a host share.</summary>
 internal sealed partial class HostState : IDisposable

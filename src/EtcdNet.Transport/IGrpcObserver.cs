@@ -1,6 +1,6 @@
 using Grpc.Core;
 
-namespace EtcdNet.Grpc;
+namespace EtcdNet.Transport;
 
 /// <summary>
 /// Watches calls, for metrics and logs. Every member has an empty default. The members run on the path of the call:

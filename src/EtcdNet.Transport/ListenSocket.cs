@@ -1,9 +1,9 @@
 using System.Net;
 using System.Net.Sockets;
-using EtcdNet.Grpc.Transport;
+using EtcdNet.Transport.Connections;
 using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
 
-namespace EtcdNet.Grpc;
+namespace EtcdNet.Transport;
 
 /// <summary>
 /// A socket that is bound before its <see cref="GrpcHost"/> exists, so that the process detects an unavailable address

@@ -1,6 +1,6 @@
 using System.Net;
 
-namespace EtcdNet.Grpc;
+namespace EtcdNet.Transport;
 
 /// <summary>A client's violation of HTTP/2 or of its limits, for which the host has ended a call or more.</summary>
 /// <param name="Client">The client's address.</param>

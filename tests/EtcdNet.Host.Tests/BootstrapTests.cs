@@ -1,10 +1,10 @@
 using System.Net;
 using System.Net.Sockets;
 using System.Text;
-using EtcdNet.AspNetCore;
-using EtcdNet.AspNetCore.Common;
-using EtcdNet.AspNetCore.Configuration.Options;
+using EtcdNet.Configuration;
+using EtcdNet.Configuration.Options;
 using EtcdNet.Core.Options;
+using EtcdNet.Hosting;
 using EtcdNet.StateMachine.Cluster;
 using EtcdNet.Storage.WriteAhead;
 using Serilog.Core;

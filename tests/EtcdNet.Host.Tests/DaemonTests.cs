@@ -1,12 +1,11 @@
 using System.Collections.Concurrent;
 using System.Net;
 using System.Net.Http.Headers;
-using EtcdNet.AspNetCore;
-using EtcdNet.AspNetCore.Observability;
-using EtcdNet.AspNetCore.Platform;
 using EtcdNet.Core;
 using EtcdNet.Core.Calls;
-using EtcdNet.Grpc;
+using EtcdNet.Hosting;
+using EtcdNet.Observability;
+using EtcdNet.Platform;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Testing;
 using EtcdNet.Testing.Processes;

@@ -2,7 +2,7 @@ using System.Buffers;
 using System.Globalization;
 using System.Text;
 using System.Text.RegularExpressions;
-using EtcdNet.AspNetCore.Observability;
+using EtcdNet.Observability;
 using Prometheus;
 
 namespace EtcdNet.Host.Tests;

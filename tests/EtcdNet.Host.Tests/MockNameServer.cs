@@ -3,7 +3,7 @@ using System.Collections.Concurrent;
 using System.Net;
 using System.Net.Sockets;
 using System.Text;
-using EtcdNet.AspNetCore.Platform;
+using EtcdNet.Platform;
 
 namespace EtcdNet.Host.Tests;
 

@@ -1,5 +1,5 @@
-using EtcdNet.AspNetCore;
-using EtcdNet.AspNetCore.Configuration.Options;
+using EtcdNet.Configuration.Options;
+using EtcdNet.Hosting;
 
 namespace EtcdNet.Host.Tests;
 

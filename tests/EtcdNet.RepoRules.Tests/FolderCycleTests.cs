@@ -11,7 +11,7 @@ public sealed partial class FolderCycleTests
     /// In these projects, the root folder wires the other folders together, so they must not use it. In the remaining
     /// projects, it holds the types that all folders share.
     /// </summary>
-    private static readonly string[] s_wiredAtRoot = ["EtcdNet.Core", "EtcdNet.AspNetCore"];
+    private static readonly string[] s_wiredAtRoot = ["EtcdNet.Core", "EtcdNet.Api", "EtcdNet.Hosting"];
 
     [Fact]
     public void No_project_has_a_cycle()

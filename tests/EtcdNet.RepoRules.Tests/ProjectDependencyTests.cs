@@ -11,7 +11,8 @@ public sealed class ProjectDependencyTests
         { "EtcdNet.Raft", [], [] },
         { "EtcdNet.StateMachine", ["EtcdNet.Memory", "EtcdNet.Protocol"], [] },
         { "EtcdNet.Storage", ["EtcdNet.Raft", "EtcdNet.StateMachine"], ["Microsoft.FASTER.Core"] },
-        { "EtcdNet.Memory", [], [] },
+        { "EtcdNet.Runtime", [], [] },
+        { "EtcdNet.Memory", ["EtcdNet.Runtime"], [] },
         {
             "EtcdNet.Core", ["EtcdNet.Memory", "EtcdNet.StateMachine", "EtcdNet.Storage"],
             [
@@ -19,24 +20,27 @@ public sealed class ProjectDependencyTests
                 "Serilog", "prometheus-net",
             ]
         },
-        { "EtcdNet.Grpc", ["EtcdNet.Memory"], ["Google.Protobuf", "Grpc.AspNetCore"] },
+        { "EtcdNet.Transport", ["EtcdNet.Memory"], ["Google.Protobuf", "Grpc.AspNetCore"] },
         { "EtcdNet.Peer", ["EtcdNet.Core"], [] },
         {
             "EtcdNet.Operations", ["EtcdNet.Core", "EtcdNet.Peer"],
             ["AWSSDK.S3", "AWSSDK.SSO", "AWSSDK.SSOOIDC", "AWSSDK.SecurityToken"]
         },
+        { "EtcdNet.Platform", ["EtcdNet.Memory"], ["DnsClient", "Serilog"] },
+        { "EtcdNet.Configuration", ["EtcdNet.Operations"], ["YamlDotNet"] },
+        { "EtcdNet.Tls", ["EtcdNet.Configuration", "EtcdNet.Platform"], [] },
+        { "EtcdNet.Observability", ["EtcdNet.Configuration", "EtcdNet.Platform", "EtcdNet.Transport"], [] },
+        { "EtcdNet.CommandClient", ["EtcdNet.Tls"], ["Grpc.Net.Client"] },
         {
-            "EtcdNet.AspNetCore", ["EtcdNet.Core", "EtcdNet.Grpc", "EtcdNet.Operations", "EtcdNet.Peer"],
-            [
-                "DnsClient", "Grpc.AspNetCore.Server.Reflection", "Grpc.Net.Client", "Serilog", "YamlDotNet",
-                "prometheus-net.AspNetCore",
-            ]
+            "EtcdNet.Api", ["EtcdNet.Observability", "EtcdNet.Tls"],
+            ["Grpc.AspNetCore.Server.Reflection", "prometheus-net.AspNetCore"]
         },
-        { "EtcdNet.Cli", ["EtcdNet.AspNetCore"], ["Spectre.Console"] },
+        { "EtcdNet.Hosting", ["EtcdNet.Api", "EtcdNet.CommandClient"], [] },
+        { "EtcdNet.Cli", ["EtcdNet.Hosting"], ["Spectre.Console"] },
         { "EtcdNet.Host", ["EtcdNet.Cli"], [] },
         // The NuGet package contains all libraries, so it must list their dependencies.
         {
-            "EtcdNet.Embedded", ["EtcdNet.AspNetCore"],
+            "EtcdNet.Embedded", ["EtcdNet.Hosting"],
             [
                 "AWSSDK.S3", "AWSSDK.SSO", "AWSSDK.SSOOIDC", "AWSSDK.SecurityToken",
                 "BouncyCastle.Cryptography", "DnsClient", "Google.Protobuf", "Grpc.AspNetCore",

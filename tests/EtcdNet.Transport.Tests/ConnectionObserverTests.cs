@@ -4,7 +4,7 @@ using System.Net.Sockets;
 using EtcdNet.Protocol.Etcdserverpb;
 using Microsoft.AspNetCore.Http;
 
-namespace EtcdNet.Grpc.Tests;
+namespace EtcdNet.Transport.Tests;
 
 /// <summary>Tests what an observer learns about connections.</summary>
 public sealed class ConnectionObserverTests

@@ -5,7 +5,7 @@ using EtcdNet.Protocol.Etcdserverpb;
 using Google.Protobuf;
 using Microsoft.AspNetCore.Server.Kestrel.Https;
 
-namespace EtcdNet.Grpc.Tests;
+namespace EtcdNet.Transport.Tests;
 
 /// <summary>Tests listeners, TLS, startup and shutdown.</summary>
 public sealed class HostTests

@@ -3,7 +3,7 @@ using EtcdNet.Protocol.Etcdserverpb;
 using Google.Protobuf;
 using Grpc.Core;
 
-namespace EtcdNet.Grpc.Tests;
+namespace EtcdNet.Transport.Tests;
 
 public sealed class ObserverTests
 {

@@ -2,7 +2,7 @@ using System.Text;
 using EtcdNet.Protocol.Etcdserverpb;
 using Google.Protobuf;
 
-namespace EtcdNet.Grpc.Tests;
+namespace EtcdNet.Transport.Tests;
 
 /// <summary>What clients receive while the host shuts down, frame by frame.</summary>
 public sealed class ShutdownTests

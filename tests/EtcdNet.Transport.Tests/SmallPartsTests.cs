@@ -1,7 +1,7 @@
-using EtcdNet.Grpc.Hosting;
-using EtcdNet.Grpc.Transport;
+using EtcdNet.Transport.Connections;
+using EtcdNet.Transport.Dispatch;
 
-namespace EtcdNet.Grpc.Tests;
+namespace EtcdNet.Transport.Tests;
 
 public sealed class SmallPartsTests
 {

@@ -7,7 +7,7 @@ using System.Text;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Server.Kestrel.Https;
 
-namespace EtcdNet.Grpc.Tests;
+namespace EtcdNet.Transport.Tests;
 
 /// <summary>
 /// Checks that a fallback handler for non-gRPC HTTP/2 requests sees the same behaviour as on Kestrel.

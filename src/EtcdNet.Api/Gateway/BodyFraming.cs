@@ -1,4 +1,4 @@
-namespace EtcdNet.AspNetCore.Http.Gateway;
+namespace EtcdNet.Api.Gateway;
 
 /// <summary>How a protocol carries a response body whose length is not known in advance.</summary>
 internal enum BodyFraming

@@ -1,4 +1,4 @@
-namespace EtcdNet.AspNetCore.Http.Gateway;
+namespace EtcdNet.Api.Gateway;
 
 /// <summary>
 /// A JSON value in the request body exceeds twice the maximum gRPC message size, or has too many objects to be parsed

@@ -1,10 +1,11 @@
-using EtcdNet.Grpc;
+using EtcdNet.Api.Http;
 using EtcdNet.Memory;
+using EtcdNet.Transport;
 using Google.Protobuf;
 using Grpc.Core;
 using Microsoft.AspNetCore.Http;
 
-namespace EtcdNet.AspNetCore.Http.Gateway;
+namespace EtcdNet.Api.Gateway;
 
 /// <summary>Runs each kind of gRPC call in-process, converting requests from JSON and responses to JSON.</summary>
 internal static class GatewayCalls

@@ -1,7 +1,7 @@
 using System.IO.Pipelines;
 using EtcdNet.Protocol;
 
-namespace EtcdNet.AspNetCore.Http.Gateway;
+namespace EtcdNet.Api.Gateway;
 
 /// <summary>A gateway request and its response channel, independent of the transport.</summary>
 internal abstract class GatewayExchange

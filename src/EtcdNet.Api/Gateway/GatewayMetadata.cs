@@ -1,8 +1,8 @@
-using EtcdNet.Grpc;
+using EtcdNet.Transport;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Net.Http.Headers;
 
-namespace EtcdNet.AspNetCore.Http.Gateway;
+namespace EtcdNet.Api.Gateway;
 
 /// <summary>
 /// Converts HTTP headers to gRPC metadata: the token, the deadline and the <c>Grpc-Metadata-</c> headers.

@@ -1,4 +1,4 @@
-namespace EtcdNet.AspNetCore.Http.Gateway;
+namespace EtcdNet.Api.Gateway;
 
 /// <summary>
 /// A request is not valid JSON or does not match its message type. The message is the one that etcd returns with

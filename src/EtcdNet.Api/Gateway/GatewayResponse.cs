@@ -1,14 +1,15 @@
 using System.Buffers;
 using System.Globalization;
 using System.Text;
-using EtcdNet.AspNetCore.Logging;
+using EtcdNet.Api.Http;
 using EtcdNet.Core.Logging;
-using EtcdNet.Grpc;
 using EtcdNet.Memory;
 using EtcdNet.Protocol;
+using EtcdNet.Runtime;
+using EtcdNet.Transport;
 using Serilog;
 
-namespace EtcdNet.AspNetCore.Http.Gateway;
+namespace EtcdNet.Api.Gateway;
 
 /// <summary>
 /// Sends the response to one gateway request: one JSON object for a unary call, or one line per message for a stream.

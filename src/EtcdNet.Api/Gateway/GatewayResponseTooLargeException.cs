@@ -1,4 +1,4 @@
-namespace EtcdNet.AspNetCore.Http.Gateway;
+namespace EtcdNet.Api.Gateway;
 
 /// <summary>A response to an HTTP/1.0 request, which cannot be streamed, exceeds the buffer limit.</summary>
 internal sealed class GatewayResponseTooLargeException(long bytesMax)

@@ -1,7 +1,7 @@
 using EtcdNet.Protocol;
 using Microsoft.AspNetCore.Http;
 
-namespace EtcdNet.AspNetCore.Http.Gateway;
+namespace EtcdNet.Api.Gateway;
 
 /// <summary>gRPC codes as HTTP statuses, by the table of grpc-gateway v2.</summary>
 internal static class GatewayStatus

@@ -1,7 +1,7 @@
 using System.Globalization;
 using System.Text;
 
-namespace EtcdNet.AspNetCore.Http.Gateway;
+namespace EtcdNet.Api.Gateway;
 
 /// <summary>Quotes bytes and strings as Go does in its error messages.</summary>
 internal static class GoFormat

@@ -1,12 +1,13 @@
 using System.Buffers;
 using System.IO.Pipelines;
 using System.Text;
+using EtcdNet.Api.Http;
 using EtcdNet.Memory;
 using EtcdNet.Protocol;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Net.Http.Headers;
 
-namespace EtcdNet.AspNetCore.Http.Gateway;
+namespace EtcdNet.Api.Gateway;
 
 /// <summary>Carries one gateway request and its response over plain HTTP, without a WebSocket.</summary>
 internal sealed class HttpExchange(HttpContext context) : GatewayExchange

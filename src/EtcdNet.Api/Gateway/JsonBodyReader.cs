@@ -1,8 +1,9 @@
+using EtcdNet.Api.Http;
 using EtcdNet.Memory;
 using Google.Protobuf;
 using Google.Protobuf.Reflection;
 
-namespace EtcdNet.AspNetCore.Http.Gateway;
+namespace EtcdNet.Api.Gateway;
 
 /// <summary>
 /// Reads consecutive JSON values from a body as they arrive. Data after the last requested value is not parsed. Not

@@ -1,18 +1,18 @@
 using System.Collections.Frozen;
-using EtcdNet.AspNetCore.Logging;
+using EtcdNet.Api.Http;
 using EtcdNet.Core.Logging;
 using EtcdNet.Core.Metrics;
-using EtcdNet.Grpc;
 using EtcdNet.Memory;
 using EtcdNet.Protocol;
 using EtcdNet.StateMachine.Errors;
+using EtcdNet.Transport;
 using Google.Protobuf;
 using Grpc.Core;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Net.Http.Headers;
 using Serilog;
 
-namespace EtcdNet.AspNetCore.Http.Gateway;
+namespace EtcdNet.Api.Gateway;
 
 /// <summary>
 /// Serves the gRPC methods as JSON over HTTP, like etcd's grpc-gateway. Each request becomes an in-process call to the

@@ -1,11 +1,11 @@
 using System.Collections;
 using System.Globalization;
 using System.Text;
-using EtcdNet.AspNetCore.Rpc;
+using EtcdNet.Api.Rpc;
 using Google.Protobuf;
 using Google.Protobuf.Reflection;
 
-namespace EtcdNet.AspNetCore.Http.Gateway;
+namespace EtcdNet.Api.Gateway;
 
 /// <summary>
 /// Parses a JSON value into a message, with the rules and error messages of Go's protojson. It accepts both spellings

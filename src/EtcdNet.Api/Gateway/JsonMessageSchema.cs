@@ -2,7 +2,7 @@ using System.Collections.Concurrent;
 using System.Text;
 using Google.Protobuf.Reflection;
 
-namespace EtcdNet.AspNetCore.Http.Gateway;
+namespace EtcdNet.Api.Gateway;
 
 /// <summary>
 /// The cached field information that JSON conversion needs for a message type. It does not support maps, well-known

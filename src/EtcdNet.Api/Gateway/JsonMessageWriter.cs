@@ -1,12 +1,12 @@
 using System.Buffers.Text;
 using System.Globalization;
 using System.Text;
-using EtcdNet.AspNetCore.Common;
+using EtcdNet.Configuration;
 using EtcdNet.Protocol.Wire;
 using Google.Protobuf;
 using Google.Protobuf.Reflection;
 
-namespace EtcdNet.AspNetCore.Http.Gateway;
+namespace EtcdNet.Api.Gateway;
 
 /// <summary>
 /// Writes messages as etcd's protojson does: proto field names, 64-bit integers as strings, enums by name, bytes in

@@ -1,6 +1,6 @@
 using System.Globalization;
 
-namespace EtcdNet.AspNetCore.Http.Gateway;
+namespace EtcdNet.Api.Gateway;
 
 /// <summary>Parses integers as protojson does, which also accepts forms such as <c>1e2</c> and <c>1.0</c>.</summary>
 internal static class JsonNumber

@@ -1,4 +1,4 @@
-namespace EtcdNet.AspNetCore.Http.Gateway;
+namespace EtcdNet.Api.Gateway;
 
 /// <summary>
 /// Finds the end of a JSON value, and reports syntax errors with the messages of Go's encoding/json, as etcd's gateway

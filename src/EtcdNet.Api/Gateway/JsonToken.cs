@@ -1,4 +1,4 @@
-namespace EtcdNet.AspNetCore.Http.Gateway;
+namespace EtcdNet.Api.Gateway;
 
 internal enum JsonTokenKind
 {

@@ -1,6 +1,6 @@
 using System.Text;
 
-namespace EtcdNet.AspNetCore.Http.Gateway;
+namespace EtcdNet.Api.Gateway;
 
 /// <summary>
 /// Tokenizes a value that <see cref="JsonScanner"/> has validated, so only string contents can still be invalid. Error

@@ -1,10 +1,11 @@
 using System.Buffers;
 using System.Buffers.Text;
+using EtcdNet.Api.Http;
 using EtcdNet.Protocol.Wire;
 using Google.Protobuf;
 using Google.Protobuf.Reflection;
 
-namespace EtcdNet.AspNetCore.Http.Gateway;
+namespace EtcdNet.Api.Gateway;
 
 /// <summary>
 /// Converts one encoded message to JSON as its bytes arrive. It needs at most one small nested message or one string

@@ -1,6 +1,7 @@
 using System.Buffers;
+using EtcdNet.Api.Http;
 
-namespace EtcdNet.AspNetCore.Http.Gateway;
+namespace EtcdNet.Api.Gateway;
 
 /// <summary>A growable byte buffer backed by a pooled array.</summary>
 internal sealed class PooledBuffer : IBufferWriter<byte>, IDisposable

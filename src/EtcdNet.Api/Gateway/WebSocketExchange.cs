@@ -4,11 +4,12 @@ using System.Net.WebSockets;
 using System.Security.Cryptography;
 using System.Text;
 using System.Text.Unicode;
+using EtcdNet.Api.Http;
 using EtcdNet.Protocol;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 
-namespace EtcdNet.AspNetCore.Http.Gateway;
+namespace EtcdNet.Api.Gateway;
 
 /// <summary>
 /// Carries one gateway request over a WebSocket (RFC 6455). The client's messages form the body, and each response line

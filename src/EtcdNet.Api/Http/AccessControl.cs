@@ -1,12 +1,12 @@
 using System.Net;
-using EtcdNet.AspNetCore.Tls;
-using EtcdNet.AspNetCore.Tls.Validation;
+using EtcdNet.Tls;
+using EtcdNet.Tls.Validation;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 using Serilog;
 using Serilog.Core;
 
-namespace EtcdNet.AspNetCore.Http;
+namespace EtcdNet.Api.Http;
 
 /// <summary>
 /// Keeps web pages from using the member through a browser, whether from another origin or, after DNS rebinding, under

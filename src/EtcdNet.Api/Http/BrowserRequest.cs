@@ -1,6 +1,6 @@
 using Microsoft.AspNetCore.Http;
 
-namespace EtcdNet.AspNetCore.Http;
+namespace EtcdNet.Api.Http;
 
 /// <summary>
 /// Tells a browser's requests from those of other programs, and finds the page that caused them. Browsers send

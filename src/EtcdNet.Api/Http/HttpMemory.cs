@@ -1,7 +1,7 @@
 using EtcdNet.Memory;
 using Microsoft.AspNetCore.Http;
 
-namespace EtcdNet.AspNetCore.Http;
+namespace EtcdNet.Api.Http;
 
 /// <summary>
 /// Sets the total that an HTTP request holds in the memory budget. Small totals count as 0, because the fixed cost of

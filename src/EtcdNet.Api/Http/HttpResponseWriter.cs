@@ -3,7 +3,7 @@ using System.IO.Pipelines;
 using System.Text;
 using Microsoft.AspNetCore.Http;
 
-namespace EtcdNet.AspNetCore.Http;
+namespace EtcdNet.Api.Http;
 
 /// <summary>Writes HTTP responses in the same format as Go's HTTP server.</summary>
 internal static class HttpResponseWriter

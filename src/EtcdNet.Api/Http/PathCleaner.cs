@@ -1,7 +1,7 @@
 using System.Text;
 using Microsoft.AspNetCore.Http;
 
-namespace EtcdNet.AspNetCore.Http;
+namespace EtcdNet.Api.Http;
 
 /// <summary>
 /// Cleans request paths as Go's server does. Go redirects a path with empty, <c>.</c> or <c>..</c> segments, even

@@ -3,7 +3,7 @@ using System.IO.Pipelines;
 using EtcdNet.Memory;
 using Microsoft.AspNetCore.Http;
 
-namespace EtcdNet.AspNetCore.Http;
+namespace EtcdNet.Api.Http;
 
 /// <summary>Buffers the messages of a request body within the memory budget. Not thread-safe.</summary>
 /// <remarks>

@@ -1,6 +1,6 @@
 using EtcdNet.Core.Versioning;
 
-namespace EtcdNet.AspNetCore.Http;
+namespace EtcdNet.Api.Monitoring;
 
 /// <summary>The version numbers in the <c>/version</c> response that are known only at run time.</summary>
 /// <param name="Cluster">Version of the cluster, or null while it is not decided.</param>

@@ -2,11 +2,12 @@ using System.Globalization;
 using System.Text;
 using System.Text.Encodings.Web;
 using System.Text.Json;
-using EtcdNet.AspNetCore.Platform;
+using EtcdNet.Api.Http;
 using EtcdNet.Core.Consensus.Proposals;
+using EtcdNet.Platform;
 using Microsoft.AspNetCore.Http;
 
-namespace EtcdNet.AspNetCore.Http;
+namespace EtcdNet.Api.Monitoring;
 
 /// <summary>
 /// Serves <c>/debug/vars</c>: the command line, memory use and Raft status, named as in Go's expvar. Values that only

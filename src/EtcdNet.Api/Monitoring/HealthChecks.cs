@@ -1,5 +1,5 @@
 using System.Text;
-using EtcdNet.AspNetCore.Logging;
+using EtcdNet.Api.Http;
 using EtcdNet.Core.Consensus;
 using EtcdNet.Core.Logging;
 using EtcdNet.Core.Metrics;
@@ -7,7 +7,7 @@ using EtcdNet.Core.Serving;
 using Microsoft.AspNetCore.Http;
 using Serilog;
 
-namespace EtcdNet.AspNetCore.Http;
+namespace EtcdNet.Api.Monitoring;
 
 /// <summary>Serves <c>/livez</c>, <c>/readyz</c> and their individual checks, as in etcd 3.5.11 and 3.6.</summary>
 /// <remarks>NOSPACE does not make a member unready, because it still serves reads and deletes.</remarks>

@@ -4,7 +4,7 @@ using EtcdNet.Core.Serving;
 using EtcdNet.Protocol.Etcdserverpb;
 using Google.Protobuf;
 
-namespace EtcdNet.AspNetCore.Http;
+namespace EtcdNet.Api.Monitoring;
 
 /// <summary>Queries the member for the health endpoints, bypassing authentication.</summary>
 internal sealed class HealthProbe(RunningMember member) : IHealthProbe

@@ -1,6 +1,6 @@
 using EtcdNet.Core.Serving;
 
-namespace EtcdNet.AspNetCore.Http;
+namespace EtcdNet.Api.Monitoring;
 
 /// <summary>
 /// The member state that the health endpoints need. The reads query one key, which need not exist, and bypass

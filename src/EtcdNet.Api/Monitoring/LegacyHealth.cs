@@ -1,12 +1,12 @@
-using EtcdNet.AspNetCore.Common;
-using EtcdNet.AspNetCore.Logging;
+using EtcdNet.Api.Http;
+using EtcdNet.Configuration;
 using EtcdNet.Core.Logging;
 using EtcdNet.Core.Metrics;
 using EtcdNet.Core.Serving;
 using Microsoft.AspNetCore.Http;
 using Serilog;
 
-namespace EtcdNet.AspNetCore.Http;
+namespace EtcdNet.Api.Monitoring;
 
 /// <summary>Serves <c>/health</c>, which checks the alarms and divergence, then the leader, then a read.</summary>
 internal sealed class LegacyHealth(IHealthProbe probe, ServerMetrics metrics, ILogger log)

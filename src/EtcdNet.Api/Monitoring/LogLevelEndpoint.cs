@@ -1,15 +1,17 @@
 using System.Text.Json;
-using EtcdNet.AspNetCore.Common;
-using EtcdNet.AspNetCore.Http.Gateway;
-using EtcdNet.AspNetCore.Logging;
+using EtcdNet.Api.Gateway;
+using EtcdNet.Api.Http;
+using EtcdNet.Configuration;
+using EtcdNet.Configuration.Options;
 using EtcdNet.Core.Auth;
 using EtcdNet.Core.Calls;
+using EtcdNet.Core.Logging;
 using EtcdNet.StateMachine.Errors;
 using Microsoft.AspNetCore.Http;
 using Serilog;
 using Serilog.Core;
 
-namespace EtcdNet.AspNetCore.Http;
+namespace EtcdNet.Api.Monitoring;
 
 /// <summary>
 /// Changes the log level at run time on <c>PUT /config/local/log</c> with <c>{"Level":"DEBUG"}</c>. etcd 3.4 has this

@@ -1,13 +1,14 @@
 using System.Buffers;
 using System.IO.Compression;
-using EtcdNet.AspNetCore.Observability;
+using EtcdNet.Api.Http;
 using EtcdNet.Core.Metrics;
 using EtcdNet.Memory;
+using EtcdNet.Observability;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Net.Http.Headers;
 using Prometheus;
 
-namespace EtcdNet.AspNetCore.Http;
+namespace EtcdNet.Api.Monitoring;
 
 /// <summary>
 /// Serves <c>/metrics</c> through the middleware of prometheus-net, in etcd's format, and maintains the promhttp_*

@@ -1,20 +1,20 @@
 using System.Text;
-using EtcdNet.AspNetCore.Tls;
 using EtcdNet.Core;
 using EtcdNet.Core.Calls;
 using EtcdNet.Core.Consensus;
 using EtcdNet.Core.Consensus.Stalls;
 using EtcdNet.Core.Metrics;
 using EtcdNet.Core.Serving;
-using EtcdNet.Grpc;
 using EtcdNet.Memory;
 using EtcdNet.Protocol;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.StateMachine.Errors;
+using EtcdNet.Tls;
+using EtcdNet.Transport;
 using Google.Protobuf;
 using Grpc.Core;
 
-namespace EtcdNet.AspNetCore.Rpc;
+namespace EtcdNet.Api.Rpc;
 
 /// <summary>
 /// Runs the checks that precede every service call, like etcd's interceptors. They compare the member's

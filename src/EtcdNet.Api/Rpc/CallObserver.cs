@@ -1,15 +1,15 @@
 using System.Diagnostics;
-using EtcdNet.AspNetCore.Observability;
 using EtcdNet.Core.Logging;
 using EtcdNet.Core.Metrics;
-using EtcdNet.Grpc;
+using EtcdNet.Observability;
 using EtcdNet.Protocol;
 using EtcdNet.StateMachine.Errors;
+using EtcdNet.Transport;
 using Grpc.Core;
 using Prometheus;
 using Serilog;
 
-namespace EtcdNet.AspNetCore.Rpc;
+namespace EtcdNet.Api.Rpc;
 
 /// <summary>Counts the calls, messages and bytes on the client port, and logs unexpected handler exceptions.</summary>
 internal sealed class CallObserver : IGrpcObserver

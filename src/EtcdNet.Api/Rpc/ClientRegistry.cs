@@ -1,12 +1,12 @@
 using EtcdNet.Core.Calls;
-using EtcdNet.Grpc;
-using EtcdNet.Memory;
 using EtcdNet.Protocol;
 using EtcdNet.Protocol.Etcdnetpb;
+using EtcdNet.Runtime;
+using EtcdNet.Transport;
 using Google.Protobuf;
 using Grpc.Core;
 
-namespace EtcdNet.AspNetCore.Rpc;
+namespace EtcdNet.Api.Rpc;
 
 /// <summary>
 /// Tracks the open connections that have made a call, and the recent slow requests. An ordinary request updates only

@@ -1,7 +1,7 @@
 using EtcdNet.Core.Calls;
-using EtcdNet.Grpc;
+using EtcdNet.Transport;
 
-namespace EtcdNet.AspNetCore.Rpc;
+namespace EtcdNet.Api.Rpc;
 
 /// <summary>
 /// The statistics of one connection, stored as its <see cref="GrpcConnection.ObserverState"/>. Thread-safe.

@@ -3,7 +3,7 @@ using EtcdNet.StateMachine;
 using EtcdNet.StateMachine.Errors;
 using Grpc.Core;
 
-namespace EtcdNet.AspNetCore.Rpc;
+namespace EtcdNet.Api.Rpc;
 
 /// <summary>Converts service errors to gRPC statuses with the same code and message.</summary>
 internal static class ErrorTranslation

@@ -1,12 +1,12 @@
-using EtcdNet.AspNetCore.Tls;
 using EtcdNet.Core.Auth;
 using EtcdNet.Core.Calls;
 using EtcdNet.Core.Consensus.Stalls;
-using EtcdNet.Grpc;
 using EtcdNet.Memory;
+using EtcdNet.Tls;
+using EtcdNet.Transport;
 using Google.Protobuf;
 
-namespace EtcdNet.AspNetCore.Rpc;
+namespace EtcdNet.Api.Rpc;
 
 /// <summary>
 /// Exposes a gRPC call to the services. Properties are computed on demand, because most requests do not use them.

@@ -1,15 +1,15 @@
-using EtcdNet.AspNetCore.Tls;
 using EtcdNet.Core.Calls;
 using EtcdNet.Core.Policies;
-using EtcdNet.Grpc;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.V3electionpb;
 using EtcdNet.Protocol.V3lockpb;
 using EtcdNet.StateMachine.Errors;
+using EtcdNet.Tls;
+using EtcdNet.Transport;
 using Google.Protobuf;
 using Grpc.Core;
 
-namespace EtcdNet.AspNetCore.Rpc;
+namespace EtcdNet.Api.Rpc;
 
 /// <summary>Charges calls to the budget of their client, and rejects those that exceed it.</summary>
 /// <param name="limiter">The budgets.</param>

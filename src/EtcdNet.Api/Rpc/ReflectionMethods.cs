@@ -1,4 +1,4 @@
-using EtcdNet.Grpc;
+using EtcdNet.Transport;
 using Google.Protobuf;
 using Google.Protobuf.Reflection;
 using Grpc.Core;
@@ -6,7 +6,7 @@ using Grpc.Reflection;
 using V1 = Grpc.Reflection.V1;
 using V1Alpha = Grpc.Reflection.V1Alpha;
 
-namespace EtcdNet.AspNetCore.Rpc;
+namespace EtcdNet.Api.Rpc;
 
 /// <summary>
 /// Serves grpc.reflection.v1 and v1alpha for tools such as grpcurl. The implementations come from Grpc.Reflection. They

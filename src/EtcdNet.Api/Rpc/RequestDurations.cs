@@ -1,10 +1,10 @@
 using EtcdNet.Core.Metrics;
-using EtcdNet.Grpc;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.StateMachine.Txn;
+using EtcdNet.Transport;
 using Prometheus;
 
-namespace EtcdNet.AspNetCore.Rpc;
+namespace EtcdNet.Api.Rpc;
 
 /// <summary>
 /// Records the calls of one method in <c>etcd_server_request_duration_seconds</c>. As in etcd, a time series is absent

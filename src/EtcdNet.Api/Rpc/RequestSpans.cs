@@ -4,7 +4,7 @@ using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.StateMachine.Txn;
 using Google.Protobuf;
 
-namespace EtcdNet.AspNetCore.Rpc;
+namespace EtcdNet.Api.Rpc;
 
 /// <summary>
 /// Adds child spans to a traced call: one for the operation, named as in etcd 3.7, and one for each of its steps, such

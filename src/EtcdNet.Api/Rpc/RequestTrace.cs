@@ -1,14 +1,15 @@
 using System.Diagnostics;
-using EtcdNet.AspNetCore.Common;
-using EtcdNet.AspNetCore.Logging;
+using EtcdNet.Configuration;
 using EtcdNet.Core.Calls;
-using EtcdNet.Memory;
+using EtcdNet.Core.Logging;
+using EtcdNet.Observability.Logging;
 using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Runtime;
 using EtcdNet.StateMachine.Txn;
 using Google.Protobuf;
 using Serilog;
 
-namespace EtcdNet.AspNetCore.Rpc;
+namespace EtcdNet.Api.Rpc;
 
 /// <summary>
 /// Logs the contents and step durations of a slow request, like the <c>trace[123] put</c> lines of etcd's traceutil.

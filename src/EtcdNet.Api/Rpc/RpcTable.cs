@@ -3,7 +3,6 @@ using EtcdNet.Core.Calls;
 using EtcdNet.Core.Locks;
 using EtcdNet.Core.Services;
 using EtcdNet.Core.Wiring;
-using EtcdNet.Grpc;
 using EtcdNet.Memory;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.Health;
@@ -12,10 +11,11 @@ using EtcdNet.Protocol.V3lockpb;
 using EtcdNet.Protocol.Wire;
 using EtcdNet.StateMachine.Errors;
 using EtcdNet.StateMachine.Txn;
+using EtcdNet.Transport;
 using Google.Protobuf;
-using static EtcdNet.AspNetCore.Rpc.RpcTraits;
+using static EtcdNet.Api.Rpc.RpcTraits;
 
-namespace EtcdNet.AspNetCore.Rpc;
+namespace EtcdNet.Api.Rpc;
 
 /// <summary>
 /// The list of etcd's RPCs, from which the gRPC endpoints, the JSON gateway and the <c>grpc_server_*</c> metrics are

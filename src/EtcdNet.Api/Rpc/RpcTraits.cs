@@ -1,4 +1,4 @@
-namespace EtcdNet.AspNetCore.Rpc;
+namespace EtcdNet.Api.Rpc;
 
 /// <summary>The properties of an RPC that decide when a member serves it. Each row of a table declares them.</summary>
 [Flags]

@@ -1,11 +1,11 @@
-using EtcdNet.AspNetCore.Logging;
 using EtcdNet.Core.Calls;
 using EtcdNet.Core.Logging;
-using EtcdNet.Grpc;
-using EtcdNet.Memory;
+using EtcdNet.Observability.Logging;
 using EtcdNet.Protocol;
 using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Runtime;
 using EtcdNet.StateMachine.Txn;
+using EtcdNet.Transport;
 using Google.Protobuf;
 using Google.Protobuf.Collections;
 using Grpc.Core;
@@ -13,7 +13,7 @@ using Prometheus;
 using Serilog;
 using Serilog.Events;
 
-namespace EtcdNet.AspNetCore.Rpc;
+namespace EtcdNet.Api.Rpc;
 
 /// <summary>
 /// Logs slow unary calls with etcd's messages and fields: <c>apply request took too long</c> for reads, a trace for

@@ -1,9 +1,9 @@
 using System.Buffers;
 using EtcdNet.Core.Calls;
-using EtcdNet.Grpc;
+using EtcdNet.Transport;
 using Google.Protobuf;
 
-namespace EtcdNet.AspNetCore.Rpc;
+namespace EtcdNet.Api.Rpc;
 
 /// <summary>Adapts the incoming messages of a gRPC stream to the services' interface.</summary>
 internal sealed class RequestStream<T>(GrpcStreamReader<T> requests) : IRequestStream<T>

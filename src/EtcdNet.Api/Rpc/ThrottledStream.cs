@@ -2,7 +2,7 @@ using EtcdNet.Core.Calls;
 using EtcdNet.Core.Policies;
 using Google.Protobuf;
 
-namespace EtcdNet.AspNetCore.Rpc;
+namespace EtcdNet.Api.Rpc;
 
 /// <summary>
 /// Charges responses to a client's byte rate, and pauses between messages while the client is over it. To the service

@@ -1,14 +1,14 @@
-using EtcdNet.AspNetCore.Http.V2.Auth;
-using EtcdNet.AspNetCore.Tls;
+using EtcdNet.Api.V2.Auth;
 using EtcdNet.Core;
 using EtcdNet.Core.Auth;
 using EtcdNet.Core.Calls;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.StateMachine.Errors;
+using EtcdNet.Tls;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 
-namespace EtcdNet.AspNetCore.Http.V2;
+namespace EtcdNet.Api.V2;
 
 /// <summary>
 /// Checks the credentials of a v2 request against v3 authentication. Membership is shared by both APIs, so v2 must not

@@ -1,11 +1,11 @@
 using System.Text;
-using EtcdNet.AspNetCore.Http.V2.Auth;
+using EtcdNet.Api.V2.Auth;
 using EtcdNet.Core.V2;
-using EtcdNet.Memory;
 using EtcdNet.Protocol.Etcdnetpb;
+using EtcdNet.Runtime;
 using Microsoft.AspNetCore.Http;
 
-namespace EtcdNet.AspNetCore.Http.V2;
+namespace EtcdNet.Api.V2;
 
 /// <summary>
 /// Writes events as lines of JSON. Large events are sent in chunks and wait for the client, so the buffer stays small

@@ -1,6 +1,6 @@
 using System.Text;
 
-namespace EtcdNet.AspNetCore.Http.V2;
+namespace EtcdNet.Api.V2;
 
 /// <summary>
 /// The statistics of one follower in /v2/stats/leader. Latencies are the round-trip times of probes sent to that

@@ -1,8 +1,8 @@
 using System.Buffers;
 using System.Text;
-using EtcdNet.AspNetCore.Common;
+using EtcdNet.Configuration;
 
-namespace EtcdNet.AspNetCore.Http.V2;
+namespace EtcdNet.Api.V2;
 
 /// <summary>Formats JSON values byte for byte as Go does, because scripts match v2 responses as text.</summary>
 internal static class GoJson

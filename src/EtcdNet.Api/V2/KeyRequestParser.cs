@@ -1,10 +1,10 @@
 using System.Globalization;
-using EtcdNet.AspNetCore.Common;
+using EtcdNet.Configuration;
 using EtcdNet.Core.V2;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.StateMachine.V2;
 
-namespace EtcdNet.AspNetCore.Http.V2;
+namespace EtcdNet.Api.V2;
 
 /// <summary>
 /// Converts the parameters of a /v2/keys request to a store request. If several are invalid, it reports the same error

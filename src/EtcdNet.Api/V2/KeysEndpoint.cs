@@ -1,18 +1,20 @@
 using System.Diagnostics;
-using EtcdNet.AspNetCore.Http.V2.Auth;
+using EtcdNet.Api.Http;
+using EtcdNet.Api.V2.Auth;
 using EtcdNet.Core.Calls;
 using EtcdNet.Core.Consensus.Proposals;
 using EtcdNet.Core.Metrics;
 using EtcdNet.Core.V2;
-using EtcdNet.Grpc;
 using EtcdNet.Memory;
 using EtcdNet.Protocol.Etcdnetpb;
 using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Runtime;
 using EtcdNet.StateMachine.Errors;
 using EtcdNet.StateMachine.V2;
+using EtcdNet.Transport;
 using Microsoft.AspNetCore.Http;
 
-namespace EtcdNet.AspNetCore.Http.V2;
+namespace EtcdNet.Api.V2;
 
 /// <summary>Serves /v2/keys.</summary>
 /// <param name="service">Executes the requests.</param>

@@ -1,9 +1,10 @@
 using System.Text;
 using System.Text.Json;
+using EtcdNet.Api.Http;
 using EtcdNet.StateMachine.Cluster;
 using Microsoft.AspNetCore.Http;
 
-namespace EtcdNet.AspNetCore.Http.V2;
+namespace EtcdNet.Api.V2;
 
 /// <summary>Reads and writes the bodies of /v2/members.</summary>
 internal static class MemberJson

@@ -1,6 +1,6 @@
 using System.Globalization;
-using EtcdNet.AspNetCore.Http.V2.Auth;
-using EtcdNet.AspNetCore.Logging;
+using EtcdNet.Api.Http;
+using EtcdNet.Api.V2.Auth;
 using EtcdNet.Core;
 using EtcdNet.Core.Calls;
 using EtcdNet.Core.Logging;
@@ -10,7 +10,7 @@ using Microsoft.AspNetCore.Http;
 using Serilog;
 using Member = EtcdNet.StateMachine.Cluster.Member;
 
-namespace EtcdNet.AspNetCore.Http.V2;
+namespace EtcdNet.Api.V2;
 
 /// <summary>
 /// Serves /v2/members and /v2/machines. Reads need no credentials, because clients use them to find the cluster.

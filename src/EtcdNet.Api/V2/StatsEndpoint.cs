@@ -1,13 +1,14 @@
 using System.Text;
-using EtcdNet.AspNetCore.Common;
+using EtcdNet.Api.Http;
+using EtcdNet.Configuration;
 using EtcdNet.Core;
 using EtcdNet.Core.Consensus.Proposals;
 using EtcdNet.Core.V2;
-using EtcdNet.Memory;
 using EtcdNet.Peer.Transport;
+using EtcdNet.Runtime;
 using Microsoft.AspNetCore.Http;
 
-namespace EtcdNet.AspNetCore.Http.V2;
+namespace EtcdNet.Api.V2;
 
 /// <summary>Serves /v2/stats, and collects the peer statistics that it reports.</summary>
 internal sealed class StatsEndpoint : IPeerObserver

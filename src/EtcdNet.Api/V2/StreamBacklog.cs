@@ -1,6 +1,7 @@
+using EtcdNet.Api.Http;
 using EtcdNet.Memory;
 
-namespace EtcdNet.AspNetCore.Http.V2;
+namespace EtcdNet.Api.V2;
 
 /// <summary>Counts the events that queue up for a stream while it is busy with an earlier event. Thread-safe.</summary>
 internal sealed class StreamBacklog(MemoryAccount account) : IDisposable

@@ -1,20 +1,21 @@
 using System.Text;
-using EtcdNet.AspNetCore.Configuration.Options;
-using EtcdNet.AspNetCore.Http.V2.Auth;
+using EtcdNet.Api.Http;
+using EtcdNet.Api.V2.Auth;
+using EtcdNet.Configuration.Options;
 using EtcdNet.Core;
 using EtcdNet.Core.Metrics;
 using EtcdNet.Core.Policies;
 using EtcdNet.Core.Serving;
 using EtcdNet.Core.V2;
-using EtcdNet.Grpc;
 using EtcdNet.Memory;
 using EtcdNet.Peer.Transport;
 using EtcdNet.StateMachine.Errors;
+using EtcdNet.Transport;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 using Serilog;
 
-namespace EtcdNet.AspNetCore.Http.V2;
+namespace EtcdNet.Api.V2;
 
 /// <summary>Routes the requests under /v2/.</summary>
 internal sealed class V2Endpoints

@@ -1,13 +1,14 @@
 using System.Buffers;
 using System.Collections.Frozen;
 using System.Text;
-using EtcdNet.AspNetCore.Http.V2.Auth;
+using EtcdNet.Api.Http;
+using EtcdNet.Api.V2.Auth;
 using EtcdNet.Core.V2;
 using EtcdNet.Memory;
 using EtcdNet.StateMachine.V2;
 using Microsoft.AspNetCore.Http;
 
-namespace EtcdNet.AspNetCore.Http.V2;
+namespace EtcdNet.Api.V2;
 
 /// <summary>
 /// The parameters of a /v2/keys request, with Go's precedence: the body comes before the query, and the first value of

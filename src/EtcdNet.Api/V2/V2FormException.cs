@@ -1,4 +1,4 @@
-namespace EtcdNet.AspNetCore.Http.V2;
+namespace EtcdNet.Api.V2;
 
 /// <summary>
 /// The parameters of a request are invalid. The message becomes the "cause" field of the error response.

@@ -1,5 +1,5 @@
 using System.Diagnostics;
-using EtcdNet.AspNetCore.Http.V2.Auth;
+using EtcdNet.Api.V2.Auth;
 using EtcdNet.Core.Metrics;
 using EtcdNet.Core.V2;
 using EtcdNet.Memory;
@@ -8,7 +8,7 @@ using EtcdNet.StateMachine.Errors;
 using Microsoft.AspNetCore.Http;
 using Prometheus;
 
-namespace EtcdNet.AspNetCore.Http.V2;
+namespace EtcdNet.Api.V2;
 
 /// <summary>etcd's metrics of /v2/keys. They cover valid, authorized requests other than watches.</summary>
 internal sealed class V2HttpMetrics(IMetricFactory factory)

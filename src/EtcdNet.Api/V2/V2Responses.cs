@@ -1,9 +1,10 @@
 using System.Text;
-using EtcdNet.AspNetCore.Common;
+using EtcdNet.Api.Http;
+using EtcdNet.Configuration;
 using EtcdNet.StateMachine.V2;
 using Microsoft.AspNetCore.Http;
 
-namespace EtcdNet.AspNetCore.Http.V2;
+namespace EtcdNet.Api.V2;
 
 /// <summary>Writes the errors and headers that the v2 endpoints share.</summary>
 internal static class V2Responses

@@ -1,7 +1,8 @@
 using System.IO.Pipelines;
+using EtcdNet.Api.Http;
 using Microsoft.AspNetCore.Http;
 
-namespace EtcdNet.AspNetCore.Http.V2;
+namespace EtcdNet.Api.V2;
 
 /// <summary>
 /// Limits the time that a client has to read a response or an event. The time starts when the deadline is created.

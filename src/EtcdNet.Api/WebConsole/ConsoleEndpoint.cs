@@ -1,10 +1,11 @@
-using EtcdNet.AspNetCore.Http.Gateway;
-using EtcdNet.Grpc;
+using EtcdNet.Api.Gateway;
+using EtcdNet.Api.Http;
 using EtcdNet.Protocol;
+using EtcdNet.Transport;
 using Microsoft.AspNetCore.Http;
 using Serilog;
 
-namespace EtcdNet.AspNetCore.Http.WebConsole;
+namespace EtcdNet.Api.WebConsole;
 
 /// <summary>
 /// Serves the web console: its files, and an API that calls the gRPC methods with the browser's credentials. The files

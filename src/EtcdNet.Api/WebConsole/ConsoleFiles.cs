@@ -1,7 +1,8 @@
 using System.Security.Cryptography;
+using EtcdNet.Api.Http;
 using Microsoft.AspNetCore.Http;
 
-namespace EtcdNet.AspNetCore.Http.WebConsole;
+namespace EtcdNet.Api.WebConsole;
 
 /// <summary>Serves the console's files from the embedded resources, without keeping copies. Thread-safe.</summary>
 internal sealed class ConsoleFiles

@@ -1,7 +1,7 @@
 using System.Collections.Frozen;
-using EtcdNet.Grpc;
+using EtcdNet.Transport;
 
-namespace EtcdNet.AspNetCore.Http.WebConsole;
+namespace EtcdNet.Api.WebConsole;
 
 /// <summary>The paths of the console's API. It serves only the methods that the console calls.</summary>
 internal static class ConsoleRoutes

@@ -1,6 +1,6 @@
 using System.Diagnostics;
-using EtcdNet.AspNetCore.Client;
 using EtcdNet.Cli.Client;
+using EtcdNet.CommandClient;
 using EtcdNet.Protocol.Etcdserverpb;
 using Google.Protobuf;
 using Grpc.Core;

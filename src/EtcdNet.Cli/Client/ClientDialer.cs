@@ -1,7 +1,7 @@
 using System.Net.Security;
-using EtcdNet.AspNetCore.Client;
-using EtcdNet.AspNetCore.Common;
-using EtcdNet.AspNetCore.Configuration.Options;
+using EtcdNet.CommandClient;
+using EtcdNet.Configuration;
+using EtcdNet.Configuration.Options;
 using EtcdNet.Protocol.Etcdserverpb;
 using Grpc.Core;
 

@@ -1,5 +1,5 @@
-using EtcdNet.AspNetCore.Configuration;
-using EtcdNet.AspNetCore.Platform;
+using EtcdNet.Configuration;
+using EtcdNet.Platform;
 using Serilog;
 
 namespace EtcdNet.Cli.Client;

@@ -6,12 +6,12 @@ using System.Security.Authentication;
 using System.Security.Cryptography.X509Certificates;
 using System.Text;
 using System.Text.Json;
-using EtcdNet.AspNetCore.Client;
-using EtcdNet.AspNetCore.Configuration;
-using EtcdNet.AspNetCore.Tls;
-using EtcdNet.Memory;
+using EtcdNet.CommandClient;
+using EtcdNet.Configuration;
 using EtcdNet.Operations.Diagnostics;
 using EtcdNet.Peer.Transport;
+using EtcdNet.Runtime;
+using EtcdNet.Tls;
 using Grpc.Core;
 
 namespace EtcdNet.Cli.Client;

@@ -1,5 +1,5 @@
 using System.Diagnostics;
-using EtcdNet.AspNetCore.Client;
+using EtcdNet.CommandClient;
 using EtcdNet.Protocol.Etcdserverpb;
 
 namespace EtcdNet.Cli.Client;

@@ -1,5 +1,5 @@
 using System.Diagnostics;
-using EtcdNet.AspNetCore.Client;
+using EtcdNet.CommandClient;
 using EtcdNet.Protocol.Etcdserverpb;
 using Grpc.Core;
 

@@ -1,9 +1,8 @@
 using System.Diagnostics;
 using System.Net.Security;
-using EtcdNet.AspNetCore.Client;
-using EtcdNet.AspNetCore.Common;
-using EtcdNet.AspNetCore.Configuration;
-using EtcdNet.AspNetCore.Configuration.Options;
+using EtcdNet.CommandClient;
+using EtcdNet.Configuration;
+using EtcdNet.Configuration.Options;
 using EtcdNet.Operations.Diagnostics;
 using EtcdNet.Protocol.Etcdserverpb;
 using Grpc.Core;

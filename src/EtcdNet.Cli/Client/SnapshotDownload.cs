@@ -1,9 +1,9 @@
 using System.Diagnostics;
 using System.Net.Security;
-using EtcdNet.AspNetCore.Client;
-using EtcdNet.AspNetCore.Configuration.Options;
-using EtcdNet.AspNetCore.Logging;
+using EtcdNet.CommandClient;
+using EtcdNet.Configuration.Options;
 using EtcdNet.Core.Calls;
+using EtcdNet.Core.Logging;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.StateMachine.Errors;
 using EtcdNet.Storage.Bolt;

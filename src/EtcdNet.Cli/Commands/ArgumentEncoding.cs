@@ -1,6 +1,6 @@
 using System.Text.Unicode;
-using EtcdNet.AspNetCore.Common;
-using EtcdNet.AspNetCore.Platform;
+using EtcdNet.Configuration;
+using EtcdNet.Platform;
 using EtcdNet.Protocol.Wire;
 using Google.Protobuf;
 

@@ -1,10 +1,10 @@
 using System.Runtime.InteropServices;
-using EtcdNet.AspNetCore.Client;
-using EtcdNet.AspNetCore.Configuration.Flags;
-using EtcdNet.AspNetCore.Configuration.Options;
 using EtcdNet.Cli.Client;
 using EtcdNet.Cli.Terminal;
 using EtcdNet.Cli.Undo;
+using EtcdNet.CommandClient;
+using EtcdNet.Configuration.Flags;
+using EtcdNet.Configuration.Options;
 using EtcdNet.Storage.Progress;
 using Google.Protobuf;
 

@@ -1,7 +1,7 @@
 using System.ComponentModel;
 using System.Diagnostics;
 using System.Runtime.InteropServices;
-using EtcdNet.AspNetCore.Platform;
+using EtcdNet.Platform;
 
 namespace EtcdNet.Cli.Commands;
 

@@ -1,11 +1,10 @@
-using EtcdNet.AspNetCore.Common;
-using EtcdNet.AspNetCore.Configuration;
-using EtcdNet.AspNetCore.Configuration.Flags;
-using EtcdNet.AspNetCore.Configuration.Options;
-using EtcdNet.AspNetCore.Observability;
-using EtcdNet.AspNetCore.Platform;
 using EtcdNet.Cli.Client;
 using EtcdNet.Cli.Terminal;
+using EtcdNet.Configuration;
+using EtcdNet.Configuration.Flags;
+using EtcdNet.Configuration.Options;
+using EtcdNet.Observability;
+using EtcdNet.Platform;
 using Serilog;
 using Serilog.Events;
 

@@ -1,7 +1,7 @@
-using EtcdNet.AspNetCore.Common;
-using EtcdNet.AspNetCore.Configuration.Flags;
-using EtcdNet.AspNetCore.Logging;
 using EtcdNet.Cli.Commands.Etcdctl;
+using EtcdNet.Configuration;
+using EtcdNet.Configuration.Flags;
+using EtcdNet.Core.Logging;
 using Serilog;
 
 namespace EtcdNet.Cli.Commands;

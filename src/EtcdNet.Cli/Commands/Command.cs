@@ -1,7 +1,7 @@
 using System.Collections.Frozen;
-using EtcdNet.AspNetCore.Configuration.Flags;
-using EtcdNet.AspNetCore.Platform;
 using EtcdNet.Cli.Terminal;
+using EtcdNet.Configuration.Flags;
+using EtcdNet.Platform;
 using EtcdNet.Protocol.Wire;
 
 namespace EtcdNet.Cli.Commands;

@@ -1,6 +1,6 @@
-using EtcdNet.AspNetCore.Common;
-using EtcdNet.AspNetCore.Configuration.Flags;
 using EtcdNet.Cli.Commands.Etcdctl;
+using EtcdNet.Configuration;
+using EtcdNet.Configuration.Flags;
 
 namespace EtcdNet.Cli.Commands;
 

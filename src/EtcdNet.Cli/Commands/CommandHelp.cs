@@ -1,5 +1,5 @@
 using System.Text;
-using EtcdNet.AspNetCore.Configuration.Flags;
+using EtcdNet.Configuration.Flags;
 
 namespace EtcdNet.Cli.Commands;
 

@@ -1,7 +1,7 @@
-using EtcdNet.AspNetCore.Client;
-using EtcdNet.AspNetCore.Common;
-using EtcdNet.AspNetCore.Configuration.Flags;
 using EtcdNet.Cli.Terminal;
+using EtcdNet.CommandClient;
+using EtcdNet.Configuration;
+using EtcdNet.Configuration.Flags;
 using EtcdNet.StateMachine;
 using EtcdNet.Storage;
 using EtcdNet.Storage.Disk;

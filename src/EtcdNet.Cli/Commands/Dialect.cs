@@ -1,6 +1,6 @@
-using EtcdNet.AspNetCore.Configuration.Flags;
-using EtcdNet.AspNetCore.Configuration.Options;
 using EtcdNet.Cli.Commands.Etcdctl;
+using EtcdNet.Configuration.Flags;
+using EtcdNet.Configuration.Options;
 using Grpc.Core;
 
 namespace EtcdNet.Cli.Commands;

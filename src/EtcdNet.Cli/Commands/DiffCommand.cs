@@ -1,5 +1,5 @@
-using EtcdNet.AspNetCore.Configuration.Flags;
 using EtcdNet.Cli.Undo;
+using EtcdNet.Configuration.Flags;
 using Google.Protobuf;
 
 namespace EtcdNet.Cli.Commands;

@@ -1,5 +1,5 @@
-using EtcdNet.AspNetCore.Configuration.Flags;
 using EtcdNet.Cli.Undo;
+using EtcdNet.Configuration.Flags;
 using EtcdNet.Operations.Migration;
 using EtcdNet.Storage.Disk;
 using EtcdNet.Storage.Snapshots;

@@ -2,7 +2,7 @@ using System.Collections;
 using System.Globalization;
 using System.Text;
 using System.Text.Json;
-using EtcdNet.AspNetCore.Http.V2;
+using EtcdNet.Api.V2;
 using EtcdNet.Protocol.Etcdserverpb;
 using Google.Protobuf;
 using Field = (string Name, object? Value);

@@ -1,7 +1,7 @@
 using System.Text;
-using EtcdNet.AspNetCore.Configuration.Flags;
 using EtcdNet.Cli.Migration;
 using EtcdNet.Cli.Terminal;
+using EtcdNet.Configuration.Flags;
 using EtcdNet.Core.Versioning;
 using EtcdNet.Operations.Migration;
 using EtcdNet.Storage.Disk;

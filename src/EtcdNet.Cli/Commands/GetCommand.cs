@@ -1,6 +1,6 @@
-using EtcdNet.AspNetCore.Client;
-using EtcdNet.AspNetCore.Configuration.Flags;
 using EtcdNet.Cli.Client;
+using EtcdNet.CommandClient;
+using EtcdNet.Configuration.Flags;
 using EtcdNet.Protocol.Etcdserverpb;
 using Google.Protobuf;
 using static EtcdNet.Protocol.Etcdserverpb.RangeRequest.Types;

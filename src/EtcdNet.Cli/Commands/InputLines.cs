@@ -1,6 +1,6 @@
 using System.Text;
 using System.Text.RegularExpressions;
-using EtcdNet.AspNetCore.Configuration.Flags;
+using EtcdNet.Configuration.Flags;
 using EtcdNet.Protocol.Wire;
 
 namespace EtcdNet.Cli.Commands;

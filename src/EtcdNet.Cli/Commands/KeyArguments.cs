@@ -1,6 +1,6 @@
 using System.Globalization;
-using EtcdNet.AspNetCore.Configuration.Flags;
 using EtcdNet.Cli.Commands.Etcdctl;
+using EtcdNet.Configuration.Flags;
 using EtcdNet.StateMachine.Inspection;
 using Google.Protobuf;
 

@@ -1,7 +1,7 @@
 using System.Text;
-using EtcdNet.AspNetCore.Platform;
 using EtcdNet.Cli.Commands.Etcdctl;
 using EtcdNet.Cli.Terminal;
+using EtcdNet.Platform;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.Mvccpb;
 using Google.Protobuf;

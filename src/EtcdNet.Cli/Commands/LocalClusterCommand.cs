@@ -1,12 +1,11 @@
 using System.Net;
-using EtcdNet.AspNetCore.Client;
-using EtcdNet.AspNetCore.Common;
-using EtcdNet.AspNetCore.Configuration;
-using EtcdNet.AspNetCore.Configuration.Flags;
-using EtcdNet.AspNetCore.Configuration.Options;
-using EtcdNet.AspNetCore.Platform;
 using EtcdNet.Cli.Client;
 using EtcdNet.Cli.LocalCluster;
+using EtcdNet.CommandClient;
+using EtcdNet.Configuration;
+using EtcdNet.Configuration.Flags;
+using EtcdNet.Configuration.Options;
+using EtcdNet.Platform;
 
 namespace EtcdNet.Cli.Commands;
 

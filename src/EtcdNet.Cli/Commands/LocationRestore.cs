@@ -1,9 +1,9 @@
 using System.Globalization;
-using EtcdNet.AspNetCore.Common;
-using EtcdNet.AspNetCore.Configuration.Flags;
-using EtcdNet.Memory;
+using EtcdNet.Configuration;
+using EtcdNet.Configuration.Flags;
 using EtcdNet.Operations.Backups;
 using EtcdNet.Operations.Migration;
+using EtcdNet.Runtime;
 
 namespace EtcdNet.Cli.Commands;
 

@@ -1,6 +1,6 @@
 using System.Text;
-using EtcdNet.AspNetCore.Configuration;
-using EtcdNet.AspNetCore.Configuration.Flags;
+using EtcdNet.Configuration;
+using EtcdNet.Configuration.Flags;
 
 namespace EtcdNet.Cli.Commands;
 

@@ -1,7 +1,6 @@
 using System.Runtime.CompilerServices;
-using EtcdNet.AspNetCore.Common;
-using EtcdNet.AspNetCore.Configuration;
-using EtcdNet.AspNetCore.Configuration.Flags;
+using EtcdNet.Configuration;
+using EtcdNet.Configuration.Flags;
 using EtcdNet.Storage;
 using EtcdNet.Storage.Disk;
 using EtcdNet.Storage.WriteAhead;

@@ -1,9 +1,9 @@
-using EtcdNet.AspNetCore.Common;
-using EtcdNet.AspNetCore.Configuration.Flags;
-using EtcdNet.AspNetCore.Configuration.Options;
 using EtcdNet.Cli.Client;
 using EtcdNet.Cli.Migration;
 using EtcdNet.Cli.Terminal;
+using EtcdNet.Configuration;
+using EtcdNet.Configuration.Flags;
+using EtcdNet.Configuration.Options;
 using EtcdNet.Core.Options;
 using EtcdNet.Core.Versioning;
 using EtcdNet.Operations.Diagnostics;

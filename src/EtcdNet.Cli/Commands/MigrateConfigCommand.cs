@@ -1,8 +1,8 @@
 using System.Diagnostics;
 using System.Text;
-using EtcdNet.AspNetCore.Common;
-using EtcdNet.AspNetCore.Configuration.Flags;
 using EtcdNet.Cli.Migration;
+using EtcdNet.Configuration;
+using EtcdNet.Configuration.Flags;
 using EtcdNet.Storage.Disk;
 using EtcdNet.Storage.Etcd;
 

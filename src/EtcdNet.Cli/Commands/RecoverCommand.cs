@@ -1,6 +1,6 @@
-using EtcdNet.AspNetCore.Configuration.Flags;
-using EtcdNet.AspNetCore.Observability;
 using EtcdNet.Cli.Terminal;
+using EtcdNet.Configuration.Flags;
+using EtcdNet.Observability;
 using EtcdNet.Operations.Backups;
 using EtcdNet.Operations.Migration;
 using EtcdNet.StateMachine.Cluster;

@@ -1,5 +1,5 @@
-using EtcdNet.AspNetCore.Common;
-using EtcdNet.AspNetCore.Configuration.Flags;
+using EtcdNet.Configuration;
+using EtcdNet.Configuration.Flags;
 using EtcdNet.Operations.Backups;
 using EtcdNet.Operations.Migration;
 

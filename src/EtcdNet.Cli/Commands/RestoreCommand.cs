@@ -1,8 +1,8 @@
-using EtcdNet.AspNetCore.Configuration;
-using EtcdNet.AspNetCore.Configuration.Flags;
-using EtcdNet.AspNetCore.Logging;
-using EtcdNet.AspNetCore.Observability;
 using EtcdNet.Cli.Terminal;
+using EtcdNet.Configuration;
+using EtcdNet.Configuration.Flags;
+using EtcdNet.Core.Logging;
+using EtcdNet.Observability;
 using EtcdNet.Operations.Backups;
 using EtcdNet.Operations.Migration;
 using EtcdNet.Storage.Progress;

@@ -1,7 +1,7 @@
 using System.Globalization;
 using System.Text.RegularExpressions;
-using EtcdNet.AspNetCore.Common;
-using EtcdNet.Memory;
+using EtcdNet.Configuration;
+using EtcdNet.Runtime;
 
 namespace EtcdNet.Cli.Commands;
 

@@ -1,8 +1,8 @@
-using EtcdNet.AspNetCore.Client;
-using EtcdNet.AspNetCore.Configuration.Flags;
-using EtcdNet.AspNetCore.Observability;
 using EtcdNet.Cli.Terminal;
 using EtcdNet.Cli.Undo;
+using EtcdNet.CommandClient;
+using EtcdNet.Configuration.Flags;
+using EtcdNet.Observability;
 using EtcdNet.Operations.Backups;
 using EtcdNet.Operations.Migration;
 using EtcdNet.Protocol.Etcdserverpb;

@@ -1,7 +1,7 @@
 using System.Globalization;
-using EtcdNet.AspNetCore.Common;
-using EtcdNet.AspNetCore.Configuration.Flags;
 using EtcdNet.Cli.Client;
+using EtcdNet.Configuration;
+using EtcdNet.Configuration.Flags;
 
 namespace EtcdNet.Cli.Commands;
 

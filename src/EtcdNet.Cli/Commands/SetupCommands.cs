@@ -1,10 +1,10 @@
 using System.Net;
 using System.Security.Cryptography;
-using EtcdNet.AspNetCore.Common;
-using EtcdNet.AspNetCore.Configuration.Flags;
 using EtcdNet.Cli.Setup;
 using EtcdNet.Cli.Terminal;
-using EtcdNet.Memory;
+using EtcdNet.Configuration;
+using EtcdNet.Configuration.Flags;
+using EtcdNet.Runtime;
 
 namespace EtcdNet.Cli.Commands;
 

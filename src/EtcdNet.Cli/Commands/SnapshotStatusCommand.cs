@@ -1,6 +1,6 @@
 using System.Globalization;
-using EtcdNet.AspNetCore.Configuration.Flags;
 using EtcdNet.Cli.Terminal;
+using EtcdNet.Configuration.Flags;
 using EtcdNet.Core.Calls;
 using EtcdNet.Storage.Bolt;
 using EtcdNet.Storage.Snapshots;

@@ -1,6 +1,6 @@
-using EtcdNet.AspNetCore.Configuration;
-using EtcdNet.AspNetCore.Configuration.Flags;
-using EtcdNet.AspNetCore.Observability;
+using EtcdNet.Configuration;
+using EtcdNet.Configuration.Flags;
+using EtcdNet.Observability;
 using Serilog.Events;
 
 namespace EtcdNet.Cli.Commands;

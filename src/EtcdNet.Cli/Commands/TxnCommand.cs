@@ -1,7 +1,7 @@
 using System.Text.RegularExpressions;
-using EtcdNet.AspNetCore.Client;
-using EtcdNet.AspNetCore.Common;
 using EtcdNet.Cli.Client;
+using EtcdNet.CommandClient;
+using EtcdNet.Configuration;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.Wire;
 using static EtcdNet.Protocol.Etcdserverpb.Compare.Types;

@@ -1,8 +1,8 @@
-using EtcdNet.AspNetCore.Common;
-using EtcdNet.AspNetCore.Configuration.Flags;
-using EtcdNet.AspNetCore.Configuration.Options;
 using EtcdNet.Cli.Client;
 using EtcdNet.Cli.Terminal;
+using EtcdNet.Configuration;
+using EtcdNet.Configuration.Flags;
+using EtcdNet.Configuration.Options;
 using EtcdNet.Operations.Diagnostics;
 using EtcdNet.Protocol.Etcdnetpb;
 using EtcdNet.StateMachine.Usage;

@@ -1,5 +1,5 @@
-using EtcdNet.AspNetCore.Configuration.Flags;
 using EtcdNet.Cli.Terminal;
+using EtcdNet.Configuration.Flags;
 using EtcdNet.Core.Calls;
 using EtcdNet.Storage.Bolt;
 using EtcdNet.Storage.Progress;

@@ -1,5 +1,5 @@
-using EtcdNet.AspNetCore.Configuration;
-using EtcdNet.AspNetCore.Configuration.Flags;
+using EtcdNet.Configuration;
+using EtcdNet.Configuration.Flags;
 
 namespace EtcdNet.Cli.Commands;
 

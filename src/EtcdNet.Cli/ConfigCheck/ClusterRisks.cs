@@ -1,4 +1,4 @@
-using EtcdNet.AspNetCore.Configuration.Options;
+using EtcdNet.Configuration.Options;
 
 namespace EtcdNet.Cli.ConfigCheck;
 

@@ -1,8 +1,7 @@
-using EtcdNet.AspNetCore.Common;
-using EtcdNet.AspNetCore.Configuration;
-using EtcdNet.AspNetCore.Configuration.Flags;
-using EtcdNet.AspNetCore.Configuration.Options;
-using EtcdNet.AspNetCore.Inspection;
+using EtcdNet.Configuration;
+using EtcdNet.Configuration.Flags;
+using EtcdNet.Configuration.Options;
+using EtcdNet.Hosting.Inspection;
 using Serilog;
 using Serilog.Core;
 

@@ -1,7 +1,7 @@
-using EtcdNet.AspNetCore.Configuration;
-using EtcdNet.AspNetCore.Configuration.Options;
-using EtcdNet.AspNetCore.Platform;
+using EtcdNet.Configuration;
+using EtcdNet.Configuration.Options;
 using EtcdNet.Core.Calls;
+using EtcdNet.Platform;
 using EtcdNet.Storage.Disk;
 using Serilog;
 

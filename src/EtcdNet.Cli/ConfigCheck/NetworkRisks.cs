@@ -1,6 +1,6 @@
 using System.Net;
-using EtcdNet.AspNetCore.Configuration;
-using EtcdNet.AspNetCore.Configuration.Options;
+using EtcdNet.Configuration;
+using EtcdNet.Configuration.Options;
 using Microsoft.AspNetCore.Http;
 
 namespace EtcdNet.Cli.ConfigCheck;

@@ -1,6 +1,5 @@
-using EtcdNet.AspNetCore.Configuration.Options;
-using EtcdNet.AspNetCore.Inspection;
-using EtcdNet.AspNetCore.Logging;
+using EtcdNet.Configuration.Options;
+using EtcdNet.Hosting.Inspection;
 using EtcdNet.Storage.Disk;
 
 namespace EtcdNet.Cli.ConfigCheck;

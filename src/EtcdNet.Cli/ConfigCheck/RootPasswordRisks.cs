@@ -1,4 +1,4 @@
-using EtcdNet.AspNetCore.Configuration.Options;
+using EtcdNet.Configuration.Options;
 using EtcdNet.Core.Persistence;
 
 namespace EtcdNet.Cli.ConfigCheck;

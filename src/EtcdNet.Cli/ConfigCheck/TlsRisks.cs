@@ -1,8 +1,8 @@
 using Amazon.Runtime;
-using EtcdNet.AspNetCore.Configuration.Options;
-using EtcdNet.AspNetCore.Tls;
-using EtcdNet.Memory;
+using EtcdNet.Configuration.Options;
 using EtcdNet.Operations.Backups.S3;
+using EtcdNet.Runtime;
+using EtcdNet.Tls;
 
 namespace EtcdNet.Cli.ConfigCheck;
 

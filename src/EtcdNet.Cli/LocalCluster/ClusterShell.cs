@@ -1,6 +1,6 @@
 using System.ComponentModel;
-using EtcdNet.AspNetCore.Common;
 using EtcdNet.Cli.Terminal;
+using EtcdNet.Configuration;
 
 namespace EtcdNet.Cli.LocalCluster;
 

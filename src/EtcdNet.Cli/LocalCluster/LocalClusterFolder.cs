@@ -1,8 +1,8 @@
 using System.Globalization;
 using System.Net;
 using System.Security.Cryptography;
-using EtcdNet.AspNetCore.Common;
 using EtcdNet.Cli.Setup;
+using EtcdNet.Configuration;
 using EtcdNet.Storage.Disk;
 
 namespace EtcdNet.Cli.LocalCluster;

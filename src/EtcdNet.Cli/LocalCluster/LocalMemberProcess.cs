@@ -1,5 +1,5 @@
 using System.Diagnostics;
-using EtcdNet.AspNetCore.Platform;
+using EtcdNet.Platform;
 
 namespace EtcdNet.Cli.LocalCluster;
 

@@ -1,4 +1,4 @@
-using EtcdNet.AspNetCore.Client;
+using EtcdNet.CommandClient;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.StateMachine.Errors;
 using Grpc.Core;

@@ -1,11 +1,11 @@
 using System.Net.Security;
-using EtcdNet.AspNetCore.Client;
-using EtcdNet.AspNetCore.Configuration;
-using EtcdNet.AspNetCore.Configuration.Options;
 using EtcdNet.Cli.Client;
-using EtcdNet.Memory;
+using EtcdNet.CommandClient;
+using EtcdNet.Configuration;
+using EtcdNet.Configuration.Options;
 using EtcdNet.Operations.Diagnostics;
 using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Runtime;
 using EtcdNet.Storage.Bolt;
 using EtcdNet.Storage.Progress;
 using Grpc.Core;

@@ -1,5 +1,5 @@
-using EtcdNet.AspNetCore.Client;
-using EtcdNet.AspNetCore.Common;
+using EtcdNet.CommandClient;
+using EtcdNet.Configuration;
 using EtcdNet.StateMachine;
 using EtcdNet.Storage;
 using EtcdNet.Storage.Disk;

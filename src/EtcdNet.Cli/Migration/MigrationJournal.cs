@@ -1,6 +1,6 @@
 using System.Text;
 using System.Text.Json;
-using EtcdNet.AspNetCore.Common;
+using EtcdNet.Configuration;
 
 namespace EtcdNet.Cli.Migration;
 

@@ -1,5 +1,5 @@
-using EtcdNet.AspNetCore.Common;
 using EtcdNet.Cli.Terminal;
+using EtcdNet.Configuration;
 using EtcdNet.Operations.Diagnostics;
 
 namespace EtcdNet.Cli.Migration;

@@ -1,8 +1,7 @@
 using System.ComponentModel;
 using System.Diagnostics;
-using EtcdNet.AspNetCore.Common;
-using EtcdNet.AspNetCore.Configuration;
-using EtcdNet.AspNetCore.Configuration.Flags;
+using EtcdNet.Configuration;
+using EtcdNet.Configuration.Flags;
 using EtcdNet.Storage.Disk;
 using EtcdNet.Storage.Etcd;
 

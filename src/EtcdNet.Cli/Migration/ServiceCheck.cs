@@ -1,6 +1,6 @@
 using System.Diagnostics;
-using EtcdNet.AspNetCore.Common;
-using EtcdNet.AspNetCore.Configuration.Flags;
+using EtcdNet.Configuration;
+using EtcdNet.Configuration.Flags;
 using EtcdNet.Core.Options;
 using EtcdNet.Core.Versioning;
 using EtcdNet.Operations.Diagnostics;
@@ -212,7 +212,7 @@ internal sealed class ServiceCheck(
         }
         catch (ConfigurationException error)
         {
-            problems.Add(Redactor.Of(AspNetCore.Inspection.StartupChecks.Describe(error)));
+            problems.Add(Redactor.Of(Hosting.Inspection.StartupChecks.Describe(error)));
             return null;
         }
     }

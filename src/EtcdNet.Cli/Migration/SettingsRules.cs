@@ -1,5 +1,5 @@
 using System.Net;
-using EtcdNet.AspNetCore.Configuration.Flags;
+using EtcdNet.Configuration.Flags;
 using EtcdNet.Storage.Disk;
 using EtcdNet.Storage.Etcd;
 
@@ -76,7 +76,7 @@ internal static class SettingsRules
 
     private static long Quota(FlagValues values) => values.Integer("quota-backend-bytes") switch
     {
-        0 => AspNetCore.Configuration.Options.EtcdOptions.QuotaDefaultBytes,
+        0 => EtcdNet.Configuration.Options.EtcdOptions.QuotaDefaultBytes,
         < 0 => long.MaxValue,
         var bytes => bytes,
     };

@@ -1,4 +1,4 @@
-using EtcdNet.AspNetCore.Configuration.Flags;
+using EtcdNet.Configuration.Flags;
 using EtcdNet.Operations.Diagnostics;
 
 namespace EtcdNet.Cli.Migration;

@@ -1,7 +1,7 @@
 using System.Net.Sockets;
 using System.Text;
-using EtcdNet.AspNetCore.Configuration.Options;
-using EtcdNet.AspNetCore.Logging;
+using EtcdNet.Configuration.Options;
+using EtcdNet.Core.Logging;
 using EtcdNet.Storage.Disk;
 using EtcdNet.Storage.Etcd;
 using Serilog;

@@ -1,8 +1,8 @@
 using System.Net;
 using System.Net.Security;
-using EtcdNet.AspNetCore.Client;
-using EtcdNet.AspNetCore.Configuration.Options;
 using EtcdNet.Cli.Client;
+using EtcdNet.CommandClient;
+using EtcdNet.Configuration.Options;
 using EtcdNet.Operations.Diagnostics;
 
 namespace EtcdNet.Cli.Migration;

@@ -1,6 +1,6 @@
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
-using EtcdNet.AspNetCore.Tls;
+using EtcdNet.Tls;
 
 namespace EtcdNet.Cli.Setup;
 

@@ -1,8 +1,8 @@
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
-using EtcdNet.AspNetCore.Tls;
 using EtcdNet.Core.Auth;
 using EtcdNet.Operations.Diagnostics;
+using EtcdNet.Tls;
 
 namespace EtcdNet.Cli.Setup;
 

@@ -1,5 +1,5 @@
 using System.Security.Cryptography;
-using EtcdNet.AspNetCore.Common;
+using EtcdNet.Configuration;
 
 namespace EtcdNet.Cli.Setup;
 

@@ -1,6 +1,6 @@
 using System.Net;
 using System.Text.RegularExpressions;
-using EtcdNet.AspNetCore.Common;
+using EtcdNet.Configuration;
 
 namespace EtcdNet.Cli.Setup;
 

@@ -1,8 +1,8 @@
 using System.Net.Security;
 using System.Security.Cryptography.X509Certificates;
-using EtcdNet.AspNetCore.Tls;
 using EtcdNet.Cli.Client;
 using EtcdNet.Operations.Diagnostics;
+using EtcdNet.Tls;
 
 namespace EtcdNet.Cli.Setup;
 

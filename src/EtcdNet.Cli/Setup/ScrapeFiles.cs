@@ -1,5 +1,5 @@
-using EtcdNet.AspNetCore.Common;
-using EtcdNet.AspNetCore.Tls;
+using EtcdNet.Configuration;
+using EtcdNet.Tls;
 
 namespace EtcdNet.Cli.Setup;
 

@@ -1,5 +1,5 @@
 using System.Text;
-using EtcdNet.AspNetCore.Platform;
+using EtcdNet.Platform;
 
 namespace EtcdNet.Cli.Terminal;
 

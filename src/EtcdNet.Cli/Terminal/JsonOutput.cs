@@ -1,5 +1,5 @@
 using System.Text;
-using EtcdNet.AspNetCore.Http.Gateway;
+using EtcdNet.Api.Gateway;
 using Google.Protobuf;
 
 namespace EtcdNet.Cli.Terminal;

@@ -1,5 +1,4 @@
-using EtcdNet.AspNetCore.Configuration.Options;
-using EtcdNet.AspNetCore.Logging;
+using EtcdNet.Configuration.Options;
 
 namespace EtcdNet.Cli.Terminal;
 

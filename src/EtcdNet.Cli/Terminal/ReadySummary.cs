@@ -1,7 +1,7 @@
 using System.Net;
-using EtcdNet.AspNetCore.Configuration;
-using EtcdNet.AspNetCore.Configuration.Options;
-using EtcdNet.AspNetCore.Observability;
+using EtcdNet.Configuration;
+using EtcdNet.Configuration.Options;
+using EtcdNet.Observability;
 using Serilog;
 
 namespace EtcdNet.Cli.Terminal;

@@ -1,5 +1,5 @@
-using EtcdNet.AspNetCore.Client;
 using EtcdNet.Cli.Client;
+using EtcdNet.CommandClient;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.Mvccpb;
 using EtcdNet.StateMachine.Errors;

@@ -1,4 +1,4 @@
-using EtcdNet.AspNetCore.Client;
+using EtcdNet.CommandClient;
 using EtcdNet.Protocol.Mvccpb;
 using Google.Protobuf;
 using Grpc.Core;

@@ -1,9 +1,8 @@
-using EtcdNet.AspNetCore.Common;
-using EtcdNet.AspNetCore.Configuration.Flags;
-using EtcdNet.AspNetCore.Logging;
+using EtcdNet.Configuration.Flags;
+using EtcdNet.Core.Logging;
 using Serilog;
 
-namespace EtcdNet.AspNetCore.Configuration.Files;
+namespace EtcdNet.Configuration.Files;
 
 /// <summary>
 /// Reads a YAML or JSON configuration file as etcd does, and also accepts unambiguous forms that etcd rejects. A

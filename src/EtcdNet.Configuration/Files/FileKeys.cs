@@ -1,4 +1,4 @@
-namespace EtcdNet.AspNetCore.Configuration.Files;
+namespace EtcdNet.Configuration.Files;
 
 /// <summary>A YAML key, as spelled in the file, with its line and value.</summary>
 internal sealed record FileKey(string Name, long Line, FileNode Value)

@@ -1,4 +1,4 @@
-namespace EtcdNet.AspNetCore.Configuration.Files;
+namespace EtcdNet.Configuration.Files;
 
 /// <summary>A value in a configuration file, with the line where it starts.</summary>
 internal abstract record FileNode(long Line);

@@ -1,8 +1,7 @@
-using EtcdNet.AspNetCore.Common;
 using YamlDotNet.Core;
 using YamlDotNet.Core.Events;
 
-namespace EtcdNet.AspNetCore.Configuration.Files;
+namespace EtcdNet.Configuration.Files;
 
 /// <summary>The contents of a configuration file.</summary>
 /// <param name="Root">The first document; null if there is none.</param>

@@ -1,8 +1,7 @@
 using System.Text;
-using EtcdNet.AspNetCore.Common;
-using EtcdNet.AspNetCore.Configuration.Flags;
+using EtcdNet.Configuration.Flags;
 
-namespace EtcdNet.AspNetCore.Configuration.Files;
+namespace EtcdNet.Configuration.Files;
 
 /// <summary>Reads a configuration file encoded as UTF-8, or as UTF-16 with a byte order mark.</summary>
 internal static class FileText

@@ -1,8 +1,7 @@
 using System.Globalization;
-using EtcdNet.AspNetCore.Common;
-using EtcdNet.AspNetCore.Configuration.Flags;
+using EtcdNet.Configuration.Flags;
 
-namespace EtcdNet.AspNetCore.Configuration.Files;
+namespace EtcdNet.Configuration.Files;
 
 /// <summary>
 /// Converts YAML values to flag syntax. Handles numbers as templates print them (<c>4.294967296e+09</c>), YAML

@@ -1,6 +1,6 @@
-using EtcdNet.AspNetCore.Configuration.Flags;
+using EtcdNet.Configuration.Flags;
 
-namespace EtcdNet.AspNetCore.Configuration.Files;
+namespace EtcdNet.Configuration.Files;
 
 /// <summary>Collects the keys of a configuration file that set nothing, with all keys under them.</summary>
 internal sealed class IgnoredKeys(string path, FileDocument file)

@@ -1,7 +1,6 @@
-using EtcdNet.AspNetCore.Common;
-using EtcdNet.AspNetCore.Configuration.Flags;
+using EtcdNet.Configuration.Flags;
 
-namespace EtcdNet.AspNetCore.Configuration.Files;
+namespace EtcdNet.Configuration.Files;
 
 /// <summary>Suggests a correction for an unknown key in a configuration file.</summary>
 internal static class KeySuggestion

@@ -1,7 +1,6 @@
 using System.Text.RegularExpressions;
-using EtcdNet.AspNetCore.Common;
 
-namespace EtcdNet.AspNetCore.Configuration.Files;
+namespace EtcdNet.Configuration.Files;
 
 /// <summary>
 /// Explains YAML syntax errors. The parser often stops a line after the mistake and reports it in its own jargon, so

@@ -1,6 +1,4 @@
-using EtcdNet.AspNetCore.Common;
-
-namespace EtcdNet.AspNetCore.Configuration.Flags;
+namespace EtcdNet.Configuration.Flags;
 
 /// <summary>
 /// Parses a command line as Go's flag package does. A flag has one or two dashes. Its value follows <c>=</c> or is the

@@ -1,9 +1,8 @@
 using System.Collections;
-using EtcdNet.AspNetCore.Common;
-using EtcdNet.AspNetCore.Logging;
+using EtcdNet.Core.Logging;
 using Serilog;
 
-namespace EtcdNet.AspNetCore.Configuration.Flags;
+namespace EtcdNet.Configuration.Flags;
 
 /// <summary>Reads <c>ETCD_*</c> variables with etcd's rules.</summary>
 public static class EnvironmentReader

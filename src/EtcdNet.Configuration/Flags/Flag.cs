@@ -1,4 +1,4 @@
-namespace EtcdNet.AspNetCore.Configuration.Flags;
+namespace EtcdNet.Configuration.Flags;
 
 /// <summary>The type of a flag's value.</summary>
 public enum FlagKind

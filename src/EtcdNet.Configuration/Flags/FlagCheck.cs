@@ -1,6 +1,4 @@
-using EtcdNet.AspNetCore.Common;
-
-namespace EtcdNet.AspNetCore.Configuration.Flags;
+namespace EtcdNet.Configuration.Flags;
 
 /// <summary>Validates a flag's value against its type, with the error messages of Go's flag package.</summary>
 public static class FlagCheck

@@ -1,7 +1,7 @@
 using System.Text.RegularExpressions;
 using EtcdNet.Operations.Diagnostics;
 
-namespace EtcdNet.AspNetCore.Configuration.Flags;
+namespace EtcdNet.Configuration.Flags;
 
 /// <summary>
 /// Finds the server's flags in a message. Messages name settings as flags, which a member with a configuration file

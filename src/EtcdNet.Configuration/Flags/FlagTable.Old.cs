@@ -1,4 +1,4 @@
-namespace EtcdNet.AspNetCore.Configuration.Flags;
+namespace EtcdNet.Configuration.Flags;
 
 public static partial class FlagTable
 {

@@ -1,5 +1,5 @@
 
-namespace EtcdNet.AspNetCore.Configuration.Flags;
+namespace EtcdNet.Configuration.Flags;
 
 public static partial class FlagTable
 {

@@ -1,7 +1,7 @@
 using System.Collections.Frozen;
-using EtcdNet.AspNetCore.Configuration.Options;
+using EtcdNet.Configuration.Options;
 
-namespace EtcdNet.AspNetCore.Configuration.Flags;
+namespace EtcdNet.Configuration.Flags;
 
 /// <summary>
 /// Defines every flag of etcd 3.4 to 3.8, including deprecated and ignored ones, and EtcdNet's own flags. The command

@@ -1,6 +1,4 @@
-using EtcdNet.AspNetCore.Common;
-
-namespace EtcdNet.AspNetCore.Configuration.Flags;
+namespace EtcdNet.Configuration.Flags;
 
 /// <summary>
 /// The type-checked values of the flags that were set, from any source. Other flags return their defaults.

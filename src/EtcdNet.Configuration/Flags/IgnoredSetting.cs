@@ -1,7 +1,6 @@
 using System.Text.RegularExpressions;
-using EtcdNet.AspNetCore.Common;
 
-namespace EtcdNet.AspNetCore.Configuration.Flags;
+namespace EtcdNet.Configuration.Flags;
 
 /// <summary>A flag, a variable or a key that the member does not read, although it may ask for a restriction.</summary>
 /// <param name="Name">Its name as it was written, without the sections around it.</param>

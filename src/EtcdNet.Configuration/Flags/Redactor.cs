@@ -1,6 +1,6 @@
 using System.Text.RegularExpressions;
 
-namespace EtcdNet.AspNetCore.Configuration.Flags;
+namespace EtcdNet.Configuration.Flags;
 
 /// <summary>Redacts secrets from values before they are displayed or logged.</summary>
 internal static partial class Redactor

@@ -1,6 +1,6 @@
 using EtcdNet.Storage.Disk;
 
-namespace EtcdNet.AspNetCore.Configuration.Flags;
+namespace EtcdNet.Configuration.Flags;
 
 /// <summary>Knows the flags without which a member would admit more callers, and compares their values.</summary>
 internal static class Restrictions

@@ -1,6 +1,6 @@
 using System.Text.RegularExpressions;
 
-namespace EtcdNet.AspNetCore.Configuration.Flags;
+namespace EtcdNet.Configuration.Flags;
 
 /// <summary>Finds characters that an editor or an environment file has probably left on a value.</summary>
 internal static partial class StrayCharacters

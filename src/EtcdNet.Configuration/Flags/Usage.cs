@@ -1,7 +1,7 @@
 using System.Text;
-using EtcdNet.AspNetCore.Configuration.Options;
+using EtcdNet.Configuration.Options;
 
-namespace EtcdNet.AspNetCore.Configuration.Flags;
+namespace EtcdNet.Configuration.Flags;
 
 /// <summary>The texts of <c>--help</c> and of a usage error.</summary>
 public static class Usage

@@ -1,4 +1,4 @@
-namespace EtcdNet.AspNetCore.Configuration.Flags;
+namespace EtcdNet.Configuration.Flags;
 
 /// <summary>The kind of source that a value comes from.</summary>
 public enum ValueSource

@@ -1,9 +1,8 @@
 using System.Net.Security;
-using EtcdNet.AspNetCore.Common;
-using EtcdNet.AspNetCore.Logging;
+using EtcdNet.Core.Logging;
 using Serilog;
 
-namespace EtcdNet.AspNetCore.Configuration.Options;
+namespace EtcdNet.Configuration.Options;
 
 /// <summary>The cipher suites that Go and etcd support. Go and .NET use the same names for them.</summary>
 internal static class CipherSuites

@@ -1,4 +1,4 @@
-namespace EtcdNet.AspNetCore.Configuration.Options;
+namespace EtcdNet.Configuration.Options;
 
 /// <summary>The settings for connecting to an etcd cluster as a client.</summary>
 public record ClientOptions

@@ -1,7 +1,6 @@
 using System.Globalization;
-using EtcdNet.AspNetCore.Common;
 
-namespace EtcdNet.AspNetCore.Configuration.Options;
+namespace EtcdNet.Configuration.Options;
 
 /// <summary>The history that automatic compaction keeps. At most one of the two values is nonzero.</summary>
 /// <param name="Period">The retention in periodic mode.</param>

@@ -1,6 +1,6 @@
 using System.Diagnostics.CodeAnalysis;
 
-namespace EtcdNet.AspNetCore.Configuration.Options;
+namespace EtcdNet.Configuration.Options;
 
 /// <summary>The settings of v3 discovery, which uses another etcd cluster to bootstrap this one.</summary>
 public sealed record DiscoveryOptions : ClientOptions

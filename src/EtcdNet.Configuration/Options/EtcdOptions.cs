@@ -1,15 +1,13 @@
 using System.Net;
 using System.Security.Authentication;
-using EtcdNet.AspNetCore.Logging;
 using EtcdNet.Core.Consensus;
 using EtcdNet.Core.Options;
-using EtcdNet.Grpc;
 using EtcdNet.Operations.AutoRecovery;
 using EtcdNet.Operations.Backups;
 using EtcdNet.Storage.WriteAhead;
 using Serilog.Events;
 
-namespace EtcdNet.AspNetCore.Configuration.Options;
+namespace EtcdNet.Configuration.Options;
 
 /// <summary>
 /// The validated, typed configuration of a member. Unsupported flags have no property, because they accept only their
@@ -202,6 +200,5 @@ public sealed record EtcdOptions
     {
         Joins = joins,
         InitialCluster = [.. cluster.Members.Values.Select(MemberOptionsReader.Texts)],
-        SessionScale = GrpcHost.SessionScale,
     };
 }

@@ -1,8 +1,7 @@
 using System.Collections.Frozen;
-using EtcdNet.AspNetCore.Common;
 using Prometheus;
 
-namespace EtcdNet.AspNetCore.Configuration.Options;
+namespace EtcdNet.Configuration.Options;
 
 /// <summary>The feature gates of etcd 3.6 and 3.7 and which of them are on.</summary>
 public sealed class FeatureGates

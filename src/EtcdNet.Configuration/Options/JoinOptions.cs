@@ -1,4 +1,4 @@
-namespace EtcdNet.AspNetCore.Configuration.Options;
+namespace EtcdNet.Configuration.Options;
 
 /// <summary>The settings of automatic joining.</summary>
 /// <param name="Urls">The sorted peer URLs of <c>--etcdnet-join</c>.</param>

@@ -1,4 +1,4 @@
-namespace EtcdNet.AspNetCore.Logging;
+namespace EtcdNet.Configuration.Options;
 
 /// <summary>The format of log lines.</summary>
 public enum LogFormat

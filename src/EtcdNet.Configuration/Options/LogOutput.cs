@@ -1,4 +1,4 @@
-namespace EtcdNet.AspNetCore.Logging;
+namespace EtcdNet.Configuration.Options;
 
 /// <summary>The special values of <c>--log-outputs</c>. Any other value is the path of a file.</summary>
 public static class LogOutput

@@ -1,7 +1,6 @@
 using System.Text.Json;
-using EtcdNet.AspNetCore.Common;
 
-namespace EtcdNet.AspNetCore.Logging;
+namespace EtcdNet.Configuration.Options;
 
 /// <summary>How a log file is rotated: <c>--log-rotation-config-json</c>, with the names and meanings of Go's lumberjack.</summary>
 public sealed record LogRotation

@@ -1,4 +1,4 @@
-namespace EtcdNet.AspNetCore.Configuration.Options;
+namespace EtcdNet.Configuration.Options;
 
 /// <summary>What to export to an OpenTelemetry collector, and under which service identity.</summary>
 public sealed record TelemetryOptions

@@ -1,4 +1,4 @@
-namespace EtcdNet.AspNetCore.Configuration.Options;
+namespace EtcdNet.Configuration.Options;
 
 /// <summary>
 /// The TLS settings for either clients or peers, covering listeners and outgoing connections. An empty string means

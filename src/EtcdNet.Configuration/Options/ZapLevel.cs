@@ -1,6 +1,6 @@
 using Serilog.Events;
 
-namespace EtcdNet.AspNetCore.Logging;
+namespace EtcdNet.Configuration.Options;
 
 /// <summary>Levels by the names that etcd uses.</summary>
 public static class ZapLevel

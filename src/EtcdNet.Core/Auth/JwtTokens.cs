@@ -1,5 +1,5 @@
 using System.Text.Json;
-using EtcdNet.Memory;
+using EtcdNet.Runtime;
 using EtcdNet.StateMachine.Auth;
 using EtcdNet.StateMachine.Errors;
 using Microsoft.IdentityModel.JsonWebTokens;

@@ -1,7 +1,7 @@
 using System.Globalization;
 using System.Security.Cryptography;
 using EtcdNet.Core.Consensus.Proposals;
-using EtcdNet.Memory;
+using EtcdNet.Runtime;
 using EtcdNet.StateMachine.Auth;
 using Token = EtcdNet.Core.Auth.TokenTable.Token;
 

@@ -1,5 +1,5 @@
 using System.Buffers;
-using EtcdNet.Memory;
+using EtcdNet.Runtime;
 
 namespace EtcdNet.Core.Calls;
 

@@ -1,4 +1,5 @@
 using EtcdNet.Memory;
+using EtcdNet.Runtime;
 
 namespace EtcdNet.Core.Calls;
 

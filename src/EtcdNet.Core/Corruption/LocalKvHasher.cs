@@ -1,4 +1,4 @@
-using EtcdNet.Memory;
+using EtcdNet.Runtime;
 using EtcdNet.StateMachine;
 using EtcdNet.StateMachine.Mvcc;
 using Serilog;

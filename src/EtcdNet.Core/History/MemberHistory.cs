@@ -1,7 +1,7 @@
 using System.Threading.Channels;
-using EtcdNet.Memory;
 using EtcdNet.Protocol.Etcdnetpb;
 using EtcdNet.Raft;
+using EtcdNet.Runtime;
 using EtcdNet.StateMachine.Cluster;
 using EtcdNet.Storage.WriteAhead;
 using Serilog;

@@ -1,9 +1,9 @@
 using EtcdNet.Core.Auth;
 using EtcdNet.Core.Calls;
 using EtcdNet.Core.Consensus;
-using EtcdNet.Memory;
 using EtcdNet.Protocol.Etcdnetpb;
 using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Runtime;
 using EtcdNet.StateMachine.Errors;
 using EtcdNet.StateMachine.Inspection;
 using EtcdNet.StateMachine.Usage;

@@ -2,9 +2,9 @@ using EtcdNet.Core.Auth;
 using EtcdNet.Core.Consensus.Peers;
 using EtcdNet.Core.Consensus.Proposals;
 using EtcdNet.Core.Membership;
-using EtcdNet.Memory;
 using EtcdNet.Protocol;
 using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Runtime;
 using EtcdNet.StateMachine.Errors;
 
 namespace EtcdNet.Core.Leases;

@@ -2,7 +2,7 @@ using Serilog;
 using Serilog.Core;
 using Serilog.Core.Enrichers;
 
-namespace EtcdNet.AspNetCore.Logging;
+namespace EtcdNet.Core.Logging;
 
 /// <summary>
 /// Attaches ordered fields to a constant message, as zap does. It allocates even if the level is disabled, so use

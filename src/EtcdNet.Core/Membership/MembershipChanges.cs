@@ -3,9 +3,9 @@ using EtcdNet.Core.Consensus;
 using EtcdNet.Core.Consensus.Entries;
 using EtcdNet.Core.Consensus.Peers;
 using EtcdNet.Core.Consensus.Proposals;
-using EtcdNet.Memory;
 using EtcdNet.Protocol;
 using EtcdNet.Raft;
+using EtcdNet.Runtime;
 using EtcdNet.StateMachine.Cluster;
 using EtcdNet.StateMachine.Errors;
 

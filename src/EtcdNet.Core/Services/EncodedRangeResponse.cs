@@ -2,6 +2,7 @@ using System.Buffers;
 using EtcdNet.Core.Calls;
 using EtcdNet.Memory;
 using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Runtime;
 using EtcdNet.StateMachine.Mvcc;
 using Google.Protobuf;
 

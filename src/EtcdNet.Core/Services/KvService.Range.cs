@@ -1,6 +1,6 @@
 using EtcdNet.Core.Calls;
-using EtcdNet.Memory;
 using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Runtime;
 using EtcdNet.StateMachine.Errors;
 using EtcdNet.StateMachine.Mvcc;
 using EtcdNet.StateMachine.Txn;

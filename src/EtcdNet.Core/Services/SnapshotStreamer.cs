@@ -1,7 +1,7 @@
 using System.Security.Cryptography;
 using EtcdNet.Core.Calls;
-using EtcdNet.Memory;
 using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Runtime;
 using EtcdNet.StateMachine;
 using EtcdNet.Storage.Bolt;
 using Google.Protobuf;

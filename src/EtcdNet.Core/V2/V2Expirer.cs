@@ -1,6 +1,6 @@
 using EtcdNet.Core.Consensus.Proposals;
-using EtcdNet.Memory;
 using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Runtime;
 using EtcdNet.StateMachine.Errors;
 using EtcdNet.StateMachine.V2;
 using Serilog;

@@ -6,6 +6,7 @@ using EtcdNet.Core.Serving;
 using EtcdNet.Memory;
 using EtcdNet.Protocol.Etcdnetpb;
 using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Runtime;
 using EtcdNet.StateMachine.Errors;
 using EtcdNet.StateMachine.V2;
 using Google.Protobuf;

@@ -1,6 +1,7 @@
 using System.Diagnostics.CodeAnalysis;
 using EtcdNet.Core.Auth;
 using EtcdNet.Memory;
+using EtcdNet.Runtime;
 using EtcdNet.StateMachine.Mvcc;
 
 namespace EtcdNet.Core.Watch;

@@ -2,6 +2,7 @@ using EtcdNet.Core.Auth;
 using EtcdNet.Core.Calls;
 using EtcdNet.Memory;
 using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Runtime;
 using EtcdNet.StateMachine.Errors;
 using EtcdNet.StateMachine.Mvcc;
 

@@ -1,6 +1,7 @@
 using EtcdNet.Memory;
 using EtcdNet.Protocol;
 using EtcdNet.Protocol.Wire;
+using EtcdNet.Runtime;
 using EtcdNet.StateMachine.Errors;
 using EtcdNet.StateMachine.Mvcc;
 

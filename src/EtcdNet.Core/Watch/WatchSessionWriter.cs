@@ -2,6 +2,7 @@ using System.Diagnostics;
 using EtcdNet.Core.Calls;
 using EtcdNet.Memory;
 using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Runtime;
 
 namespace EtcdNet.Core.Watch;
 

@@ -1,4 +1,4 @@
-using EtcdNet.AspNetCore.Logging;
+using EtcdNet.Observability.Logging;
 using Microsoft.Extensions.Logging;
 using Serilog.Core;
 using Serilog.Events;

@@ -1,10 +1,10 @@
-using EtcdNet.AspNetCore;
-using EtcdNet.AspNetCore.Common;
-using EtcdNet.AspNetCore.Configuration.Flags;
-using EtcdNet.AspNetCore.Configuration.Options;
-using EtcdNet.AspNetCore.Http;
-using EtcdNet.AspNetCore.Observability;
+using EtcdNet.Api.Monitoring;
+using EtcdNet.Configuration;
+using EtcdNet.Configuration.Flags;
+using EtcdNet.Configuration.Options;
 using EtcdNet.Core;
+using EtcdNet.Hosting;
+using EtcdNet.Observability;
 
 namespace EtcdNet.Embedded.Running;
 

@@ -1,11 +1,11 @@
 using System.Globalization;
-using EtcdNet.AspNetCore.Logging;
+using EtcdNet.Core.Logging;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.Mvccpb;
 using Google.Protobuf;
 using Serilog;
 
-namespace EtcdNet.AspNetCore.Discovery;
+namespace EtcdNet.Hosting.Discovery;
 
 /// <summary>
 /// Registers one member with the discovery service and waits for the others. It uses the keys and ordering of etcd 3.6,

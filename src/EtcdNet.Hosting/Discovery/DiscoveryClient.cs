@@ -1,10 +1,10 @@
 using System.Net.Security;
-using EtcdNet.AspNetCore.Client;
-using EtcdNet.AspNetCore.Configuration.Options;
+using EtcdNet.CommandClient;
+using EtcdNet.Configuration.Options;
 using EtcdNet.Protocol.Etcdserverpb;
 using Grpc.Core;
 
-namespace EtcdNet.AspNetCore.Discovery;
+namespace EtcdNet.Hosting.Discovery;
 
 /// <summary>
 /// A client for one endpoint of the discovery service. Calls fail only with <see cref="RpcException"/>.

@@ -1,4 +1,4 @@
-namespace EtcdNet.AspNetCore.Discovery;
+namespace EtcdNet.Hosting.Discovery;
 
 /// <summary>This member cannot join the new cluster, and a retry would not help.</summary>
 /// <param name="message">Starts with etcd's message where one exists.</param>

@@ -1,4 +1,4 @@
-namespace EtcdNet.AspNetCore.Discovery;
+namespace EtcdNet.Hosting.Discovery;
 
 /// <summary>A member's entry at the discovery service.</summary>
 /// <param name="Key">The key.</param>

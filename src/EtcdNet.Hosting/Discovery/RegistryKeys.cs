@@ -1,7 +1,7 @@
 using System.Globalization;
 using Google.Protobuf;
 
-namespace EtcdNet.AspNetCore.Discovery;
+namespace EtcdNet.Hosting.Discovery;
 
 /// <summary>
 /// The keys that the discovery service uses for one discovery token (one new cluster). They are the same as etcd's.

@@ -1,4 +1,4 @@
-namespace EtcdNet.AspNetCore.Discovery;
+namespace EtcdNet.Hosting.Discovery;
 
 /// <summary>The state of a new cluster at the discovery service, at one revision.</summary>
 /// <param name="Size">The initial cluster size.</param>

@@ -1,14 +1,14 @@
-using EtcdNet.AspNetCore.Rpc;
+using EtcdNet.Api.Rpc;
 using EtcdNet.Core;
 using EtcdNet.Core.Calls;
-using EtcdNet.Grpc;
-using EtcdNet.Memory;
 using EtcdNet.Operations.Diagnostics;
 using EtcdNet.Protocol.Etcdnetpb;
 using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Runtime;
+using EtcdNet.Transport;
 using Google.Protobuf;
 
-namespace EtcdNet.AspNetCore.Inspection;
+namespace EtcdNet.Hosting.Inspection;
 
 /// <summary>
 /// Binds the methods of etcdnetpb.Inspection. Most members never receive these calls, so the handlers and the message

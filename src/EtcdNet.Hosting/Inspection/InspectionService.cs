@@ -1,16 +1,16 @@
-using EtcdNet.AspNetCore.Configuration;
-using EtcdNet.AspNetCore.Rpc;
+using EtcdNet.Api.Rpc;
+using EtcdNet.Configuration;
 using EtcdNet.Core;
 using EtcdNet.Core.Calls;
 using EtcdNet.Core.Consensus;
 using EtcdNet.Core.Metrics;
 using EtcdNet.Core.Serving;
-using EtcdNet.Memory;
 using EtcdNet.Operations.Backups;
 using EtcdNet.Protocol.Etcdnetpb;
+using EtcdNet.Runtime;
 using EtcdNet.StateMachine.Auth;
 
-namespace EtcdNet.AspNetCore.Inspection;
+namespace EtcdNet.Hosting.Inspection;
 
 /// <summary>
 /// Implements the methods of etcdnetpb.Inspection that describe the member and its cluster. They must work without a

@@ -1,15 +1,15 @@
 using System.Buffers;
 using System.Text;
-using EtcdNet.AspNetCore.Configuration;
-using EtcdNet.AspNetCore.Configuration.Options;
-using EtcdNet.AspNetCore.Observability;
+using EtcdNet.Configuration;
+using EtcdNet.Configuration.Options;
 using EtcdNet.Core;
+using EtcdNet.Observability;
 using EtcdNet.Operations.Diagnostics;
 using EtcdNet.Peer.Wire;
 using EtcdNet.Protocol.Etcdnetpb;
 using Prometheus;
 
-namespace EtcdNet.AspNetCore.Inspection;
+namespace EtcdNet.Hosting.Inspection;
 
 /// <summary>Creates this member's report, for its own overview and for those of its peers. Thread-safe.</summary>
 internal sealed class LocalReporter(

@@ -1,16 +1,15 @@
 using System.Net;
 using System.Net.Sockets;
-using EtcdNet.AspNetCore.Common;
-using EtcdNet.AspNetCore.Configuration;
-using EtcdNet.AspNetCore.Configuration.Flags;
-using EtcdNet.AspNetCore.Configuration.Options;
+using EtcdNet.Configuration;
+using EtcdNet.Configuration.Flags;
+using EtcdNet.Configuration.Options;
 using EtcdNet.Core;
 using EtcdNet.Protocol.Etcdnetpb;
 using EtcdNet.StateMachine.Cluster;
 using EtcdNet.Storage.Disk;
 using Serilog.Core;
 
-namespace EtcdNet.AspNetCore.Inspection;
+namespace EtcdNet.Hosting.Inspection;
 
 /// <summary>
 /// Checks whether a running member would start again, as the same member, from the files that are on its disk now.

@@ -1,15 +1,15 @@
-using EtcdNet.AspNetCore.Configuration.Flags;
+using EtcdNet.Configuration.Flags;
 using EtcdNet.Core;
 using EtcdNet.Core.Services;
-using EtcdNet.Memory;
 using EtcdNet.Operations.Diagnostics;
 using EtcdNet.Peer.Transport;
 using EtcdNet.Peer.Wire;
 using EtcdNet.Protocol.Etcdnetpb;
 using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Runtime;
 using EtcdNet.StateMachine.Errors;
 
-namespace EtcdNet.AspNetCore.Inspection;
+namespace EtcdNet.Hosting.Inspection;
 
 /// <summary>
 /// Collects the reports of all members through the peer port and examines them. It needs no leader. Thread-safe.

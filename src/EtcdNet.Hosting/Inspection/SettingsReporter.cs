@@ -1,15 +1,15 @@
-using EtcdNet.AspNetCore.Configuration;
-using EtcdNet.AspNetCore.Configuration.Options;
-using EtcdNet.AspNetCore.Logging;
-using EtcdNet.AspNetCore.Platform;
-using EtcdNet.AspNetCore.Tls;
+using EtcdNet.Configuration;
+using EtcdNet.Configuration.Options;
 using EtcdNet.Core;
+using EtcdNet.Core.Logging;
 using EtcdNet.Core.Metrics;
+using EtcdNet.Platform;
 using EtcdNet.Protocol.Etcdnetpb;
+using EtcdNet.Tls;
 using Prometheus;
 using Serilog;
 
-namespace EtcdNet.AspNetCore.Inspection;
+namespace EtcdNet.Hosting.Inspection;
 
 /// <summary>
 /// Reports a member's settings and files to doctor, to its peers and in a metric. It reads the files only when asked,

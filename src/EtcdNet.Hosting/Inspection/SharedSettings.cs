@@ -1,15 +1,15 @@
 using System.Security.Cryptography;
 using System.Text;
-using EtcdNet.AspNetCore.Common;
-using EtcdNet.AspNetCore.Configuration.Options;
-using EtcdNet.AspNetCore.Policies;
-using EtcdNet.AspNetCore.Tls;
+using EtcdNet.Configuration;
+using EtcdNet.Configuration.Options;
 using EtcdNet.Core;
 using EtcdNet.Core.Policies;
+using EtcdNet.Hosting.Policies;
 using EtcdNet.Operations.Diagnostics;
 using EtcdNet.Protocol.Etcdnetpb;
+using EtcdNet.Tls;
 
-namespace EtcdNet.AspNetCore.Inspection;
+namespace EtcdNet.Hosting.Inspection;
 
 /// <summary>
 /// Describes the settings and files in use that must be equal on all members. A digest covers what a file means, so its

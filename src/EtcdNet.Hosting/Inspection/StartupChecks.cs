@@ -1,18 +1,17 @@
 using System.Net;
-using EtcdNet.AspNetCore.Client;
-using EtcdNet.AspNetCore.Common;
-using EtcdNet.AspNetCore.Configuration;
-using EtcdNet.AspNetCore.Configuration.Options;
-using EtcdNet.AspNetCore.Logging;
-using EtcdNet.AspNetCore.Policies;
-using EtcdNet.AspNetCore.Tls;
+using EtcdNet.CommandClient;
+using EtcdNet.Configuration;
+using EtcdNet.Configuration.Options;
 using EtcdNet.Core.Persistence;
+using EtcdNet.Hosting.Policies;
+using EtcdNet.Observability.Logging;
 using EtcdNet.Storage;
 using EtcdNet.Storage.Disk;
 using EtcdNet.Storage.WriteAhead;
+using EtcdNet.Tls;
 using Serilog;
 
-namespace EtcdNet.AspNetCore.Inspection;
+namespace EtcdNet.Hosting.Inspection;
 
 /// <summary>
 /// Runs the server's own startup checks, except those that open a port, write a file or contact another machine.

@@ -1,6 +1,6 @@
 using System.Security.Cryptography;
-using EtcdNet.AspNetCore.Configuration;
-using EtcdNet.AspNetCore.Logging;
+using EtcdNet.Configuration;
+using EtcdNet.Core.Logging;
 using EtcdNet.Operations.Backups;
 using EtcdNet.Operations.Joining;
 using EtcdNet.Operations.Migration;
@@ -10,7 +10,7 @@ using EtcdNet.Storage;
 using EtcdNet.Storage.Progress;
 using Microsoft.AspNetCore.Http;
 
-namespace EtcdNet.AspNetCore.Joining;
+namespace EtcdNet.Hosting.Joining;
 
 /// <summary>Asks its peers, for a member without data, until the member may bootstrap or join.</summary>
 internal sealed class EmptyMember(JoinSession session, WaitReporter reporter, ProgressMeter progress) : IDisposable

@@ -5,7 +5,7 @@ using EtcdNet.Peer.Transport;
 using EtcdNet.Protocol.Etcdnetpb;
 using Microsoft.AspNetCore.Http;
 
-namespace EtcdNet.AspNetCore.Joining;
+namespace EtcdNet.Hosting.Joining;
 
 /// <summary>Asks the listed members, for a member with data, until <see cref="IdentityRules"/> lets it start.</summary>
 internal sealed class IdentityCheck(JoinSession session)

@@ -1,11 +1,11 @@
 using System.Security.Cryptography.X509Certificates;
-using EtcdNet.AspNetCore.Tls;
 using EtcdNet.Core;
 using EtcdNet.Operations.Joining;
 using EtcdNet.Protocol.Etcdnetpb;
 using EtcdNet.StateMachine.Auth;
+using EtcdNet.Tls;
 
-namespace EtcdNet.AspNetCore.Joining;
+namespace EtcdNet.Hosting.Joining;
 
 /// <summary>Keeps clients from joining where no token is needed and the peer port accepts their certificates.</summary>
 internal static class JoinAuthorization

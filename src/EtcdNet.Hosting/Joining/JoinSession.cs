@@ -1,16 +1,15 @@
 using System.Net.Security;
 using System.Security.Cryptography.X509Certificates;
-using EtcdNet.AspNetCore.Common;
-using EtcdNet.AspNetCore.Configuration;
-using EtcdNet.AspNetCore.Configuration.Options;
-using EtcdNet.AspNetCore.Logging;
+using EtcdNet.Configuration;
+using EtcdNet.Configuration.Options;
+using EtcdNet.Core.Logging;
 using EtcdNet.Operations.Joining;
 using EtcdNet.Peer.Bootstrap;
 using EtcdNet.Peer.Transport;
 using EtcdNet.Protocol.Etcdnetpb;
 using Serilog;
 
-namespace EtcdNet.AspNetCore.Joining;
+namespace EtcdNet.Hosting.Joining;
 
 /// <summary>What a process with <c>--etcdnet-join</c> keeps while it waits, runs a member and waits again.</summary>
 internal sealed class JoinSession : IDisposable

@@ -1,6 +1,6 @@
 using System.Security.Cryptography.X509Certificates;
-using EtcdNet.AspNetCore.Logging;
 using EtcdNet.Core;
+using EtcdNet.Core.Logging;
 using EtcdNet.Core.Metrics;
 using EtcdNet.Operations.Joining;
 using EtcdNet.Peer.Bootstrap;
@@ -11,7 +11,7 @@ using EtcdNet.StateMachine.Errors;
 using Microsoft.AspNetCore.Http;
 using Prometheus;
 
-namespace EtcdNet.AspNetCore.Joining;
+namespace EtcdNet.Hosting.Joining;
 
 /// <summary>
 /// The part of a running member in automatic joining: it responds to empty members, makes itself known to them, and

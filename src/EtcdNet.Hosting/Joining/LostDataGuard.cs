@@ -1,4 +1,4 @@
-using EtcdNet.AspNetCore.Configuration.Options;
+using EtcdNet.Configuration.Options;
 using EtcdNet.Operations.Backups;
 using EtcdNet.Operations.Joining;
 using EtcdNet.Peer.Bootstrap;
@@ -8,7 +8,7 @@ using EtcdNet.Storage.Disk;
 using Microsoft.AspNetCore.Http;
 using Serilog;
 
-namespace EtcdNet.AspNetCore.Joining;
+namespace EtcdNet.Hosting.Joining;
 
 /// <summary>
 /// Holds back a member without data and without <c>--etcdnet-join</c> until <see cref="EmptyStart"/> allows a new

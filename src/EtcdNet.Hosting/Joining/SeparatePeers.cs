@@ -1,10 +1,10 @@
-using EtcdNet.AspNetCore.Logging;
 using EtcdNet.Core.History;
+using EtcdNet.Core.Logging;
 using EtcdNet.Operations.Joining;
 using EtcdNet.Protocol.Etcdnetpb;
 using Serilog;
 
-namespace EtcdNet.AspNetCore.Joining;
+namespace EtcdNet.Hosting.Joining;
 
 /// <summary>Logs and counts the peers whose recent join cards showed another cluster or history. Thread-safe.</summary>
 internal sealed class SeparatePeers(TimeProvider time, ILogger log)

@@ -1,15 +1,16 @@
-using EtcdNet.AspNetCore.Common;
-using EtcdNet.AspNetCore.Http;
-using EtcdNet.AspNetCore.Logging;
-using EtcdNet.AspNetCore.Observability;
+using EtcdNet.Api.Http;
+using EtcdNet.Api.Monitoring;
+using EtcdNet.Configuration;
+using EtcdNet.Core.Logging;
 using EtcdNet.Core.Metrics;
+using EtcdNet.Observability;
 using EtcdNet.Operations.Joining;
 using Microsoft.AspNetCore.Http;
 using Prometheus;
 using Serilog;
 using Serilog.Events;
 
-namespace EtcdNet.AspNetCore.Joining;
+namespace EtcdNet.Hosting.Joining;
 
 /// <summary>Tells the log, the health endpoints and the metrics what an empty member waits for.</summary>
 internal sealed class WaitReporter

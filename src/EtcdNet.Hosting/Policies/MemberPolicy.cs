@@ -1,14 +1,14 @@
-using EtcdNet.AspNetCore.Common;
-using EtcdNet.AspNetCore.Configuration.Options;
+using EtcdNet.Configuration;
+using EtcdNet.Configuration.Options;
 using EtcdNet.Core;
 using EtcdNet.Core.Metrics;
 using EtcdNet.Core.Policies;
-using EtcdNet.Memory;
+using EtcdNet.Runtime;
 using EtcdNet.StateMachine.Errors;
 using Prometheus;
 using Serilog;
 
-namespace EtcdNet.AspNetCore.Policies;
+namespace EtcdNet.Hosting.Policies;
 
 /// <summary>Connects the policy file (<c>--etcdnet-policy-file</c>) to a member.</summary>
 internal sealed class MemberPolicy : IDisposable

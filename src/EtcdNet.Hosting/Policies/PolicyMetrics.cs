@@ -1,9 +1,9 @@
 using EtcdNet.Core.Metrics;
 using EtcdNet.Core.Policies;
-using EtcdNet.Memory;
+using EtcdNet.Runtime;
 using Prometheus;
 
-namespace EtcdNet.AspNetCore.Policies;
+namespace EtcdNet.Hosting.Policies;
 
 /// <summary>The metrics of the policy file. Label values come only from the file, so their number is bounded.</summary>
 internal sealed class PolicyMetrics

@@ -1,9 +1,9 @@
 using System.Globalization;
-using EtcdNet.AspNetCore.Common;
-using EtcdNet.AspNetCore.Configuration.Files;
+using EtcdNet.Configuration;
+using EtcdNet.Configuration.Files;
 using EtcdNet.Core.Policies;
 
-namespace EtcdNet.AspNetCore.Policies;
+namespace EtcdNet.Hosting.Policies;
 
 /// <summary>
 /// Parses a policy file. Unknown, repeated and empty keys are errors, because ignoring one would silently lift a limit.

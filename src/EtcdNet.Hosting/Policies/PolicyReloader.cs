@@ -1,10 +1,10 @@
-using EtcdNet.AspNetCore.Common;
-using EtcdNet.AspNetCore.Configuration.Files;
-using EtcdNet.AspNetCore.Logging;
+using EtcdNet.Configuration;
+using EtcdNet.Configuration.Files;
+using EtcdNet.Core.Logging;
 using EtcdNet.Core.Policies;
 using Serilog;
 
-namespace EtcdNet.AspNetCore.Policies;
+namespace EtcdNet.Hosting.Policies;
 
 /// <summary>
 /// Loads the policy file and reloads it when its contents change, which includes swapped symbolic links. A truncated

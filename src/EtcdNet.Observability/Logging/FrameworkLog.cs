@@ -2,7 +2,7 @@ using Microsoft.Extensions.Logging;
 using Serilog.Events;
 using ILogger = Microsoft.Extensions.Logging.ILogger;
 
-namespace EtcdNet.AspNetCore.Logging;
+namespace EtcdNet.Observability.Logging;
 
 /// <summary>
 /// Forwards the web server's warnings and errors to the server log. Lower levels are dropped, because they report

@@ -3,10 +3,11 @@ using System.Buffers.Binary;
 using System.Diagnostics;
 using System.Net.Sockets;
 using System.Text;
+using EtcdNet.Configuration.Options;
 using Serilog.Core;
 using Serilog.Events;
 
-namespace EtcdNet.AspNetCore.Logging;
+namespace EtcdNet.Observability.Logging;
 
 /// <summary>
 /// Sends log lines to the systemd journal in its native protocol (<c>--log-outputs=systemd/journal</c>), which

@@ -1,11 +1,12 @@
 using System.Buffers;
-using EtcdNet.AspNetCore.Platform;
-using EtcdNet.Memory;
+using EtcdNet.Configuration.Options;
+using EtcdNet.Platform;
+using EtcdNet.Runtime;
 using Serilog.Core;
 using Serilog.Events;
 using Serilog.Parsing;
 
-namespace EtcdNet.AspNetCore.Logging;
+namespace EtcdNet.Observability.Logging;
 
 /// <summary>
 /// Passes log lines to one output, in order, on a thread of its own. Logging never waits for the output: while the

@@ -1,8 +1,9 @@
 using System.Globalization;
 using System.IO.Compression;
-using EtcdNet.Memory;
+using EtcdNet.Configuration.Options;
+using EtcdNet.Runtime;
 
-namespace EtcdNet.AspNetCore.Logging;
+namespace EtcdNet.Observability.Logging;
 
 /// <summary>
 /// A log file that rotates by size: <c>etcd.log</c> is renamed to <c>etcd-2026-01-31T12-00-00.000.log</c> and

@@ -1,9 +1,10 @@
 using System.Buffers;
 using System.Text;
+using EtcdNet.Configuration.Options;
 using Serilog.Core;
 using Serilog.Events;
 
-namespace EtcdNet.AspNetCore.Logging;
+namespace EtcdNet.Observability.Logging;
 
 /// <summary>Writes log lines to a text writer: used until the flags are read and the real log can be opened.</summary>
 internal sealed class TextWriterSink(TextWriter writer) : ILogEventSink

@@ -4,11 +4,12 @@ using System.Globalization;
 using System.Text;
 using System.Text.Encodings.Web;
 using System.Text.Json;
-using EtcdNet.AspNetCore.Common;
+using EtcdNet.Configuration;
+using EtcdNet.Configuration.Options;
 using Serilog.Events;
 using Serilog.Parsing;
 
-namespace EtcdNet.AspNetCore.Logging;
+namespace EtcdNet.Observability.Logging;
 
 /// <summary>
 /// Formats log events like etcd's zap logger: <c>level, ts, caller, msg</c>, then the fields. Tools parse these lines

@@ -1,5 +1,5 @@
 using System.Security.Cryptography;
-using EtcdNet.Memory;
+using EtcdNet.Runtime;
 using Serilog;
 
 namespace EtcdNet.Operations.Backups;

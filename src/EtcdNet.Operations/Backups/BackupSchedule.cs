@@ -1,5 +1,5 @@
 using EtcdNet.Core.Services;
-using EtcdNet.Memory;
+using EtcdNet.Runtime;
 using Serilog;
 
 namespace EtcdNet.Operations.Backups;

@@ -1,7 +1,7 @@
 using System.IO.Compression;
 using System.Runtime.CompilerServices;
 using System.Security.Cryptography;
-using EtcdNet.Memory;
+using EtcdNet.Runtime;
 
 namespace EtcdNet.Operations.Backups;
 

@@ -1,6 +1,6 @@
 using EtcdNet.Core.Calls;
-using EtcdNet.Memory;
 using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Runtime;
 
 namespace EtcdNet.Operations.Backups;
 

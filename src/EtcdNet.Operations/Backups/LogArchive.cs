@@ -1,6 +1,6 @@
 using EtcdNet.Core.Consensus.Proposals;
-using EtcdNet.Memory;
 using EtcdNet.Raft;
+using EtcdNet.Runtime;
 using EtcdNet.Storage.WriteAhead;
 using Serilog;
 

@@ -1,5 +1,5 @@
 using EtcdNet.Core.Consensus.Proposals;
-using EtcdNet.Memory;
+using EtcdNet.Runtime;
 using EtcdNet.StateMachine.Errors;
 
 namespace EtcdNet.Operations.Backups;

@@ -1,7 +1,7 @@
 using System.Security.Cryptography.X509Certificates;
-using EtcdNet.Memory;
 using EtcdNet.Protocol.Etcdnetpb;
 using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Runtime;
 
 namespace EtcdNet.Operations.Diagnostics;
 

@@ -1,8 +1,8 @@
 using EtcdNet.Core.Options;
 using EtcdNet.Core.Persistence;
 using EtcdNet.Core.Versioning;
-using EtcdNet.Memory;
 using EtcdNet.Raft;
+using EtcdNet.Runtime;
 using EtcdNet.StateMachine;
 using EtcdNet.Storage;
 using EtcdNet.Storage.Bolt;

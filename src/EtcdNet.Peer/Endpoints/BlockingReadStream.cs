@@ -1,5 +1,5 @@
-using EtcdNet.Memory;
 using EtcdNet.Peer.Transport;
+using EtcdNet.Runtime;
 
 namespace EtcdNet.Peer.Endpoints;
 

@@ -1,10 +1,10 @@
 using System.Globalization;
 using System.Text.Json;
 using EtcdNet.Core.Versioning;
-using EtcdNet.Memory;
 using EtcdNet.Peer.Endpoints.Access;
 using EtcdNet.Peer.Transport;
 using EtcdNet.Peer.Wire;
+using EtcdNet.Runtime;
 using EtcdNet.StateMachine.Cluster;
 using Microsoft.AspNetCore.Http;
 

@@ -1,4 +1,4 @@
-using EtcdNet.Memory;
+using EtcdNet.Runtime;
 using Prometheus;
 
 namespace EtcdNet.Peer.Transport;

@@ -2,8 +2,8 @@ using System.Globalization;
 using System.Net;
 using System.Text;
 using System.Text.Json;
-using EtcdNet.Memory;
 using EtcdNet.Peer.Wire;
+using EtcdNet.Runtime;
 
 namespace EtcdNet.Peer.Transport;
 

@@ -2,7 +2,7 @@ using System.Net.Sockets;
 using System.Security.Authentication;
 using System.Text.Json;
 using EtcdNet.Core.Metrics;
-using EtcdNet.Memory;
+using EtcdNet.Runtime;
 using Prometheus;
 
 namespace EtcdNet.Peer.Transport;

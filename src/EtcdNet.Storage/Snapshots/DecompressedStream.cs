@@ -1,4 +1,4 @@
-using EtcdNet.Memory;
+using EtcdNet.Runtime;
 
 namespace EtcdNet.Storage.Snapshots;
 

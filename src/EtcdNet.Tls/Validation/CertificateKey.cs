@@ -4,7 +4,7 @@ using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using EtcdNet.Core.Auth;
 
-namespace EtcdNet.AspNetCore.Tls.Validation;
+namespace EtcdNet.Tls.Validation;
 
 /// <summary>The public key of a certificate. The platform's cryptography library verifies the signatures.</summary>
 internal sealed class CertificateKey

@@ -1,7 +1,7 @@
 using System.Formats.Asn1;
 using System.Numerics;
 
-namespace EtcdNet.AspNetCore.Tls.Validation;
+namespace EtcdNet.Tls.Validation;
 
 /// <summary>The policy extensions of a certificate, and policy processing (RFC 5280, section 6.1).</summary>
 internal sealed class CertificatePolicies

@@ -1,4 +1,4 @@
-namespace EtcdNet.AspNetCore.Tls.Validation;
+namespace EtcdNet.Tls.Validation;
 
 /// <summary>A set of possible issuers, indexed by subject. Safe for concurrent use.</summary>
 internal sealed class CertificatePool(IEnumerable<ParsedCertificate> certificates)

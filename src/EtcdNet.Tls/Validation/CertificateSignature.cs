@@ -1,6 +1,6 @@
 using System.Formats.Asn1;
 
-namespace EtcdNet.AspNetCore.Tls.Validation;
+namespace EtcdNet.Tls.Validation;
 
 /// <summary>The signed part of a certificate with its signature (RFC 5280, section 4.1.1).</summary>
 internal sealed class CertificateSignature

@@ -1,7 +1,7 @@
 using System.Globalization;
 using System.Security.Cryptography.X509Certificates;
 
-namespace EtcdNet.AspNetCore.Tls.Validation;
+namespace EtcdNet.Tls.Validation;
 
 /// <summary>Why a chain was rejected.</summary>
 /// <param name="Reason">The message. It starts with etcd's text where etcd has one.</param>

@@ -3,7 +3,7 @@ using System.Formats.Asn1;
 using System.Security.Cryptography.X509Certificates;
 using System.Text;
 
-namespace EtcdNet.AspNetCore.Tls.Validation;
+namespace EtcdNet.Tls.Validation;
 
 /// <summary>Reads a subject or issuer name with the string types and character sets that etcd accepts.</summary>
 internal static class DistinguishedName

@@ -1,4 +1,4 @@
-namespace EtcdNet.AspNetCore.Tls.Validation;
+namespace EtcdNet.Tls.Validation;
 
 /// <summary>Syntax and matching of the ASCII domain names in certificates.</summary>
 internal static class DnsName

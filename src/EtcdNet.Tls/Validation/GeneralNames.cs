@@ -2,7 +2,7 @@ using System.Buffers;
 using System.Formats.Asn1;
 using System.Text;
 
-namespace EtcdNet.AspNetCore.Tls.Validation;
+namespace EtcdNet.Tls.Validation;
 
 /// <summary>A list of GeneralName values (RFC 5280, section 4.2.1.6), grouped by the types that etcd uses.</summary>
 internal sealed class GeneralNames

@@ -1,7 +1,7 @@
 using System.Formats.Asn1;
 using System.Net;
 
-namespace EtcdNet.AspNetCore.Tls.Validation;
+namespace EtcdNet.Tls.Validation;
 
 /// <summary>
 /// The nameConstraints extension of a CA (RFC 5280, section 4.2.1.10). As in etcd, constraints apply to subject

@@ -4,7 +4,7 @@ using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Connections.Features;
 using Microsoft.AspNetCore.Http.Features;
 
-namespace EtcdNet.Grpc.Transport;
+namespace EtcdNet.Transport.Connections;
 
 /// <summary>
 /// A socket's connection as Kestrel sees it. It can outlive its client's input, so it keeps its slot in the listener

@@ -4,7 +4,7 @@ using EtcdNet.Memory;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Connections.Features;
 
-namespace EtcdNet.Grpc.Transport;
+namespace EtcdNet.Transport.Connections;
 
 /// <summary>
 /// Opens an account in the memory budget for each connection. While one waits for room, the others stay in the

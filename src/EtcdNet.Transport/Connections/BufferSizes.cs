@@ -1,6 +1,6 @@
 using EtcdNet.Memory;
 
-namespace EtcdNet.Grpc.Transport;
+namespace EtcdNet.Transport.Connections;
 
 /// <summary>
 /// Fits the transport's buffers to the memory budget at startup. A client fills them without asking, so their size

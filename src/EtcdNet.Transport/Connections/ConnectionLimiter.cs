@@ -1,4 +1,4 @@
-namespace EtcdNet.Grpc.Transport;
+namespace EtcdNet.Transport.Connections;
 
 /// <summary>Limits the connections of one listener. The accept loop waits here while the limit is reached.</summary>
 /// <param name="max">The maximum number of open connections.</param>

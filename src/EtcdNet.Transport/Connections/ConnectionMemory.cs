@@ -4,7 +4,7 @@ using EtcdNet.Memory;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.Extensions.DependencyInjection;
 
-namespace EtcdNet.Grpc.Transport;
+namespace EtcdNet.Transport.Connections;
 
 /// <summary>
 /// Provides the memory for the pipes between a socket and a call. With Kestrel's 4 KiB blocks, a 1 MB message crosses

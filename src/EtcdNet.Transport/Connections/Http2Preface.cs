@@ -1,6 +1,6 @@
 using System.Buffers;
 
-namespace EtcdNet.Grpc.Transport;
+namespace EtcdNet.Transport.Connections;
 
 /// <summary>The protocol that the first bytes of a connection indicate.</summary>
 internal enum PrefaceVerdict

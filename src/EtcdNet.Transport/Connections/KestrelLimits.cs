@@ -1,6 +1,6 @@
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 
-namespace EtcdNet.Grpc.Transport;
+namespace EtcdNet.Transport.Connections;
 
 /// <summary>Kestrel's limits, set to what gRPC and etcd's clients need.</summary>
 internal static class KestrelLimits

@@ -3,7 +3,7 @@ using EtcdNet.Memory;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Connections.Features;
 
-namespace EtcdNet.Grpc.Transport;
+namespace EtcdNet.Transport.Connections;
 
 /// <summary>
 /// The memory pool of one connection, from which TLS and HTTP/2 take their buffers. It counts them in the connection's

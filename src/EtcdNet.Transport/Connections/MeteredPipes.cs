@@ -3,7 +3,7 @@ using System.IO.Pipelines;
 using System.Runtime.CompilerServices;
 using EtcdNet.Memory;
 
-namespace EtcdNet.Grpc.Transport;
+namespace EtcdNet.Transport.Connections;
 
 /// <summary>
 /// Counts the bytes of a cleartext HTTP/1.1 connection. It keeps them in the socket's own pipes, which do not use the

@@ -1,4 +1,4 @@
-namespace EtcdNet.Grpc.Transport;
+namespace EtcdNet.Transport.Connections;
 
 /// <summary>
 /// Enforces grpc-go's limit on client pings. The third ping that comes too early, with no headers or data from the

@@ -4,7 +4,7 @@ using System.Net.Sockets;
 using System.Threading.Channels;
 using Microsoft.AspNetCore.Connections;
 
-namespace EtcdNet.Grpc.Transport;
+namespace EtcdNet.Transport.Connections;
 
 /// <summary>One listening socket whose connections are distributed among several Kestrel endpoints.</summary>
 internal sealed class SharedListener(GrpcEndpoint endpoint, int maxConnections, TimeProvider time)

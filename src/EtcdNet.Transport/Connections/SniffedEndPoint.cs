@@ -1,7 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
 
-namespace EtcdNet.Grpc.Transport;
+namespace EtcdNet.Transport.Connections;
 
 /// <summary>
 /// The virtual address that Kestrel binds to receive one protocol's connections from a <see cref="SharedListener"/>.

@@ -1,7 +1,7 @@
 using System.Net;
 using Microsoft.AspNetCore.Connections;
 
-namespace EtcdNet.Grpc.Transport;
+namespace EtcdNet.Transport.Connections;
 
 /// <summary>
 /// Opens listeners that serve HTTP/1.1 and HTTP/2 on one cleartext port, as etcd's clients expect. Without TLS, Kestrel

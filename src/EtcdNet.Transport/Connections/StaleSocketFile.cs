@@ -1,7 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
 
-namespace EtcdNet.Grpc.Transport;
+namespace EtcdNet.Transport.Connections;
 
 /// <summary>Removes the file of a unix socket that has no listener, such as one left by a killed server.</summary>
 internal static class StaleSocketFile

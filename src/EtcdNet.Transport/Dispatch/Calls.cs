@@ -1,10 +1,10 @@
-using EtcdNet.Grpc.Transport;
+using EtcdNet.Transport.Connections;
 using Grpc.Core;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 using Microsoft.Extensions.Primitives;
 
-namespace EtcdNet.Grpc.Hosting;
+namespace EtcdNet.Transport.Dispatch;
 
 /// <summary>Dispatches network and in-process calls to the endpoints of Grpc.AspNetCore.</summary>
 internal sealed class Calls(HostState host, MethodTable methods)

@@ -1,4 +1,4 @@
-namespace EtcdNet.Grpc.Hosting;
+namespace EtcdNet.Transport.Dispatch;
 
 /// <summary>
 /// Limits text from request headers that is repeated in a response. Response headers are not subject to flow control,

@@ -1,6 +1,6 @@
-using EtcdNet.Grpc.Transport;
-using EtcdNet.Grpc.Transport.Http2;
 using EtcdNet.Memory;
+using EtcdNet.Transport.Connections;
+using EtcdNet.Transport.Connections.Http2;
 using Grpc.Core;
 using Microsoft.AspNetCore.Hosting.Server;
 using Microsoft.AspNetCore.Hosting.Server.Abstractions;
@@ -8,7 +8,7 @@ using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 using Microsoft.Extensions.DependencyInjection;
 
-namespace EtcdNet.Grpc.Hosting;
+namespace EtcdNet.Transport.Dispatch;
 
 /// <summary>
 /// Receives every request from the transport, and passes gRPC calls to Grpc.AspNetCore and other requests to the

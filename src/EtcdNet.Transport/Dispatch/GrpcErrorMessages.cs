@@ -1,4 +1,4 @@
-namespace EtcdNet.Grpc.Hosting;
+namespace EtcdNet.Transport.Dispatch;
 
 /// <summary>
 /// The grpc-go error messages that are used in several places. Clients depend on their exact wording.

@@ -1,4 +1,4 @@
-namespace EtcdNet.Grpc.Hosting;
+namespace EtcdNet.Transport.Dispatch;
 
 /// <summary>The <c>grpc-timeout</c> header: one to eight digits and a unit out of H M S m u n.</summary>
 internal static class GrpcTimeout

@@ -1,8 +1,9 @@
 using System.Buffers;
 using EtcdNet.Memory;
+using EtcdNet.Runtime;
 using Google.Protobuf;
 
-namespace EtcdNet.Grpc.Hosting;
+namespace EtcdNet.Transport.Dispatch;
 
 /// <summary>
 /// Sends the bytes of a large message as fast as the client reads them. Serialization cannot pause, so it goes to

@@ -2,7 +2,7 @@ using Google.Protobuf;
 using Grpc.AspNetCore.Server.Model;
 using Grpc.Core;
 
-namespace EtcdNet.Grpc.Hosting;
+namespace EtcdNet.Transport.Dispatch;
 
 /// <summary>
 /// One request and one response that may be too large for memory. Grpc.AspNetCore serializes a unary response in one

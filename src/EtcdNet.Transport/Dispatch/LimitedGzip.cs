@@ -2,7 +2,7 @@ using System.IO.Compression;
 using Grpc.Core;
 using Grpc.Net.Compression;
 
-namespace EtcdNet.Grpc.Hosting;
+namespace EtcdNet.Transport.Dispatch;
 
 /// <summary>
 /// Decompresses gzip requests up to the message size limit. Grpc.AspNetCore checks only the compressed size, and a

@@ -3,7 +3,7 @@ using EtcdNet.Memory;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 
-namespace EtcdNet.Grpc.Hosting;
+namespace EtcdNet.Transport.Dispatch;
 
 /// <summary>
 /// The HTTP features of an in-process call, which replace Kestrel's. The response never counts as started, so its

@@ -2,7 +2,7 @@ using System.Buffers;
 using System.Buffers.Binary;
 using Google.Protobuf;
 
-namespace EtcdNet.Grpc.Hosting;
+namespace EtcdNet.Transport.Dispatch;
 
 /// <summary>The prefix of a gRPC message: one flag byte (1 = compressed) and a four-byte big-endian length.</summary>
 internal readonly record struct MessagePrefix(byte Flag, uint Length)

@@ -1,7 +1,7 @@
 using Grpc.AspNetCore.Server;
 using Grpc.AspNetCore.Server.Model;
 
-namespace EtcdNet.Grpc.Hosting;
+namespace EtcdNet.Transport.Dispatch;
 
 /// <summary>
 /// Registers the methods with Grpc.AspNetCore, and supplies each request's <see cref="GrpcCall"/> as the service

@@ -1,6 +1,6 @@
 using Microsoft.AspNetCore.Http;
 
-namespace EtcdNet.Grpc.Hosting;
+namespace EtcdNet.Transport.Dispatch;
 
 /// <summary>A read of a request body that outlasts its handler. It would break the stream's next request.</summary>
 internal static class PendingRead

@@ -3,7 +3,7 @@ using System.IO.Pipelines;
 using Grpc.Core;
 using Microsoft.AspNetCore.Http;
 
-namespace EtcdNet.Grpc.Hosting;
+namespace EtcdNet.Transport.Dispatch;
 
 /// <summary>
 /// Diagnoses a request that Grpc.AspNetCore rejected, and returns grpc-go's status for it. The rejected bytes remain in

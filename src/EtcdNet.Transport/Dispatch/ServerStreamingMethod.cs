@@ -2,7 +2,7 @@ using Google.Protobuf;
 using Grpc.AspNetCore.Server.Model;
 using Grpc.Core;
 
-namespace EtcdNet.Grpc.Hosting;
+namespace EtcdNet.Transport.Dispatch;
 
 /// <summary>
 /// A method with one request and many responses. The response headers are sent with the first message, so the status of

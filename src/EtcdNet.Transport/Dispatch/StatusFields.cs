@@ -4,7 +4,7 @@ using System.Text;
 using Grpc.Core;
 using Microsoft.AspNetCore.Http;
 
-namespace EtcdNet.Grpc.Hosting;
+namespace EtcdNet.Transport.Dispatch;
 
 /// <summary>The status of a call in the headers of a response without messages.</summary>
 internal static class StatusFields

@@ -4,7 +4,7 @@ using Google.Protobuf;
 using Google.Protobuf.Reflection;
 using Grpc.Core;
 
-namespace EtcdNet.Grpc.Hosting;
+namespace EtcdNet.Transport.Dispatch;
 
 /// <summary>The base class of all kinds of methods. It parses the request messages.</summary>
 internal abstract class TypedMethod<TRequest, TResponse>(

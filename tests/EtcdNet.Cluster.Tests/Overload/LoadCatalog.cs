@@ -95,7 +95,7 @@ internal static partial class LoadCatalog
     /// <summary>Reads the paths of each method from the server's source, so that new routes join the load.</summary>
     private static ILookup<string, string> Routes(string file)
     {
-        string project = Path.Combine(ServerTarget.Artifacts(), "..", "src", "EtcdNet.AspNetCore");
+        string project = Path.Combine(ServerTarget.Artifacts(), "..", "src");
         string source = File.ReadAllText(Directory.GetFiles(project, file, SearchOption.AllDirectories).Single());
         var routes = Route().Matches(source)
             .SelectMany(static row => row.Groups[2].Captures.Select(path => (Method: row.Groups[1].Value, path.Value)))

@@ -1,8 +1,8 @@
 using System.Collections.Concurrent;
 using System.Net;
-using EtcdNet.Grpc;
 using EtcdNet.Protocol.Otlp;
 using EtcdNet.Testing.Processes;
+using EtcdNet.Transport;
 
 namespace EtcdNet.Conformance.Telemetry;
 

@@ -63,7 +63,7 @@ public sealed class SignalsTests
         LogRecord start = records[0];
         Assert.Equal((9, "info"), (start.SeverityNumber, start.SeverityText));
         var fields = Attributes(start.Attributes);
-        Assert.Equal("aspnetcore/Daemon.cs", fields["caller"]);
+        Assert.Equal("hosting/Daemon.cs", fields["caller"]);
         Assert.Equal("default", fields["name"]);
         Assert.Contains(records, record => record.Body.StringValue.StartsWith("received signal", StringComparison.Ordinal));
         Assert.Equal("m1", Attributes(receiver.Logs.First().ResourceLogs[0].Resource.Attributes)["service.instance.id"]);

@@ -4,9 +4,9 @@ using EtcdNet.Core.Calls;
 using EtcdNet.Core.Services;
 using EtcdNet.Core.Tests.Backups;
 using EtcdNet.Core.Tests.Cluster;
-using EtcdNet.Memory;
 using EtcdNet.Operations.Backups;
 using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Runtime;
 using Google.Protobuf;
 using static EtcdNet.Protocol.Etcdserverpb.RangeRequest.Types;
 

@@ -1,11 +1,11 @@
-using EtcdNet.Grpc.Transport.Http2;
+using EtcdNet.Transport.Connections.Http2;
 
 namespace EtcdNet.Fuzz.Targets;
 
 /// <summary>The HPACK decoder. The parts of the input are the header blocks of one connection.</summary>
 internal sealed class HpackTarget : IFuzzTarget
 {
-    public IEnumerable<string> Assemblies => ["EtcdNet.Grpc"];
+    public IEnumerable<string> Assemblies => ["EtcdNet.Transport"];
 
     public IEnumerable<byte[]> Seeds()
     {

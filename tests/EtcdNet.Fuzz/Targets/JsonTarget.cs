@@ -1,7 +1,7 @@
 using System.Globalization;
 using System.Text;
 using System.Text.Json;
-using EtcdNet.AspNetCore.Http.Gateway;
+using EtcdNet.Api.Gateway;
 using EtcdNet.Protocol.Etcdserverpb;
 using Google.Protobuf;
 using Google.Protobuf.Reflection;
@@ -19,7 +19,7 @@ internal sealed class JsonTarget : IFuzzTarget
         AuthRoleGrantPermissionRequest.Descriptor,
     ];
 
-    public IEnumerable<string> Assemblies => ["EtcdNet.AspNetCore"];
+    public IEnumerable<string> Assemblies => ["EtcdNet.Api"];
 
     public IEnumerable<byte[]> Seeds() => new[]
     {

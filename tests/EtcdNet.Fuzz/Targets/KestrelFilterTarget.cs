@@ -1,11 +1,10 @@
 using System.Buffers;
 using System.IO.Pipelines;
 using System.Net;
-using EtcdNet.Grpc;
-using EtcdNet.Grpc.Transport;
-using EtcdNet.Grpc.Transport.Http2;
-using EtcdNet.Grpc.Transport.Kestrel;
 using EtcdNet.Testing;
+using EtcdNet.Transport;
+using EtcdNet.Transport.Connections;
+using EtcdNet.Transport.Connections.Kestrel;
 
 namespace EtcdNet.Fuzz.Targets;
 
@@ -15,7 +14,7 @@ namespace EtcdNet.Fuzz.Targets;
 /// </summary>
 internal sealed class KestrelFilterTarget : IFuzzTarget
 {
-    public IEnumerable<string> Assemblies => ["EtcdNet.Grpc"];
+    public IEnumerable<string> Assemblies => ["EtcdNet.Transport"];
 
     public IEnumerable<byte[]> Seeds() => FrameInput.Connections();
 

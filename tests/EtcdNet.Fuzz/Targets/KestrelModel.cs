@@ -1,6 +1,6 @@
 using System.Buffers;
-using EtcdNet.Grpc.Transport.Http2;
-using EtcdNet.Grpc.Transport.Kestrel;
+using EtcdNet.Transport.Connections.Http2;
+using EtcdNet.Transport.Connections.Kestrel;
 
 namespace EtcdNet.Fuzz.Targets;
 

@@ -1,5 +1,5 @@
 using System.Text;
-using EtcdNet.Grpc.Transport.Http2;
+using EtcdNet.Transport.Connections.Http2;
 
 namespace EtcdNet.Fuzz.Targets;
 

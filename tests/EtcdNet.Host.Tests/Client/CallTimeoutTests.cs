@@ -1,4 +1,4 @@
-using EtcdNet.AspNetCore.Client;
+using EtcdNet.CommandClient;
 using EtcdNet.Testing;
 using Grpc.Core;
 

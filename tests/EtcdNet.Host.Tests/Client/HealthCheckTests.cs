@@ -1,7 +1,7 @@
 using System.Net;
 using System.Net.Security;
-using EtcdNet.AspNetCore.Configuration.Options;
 using EtcdNet.Cli.Client;
+using EtcdNet.Configuration.Options;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Http;

@@ -1,4 +1,4 @@
-using EtcdNet.AspNetCore.Client;
+using EtcdNet.CommandClient;
 using EtcdNet.Protocol.Etcdserverpb;
 using Grpc.Core;
 using Grpc.Net.Client;

@@ -1,6 +1,6 @@
-using EtcdNet.AspNetCore.Configuration.Flags;
 using EtcdNet.Cli.Commands;
 using EtcdNet.Cli.Terminal;
+using EtcdNet.Configuration.Flags;
 using EtcdNet.Protocol.Etcdserverpb;
 
 namespace EtcdNet.Host.Tests.Commands;

@@ -1,12 +1,12 @@
 using System.Net;
 using System.Net.Sockets;
 using System.Text.Json;
-using EtcdNet.AspNetCore;
-using EtcdNet.AspNetCore.Client;
-using EtcdNet.AspNetCore.Configuration;
-using EtcdNet.AspNetCore.Configuration.Flags;
 using EtcdNet.Cli.Commands;
+using EtcdNet.CommandClient;
+using EtcdNet.Configuration;
+using EtcdNet.Configuration.Flags;
 using EtcdNet.Core.Calls;
+using EtcdNet.Hosting;
 
 namespace EtcdNet.Host.Tests.Commands;
 

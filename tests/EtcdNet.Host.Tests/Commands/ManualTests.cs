@@ -1,6 +1,6 @@
 using System.Diagnostics;
-using EtcdNet.AspNetCore.Configuration.Flags;
 using EtcdNet.Cli.Commands;
+using EtcdNet.Configuration.Flags;
 using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Host.Tests.Commands;

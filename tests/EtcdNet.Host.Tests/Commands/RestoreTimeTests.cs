@@ -1,6 +1,6 @@
 using System.Globalization;
-using EtcdNet.AspNetCore.Common;
 using EtcdNet.Cli.Commands;
+using EtcdNet.Configuration;
 using EtcdNet.Testing;
 
 namespace EtcdNet.Host.Tests.Commands;

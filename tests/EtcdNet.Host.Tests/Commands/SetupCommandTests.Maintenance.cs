@@ -1,7 +1,7 @@
 using System.Security.Cryptography.X509Certificates;
-using EtcdNet.AspNetCore.Tls;
 using EtcdNet.Cli.Setup;
 using EtcdNet.Storage.Disk;
+using EtcdNet.Tls;
 
 namespace EtcdNet.Host.Tests.Commands;
 

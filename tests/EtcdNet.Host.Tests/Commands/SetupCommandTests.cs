@@ -1,9 +1,9 @@
 using System.Security.Cryptography.X509Certificates;
-using EtcdNet.AspNetCore.Common;
-using EtcdNet.AspNetCore.Tls;
 using EtcdNet.Cli.Commands;
 using EtcdNet.Cli.Setup;
+using EtcdNet.Configuration;
 using EtcdNet.Testing.Processes;
+using EtcdNet.Tls;
 
 namespace EtcdNet.Host.Tests.Commands;
 

@@ -1,8 +1,8 @@
 using System.Text;
-using EtcdNet.AspNetCore.Common;
-using EtcdNet.AspNetCore.Configuration.Flags;
-using EtcdNet.AspNetCore.Http.Gateway;
+using EtcdNet.Api.Gateway;
 using EtcdNet.Cli.Commands;
+using EtcdNet.Configuration;
+using EtcdNet.Configuration.Flags;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.Wire;
 using EtcdNet.Testing;

@@ -2,10 +2,9 @@ using System.Net;
 using System.Net.Sockets;
 using System.Runtime.Versioning;
 using System.Text.Json;
-using EtcdNet.AspNetCore.Configuration;
-using EtcdNet.AspNetCore.Configuration.Flags;
 using EtcdNet.Cli.Commands;
 using EtcdNet.Cli.ConfigCheck;
+using EtcdNet.Configuration.Flags;
 using EtcdNet.Testing.Certificates;
 using EtcdNet.Testing.Processes;
 

@@ -1,4 +1,4 @@
-using EtcdNet.AspNetCore.Configuration.Options;
+using EtcdNet.Configuration.Options;
 using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Host.Tests.Configuration;

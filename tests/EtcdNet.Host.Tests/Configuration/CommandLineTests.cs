@@ -1,5 +1,4 @@
 using System.Text.Json;
-using EtcdNet.AspNetCore.Configuration.Options;
 
 namespace EtcdNet.Host.Tests.Configuration;
 

@@ -1,6 +1,6 @@
-using EtcdNet.AspNetCore.Configuration.Files;
-using EtcdNet.AspNetCore.Configuration.Flags;
-using EtcdNet.AspNetCore.Configuration.Options;
+using EtcdNet.Configuration.Files;
+using EtcdNet.Configuration.Flags;
+using EtcdNet.Configuration.Options;
 using Serilog;
 
 namespace EtcdNet.Host.Tests.Configuration;

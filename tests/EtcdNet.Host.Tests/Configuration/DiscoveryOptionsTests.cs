@@ -1,6 +1,6 @@
-using EtcdNet.AspNetCore.Configuration.Flags;
-using EtcdNet.AspNetCore.Configuration.Options;
-using EtcdNet.AspNetCore.Discovery;
+using EtcdNet.Configuration.Flags;
+using EtcdNet.Configuration.Options;
+using EtcdNet.Hosting.Discovery;
 
 namespace EtcdNet.Host.Tests.Configuration;
 

@@ -1,6 +1,6 @@
-using EtcdNet.AspNetCore.Configuration;
-using EtcdNet.AspNetCore.Configuration.Flags;
 using EtcdNet.Cli.ConfigCheck;
+using EtcdNet.Configuration;
+using EtcdNet.Configuration.Flags;
 using Serilog;
 using Serilog.Core;
 

@@ -1,5 +1,5 @@
-using EtcdNet.AspNetCore.Configuration.Flags;
-using EtcdNet.AspNetCore.Configuration.Options;
+using EtcdNet.Configuration.Flags;
+using EtcdNet.Configuration.Options;
 
 namespace EtcdNet.Host.Tests.Configuration;
 

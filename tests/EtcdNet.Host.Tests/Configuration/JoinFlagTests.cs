@@ -1,5 +1,5 @@
 using System.Text;
-using EtcdNet.AspNetCore.Configuration;
+using EtcdNet.Configuration;
 using EtcdNet.Operations.Joining;
 using EtcdNet.Testing.Processes;
 

@@ -1,6 +1,6 @@
 using System.Runtime.InteropServices;
-using EtcdNet.AspNetCore.Configuration;
-using EtcdNet.AspNetCore.Configuration.Options;
+using EtcdNet.Configuration;
+using EtcdNet.Configuration.Options;
 
 namespace EtcdNet.Host.Tests.Configuration;
 

@@ -1,9 +1,9 @@
 using System.Globalization;
 using System.Text;
-using EtcdNet.AspNetCore.Common;
-using EtcdNet.AspNetCore.Configuration.Files;
-using EtcdNet.AspNetCore.Configuration.Flags;
-using EtcdNet.AspNetCore.Observability;
+using EtcdNet.Configuration;
+using EtcdNet.Configuration.Files;
+using EtcdNet.Configuration.Flags;
+using EtcdNet.Observability;
 using EtcdNet.Testing.Processes;
 using Serilog.Events;
 

@@ -1,5 +1,4 @@
-using EtcdNet.AspNetCore.Configuration;
-using EtcdNet.AspNetCore.Configuration.Flags;
+using EtcdNet.Configuration.Flags;
 
 namespace EtcdNet.Host.Tests.Configuration;
 

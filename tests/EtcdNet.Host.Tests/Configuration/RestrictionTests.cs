@@ -1,5 +1,5 @@
-using EtcdNet.AspNetCore.Configuration.Flags;
 using EtcdNet.Cli.ConfigCheck;
+using EtcdNet.Configuration.Flags;
 using EtcdNet.Testing;
 using EtcdNet.Testing.Processes;
 

@@ -1,7 +1,7 @@
 using System.Globalization;
 using System.Text;
-using EtcdNet.AspNetCore.Common;
-using EtcdNet.AspNetCore.Configuration.Flags;
+using EtcdNet.Configuration;
+using EtcdNet.Configuration.Flags;
 
 namespace EtcdNet.Host.Tests.Configuration;
 

@@ -1,7 +1,7 @@
 using System.Globalization;
-using EtcdNet.AspNetCore.Common;
-using EtcdNet.AspNetCore.Configuration.Files;
-using EtcdNet.AspNetCore.Configuration.Flags;
+using EtcdNet.Configuration;
+using EtcdNet.Configuration.Files;
+using EtcdNet.Configuration.Flags;
 using EtcdNet.Testing;
 using Serilog.Core;
 using Xunit.Abstractions;

@@ -1,6 +1,6 @@
-using EtcdNet.AspNetCore.Common;
-using EtcdNet.AspNetCore.Configuration.Flags;
 using EtcdNet.Cli.ConfigCheck;
+using EtcdNet.Configuration;
+using EtcdNet.Configuration.Flags;
 using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Host.Tests.Configuration;

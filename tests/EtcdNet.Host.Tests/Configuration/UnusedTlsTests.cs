@@ -1,6 +1,6 @@
-using EtcdNet.AspNetCore.Configuration.Options;
-using EtcdNet.AspNetCore.Tls;
+using EtcdNet.Configuration.Options;
 using EtcdNet.Testing.Processes;
+using EtcdNet.Tls;
 using Serilog;
 
 namespace EtcdNet.Host.Tests.Configuration;

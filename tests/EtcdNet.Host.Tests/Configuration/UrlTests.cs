@@ -1,15 +1,15 @@
 using System.Net;
 using System.Net.Sockets;
-using EtcdNet.AspNetCore;
-using EtcdNet.AspNetCore.Configuration;
-using EtcdNet.AspNetCore.Configuration.Options;
-using EtcdNet.AspNetCore.Observability;
-using EtcdNet.AspNetCore.Tls;
+using EtcdNet.Configuration;
+using EtcdNet.Configuration.Options;
 using EtcdNet.Core.Options;
-using EtcdNet.Grpc;
+using EtcdNet.Hosting;
+using EtcdNet.Observability;
 using EtcdNet.StateMachine.Cluster;
 using EtcdNet.Testing;
 using EtcdNet.Testing.Processes;
+using EtcdNet.Tls;
+using EtcdNet.Transport;
 using Serilog.Core;
 using Serilog.Events;
 

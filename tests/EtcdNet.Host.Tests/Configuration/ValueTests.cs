@@ -1,4 +1,4 @@
-using EtcdNet.AspNetCore.Common;
+using EtcdNet.Configuration;
 using EtcdNet.Testing;
 
 namespace EtcdNet.Host.Tests.Configuration;

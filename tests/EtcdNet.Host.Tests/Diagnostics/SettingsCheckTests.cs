@@ -1,5 +1,5 @@
-using EtcdNet.AspNetCore.Platform;
 using EtcdNet.Operations.Diagnostics;
+using EtcdNet.Platform;
 using EtcdNet.Protocol.Etcdnetpb;
 using static EtcdNet.Host.Tests.Diagnostics.SampleCluster;
 

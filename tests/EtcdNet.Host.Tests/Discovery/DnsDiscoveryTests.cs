@@ -1,10 +1,10 @@
 using System.Net;
-using EtcdNet.AspNetCore;
-using EtcdNet.AspNetCore.Common;
-using EtcdNet.AspNetCore.Configuration.Options;
-using EtcdNet.AspNetCore.Observability;
-using EtcdNet.AspNetCore.Platform;
-using EtcdNet.AspNetCore.Tls;
+using EtcdNet.Configuration;
+using EtcdNet.Configuration.Options;
+using EtcdNet.Hosting;
+using EtcdNet.Observability;
+using EtcdNet.Platform;
+using EtcdNet.Tls;
 using Serilog.Core;
 using Serilog.Events;
 

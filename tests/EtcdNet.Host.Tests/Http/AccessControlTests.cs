@@ -1,8 +1,7 @@
 using System.Text;
-using EtcdNet.AspNetCore.Http;
-using EtcdNet.AspNetCore.Observability;
-using EtcdNet.AspNetCore.Tls;
+using EtcdNet.Api.Http;
 using EtcdNet.Core.Logging;
+using EtcdNet.Observability;
 using EtcdNet.Testing;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;

@@ -1,6 +1,8 @@
 using System.Text;
-using EtcdNet.AspNetCore.Http;
-using EtcdNet.AspNetCore.Http.WebConsole;
+using EtcdNet.Api;
+using EtcdNet.Api.Http;
+using EtcdNet.Api.Monitoring;
+using EtcdNet.Api.WebConsole;
 using EtcdNet.Core.Metrics;
 using EtcdNet.Core.Serving;
 using Microsoft.AspNetCore.Http;

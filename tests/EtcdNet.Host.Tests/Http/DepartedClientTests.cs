@@ -1,13 +1,13 @@
 using System.Net;
 using System.Net.Sockets;
 using System.Text;
-using EtcdNet.AspNetCore.Http.Gateway;
-using EtcdNet.AspNetCore.Http.V2.Auth;
-using EtcdNet.Grpc;
+using EtcdNet.Api.Gateway;
+using EtcdNet.Api.V2.Auth;
 using EtcdNet.Host.Tests.Http.V2;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Testing;
 using EtcdNet.Testing.Processes;
+using EtcdNet.Transport;
 using Microsoft.AspNetCore.Http;
 using Serilog.Core;
 

@@ -1,9 +1,11 @@
 using System.Text;
-using EtcdNet.AspNetCore.Configuration;
-using EtcdNet.AspNetCore.Http;
-using EtcdNet.AspNetCore.Observability;
+using EtcdNet.Api;
+using EtcdNet.Api.Http;
+using EtcdNet.Api.Monitoring;
+using EtcdNet.Configuration;
 using EtcdNet.Core.Metrics;
 using EtcdNet.Core.Serving;
+using EtcdNet.Observability;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 using Prometheus;

@@ -1,4 +1,4 @@
-using EtcdNet.AspNetCore.Http;
+using EtcdNet.Api.Http;
 
 namespace EtcdNet.Host.Tests.Http;
 

@@ -3,8 +3,8 @@ using System.Net;
 using System.Text;
 using EtcdNet.Core.Tests.Scheduling;
 using EtcdNet.Embedded;
-using EtcdNet.Memory;
 using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Runtime;
 using Google.Protobuf;
 using Deadline = EtcdNet.Core.Tests.Deadline;
 

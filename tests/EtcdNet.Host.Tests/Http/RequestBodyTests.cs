@@ -1,8 +1,8 @@
 using System.IO.Pipelines;
 using System.Net;
 using System.Text;
-using EtcdNet.AspNetCore.Http;
-using EtcdNet.AspNetCore.Http.Gateway;
+using EtcdNet.Api.Gateway;
+using EtcdNet.Api.Http;
 using EtcdNet.Host.Tests.Http.Gateway;
 using EtcdNet.Memory;
 using EtcdNet.Protocol.Etcdserverpb;

@@ -1,6 +1,6 @@
 using System.Text;
 using System.Text.Json;
-using EtcdNet.AspNetCore.Http.V2;
+using EtcdNet.Api.V2;
 
 namespace EtcdNet.Host.Tests.Http;
 

@@ -1,7 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
-using EtcdNet.AspNetCore.Common;
 using EtcdNet.Cli.LocalCluster;
+using EtcdNet.Configuration;
 
 namespace EtcdNet.Host.Tests.LocalCluster;
 

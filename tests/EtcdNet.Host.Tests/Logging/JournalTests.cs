@@ -2,7 +2,9 @@ using System.Buffers.Binary;
 using System.Net.Sockets;
 using System.Text;
 using System.Text.Json;
-using EtcdNet.AspNetCore.Logging;
+using EtcdNet.Configuration.Options;
+using EtcdNet.Core.Logging;
+using EtcdNet.Observability.Logging;
 using Serilog;
 
 namespace EtcdNet.Host.Tests.Logging;

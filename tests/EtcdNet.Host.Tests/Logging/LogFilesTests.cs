@@ -1,4 +1,4 @@
-using EtcdNet.AspNetCore.Observability;
+using EtcdNet.Observability;
 
 namespace EtcdNet.Host.Tests.Logging;
 

@@ -1,7 +1,8 @@
 using System.Text;
 using System.Text.Json;
-using EtcdNet.AspNetCore.Logging;
-using EtcdNet.AspNetCore.Observability;
+using EtcdNet.Configuration.Options;
+using EtcdNet.Observability;
+using EtcdNet.Observability.Logging;
 using EtcdNet.Testing.Processes;
 using Serilog.Core;
 using Serilog.Events;

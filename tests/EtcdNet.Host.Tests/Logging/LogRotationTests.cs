@@ -1,8 +1,9 @@
 using System.IO.Compression;
 using System.Text;
-using EtcdNet.AspNetCore.Common;
-using EtcdNet.AspNetCore.Configuration.Flags;
-using EtcdNet.AspNetCore.Logging;
+using EtcdNet.Configuration;
+using EtcdNet.Configuration.Flags;
+using EtcdNet.Configuration.Options;
+using EtcdNet.Observability.Logging;
 using EtcdNet.Testing;
 
 namespace EtcdNet.Host.Tests.Logging;

@@ -1,8 +1,9 @@
 using System.Text;
 using System.Text.Json;
 using System.Text.RegularExpressions;
-using EtcdNet.AspNetCore.Logging;
-using EtcdNet.AspNetCore.Observability;
+using EtcdNet.Configuration.Options;
+using EtcdNet.Core.Logging;
+using EtcdNet.Observability;
 using Serilog;
 using Serilog.Events;
 
@@ -16,7 +17,7 @@ public sealed class LogTests
         var line = Write(log => log.ForContext<ServerLog>().With(("local-member-id", "8e9e"), ("size", 5L), ("urls", new[] { "a", "b" }), ("took", TimeSpan.FromMilliseconds(150)))
             .Information("ready to serve client requests"));
         Assert.Matches(
-            new Regex("""^\{"level":"info","ts":"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{6}Z","caller":"aspnetcore/ServerLog\.cs","msg":"ready to serve client requests","local-member-id":"8e9e","size":5,"urls":\["a","b"\],"took":"150ms"\}\n$"""),
+            new Regex("""^\{"level":"info","ts":"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{6}Z","caller":"observability/ServerLog\.cs","msg":"ready to serve client requests","local-member-id":"8e9e","size":5,"urls":\["a","b"\],"took":"150ms"\}\n$"""),
             line);
     }
 

@@ -1,5 +1,5 @@
-using EtcdNet.AspNetCore.Configuration.Flags;
 using EtcdNet.Cli.Migration;
+using EtcdNet.Configuration.Flags;
 using EtcdNet.Core.Versioning;
 using EtcdNet.Operations.Diagnostics;
 using EtcdNet.Protocol.Etcdserverpb;

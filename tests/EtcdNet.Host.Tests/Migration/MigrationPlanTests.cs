@@ -1,7 +1,7 @@
 using System.Text.Json;
-using EtcdNet.AspNetCore.Configuration.Flags;
 using EtcdNet.Cli.Migration;
 using EtcdNet.Cli.Terminal;
+using EtcdNet.Configuration.Flags;
 using EtcdNet.Operations.Diagnostics;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Testing;

@@ -1,5 +1,5 @@
-using EtcdNet.AspNetCore.Configuration.Flags;
 using EtcdNet.Cli.Migration;
+using EtcdNet.Configuration.Flags;
 using EtcdNet.Operations.Diagnostics;
 using EtcdNet.Storage.Etcd;
 using EtcdNet.Testing;

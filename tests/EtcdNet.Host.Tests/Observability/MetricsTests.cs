@@ -1,6 +1,6 @@
-using EtcdNet.AspNetCore.Configuration.Options;
-using EtcdNet.AspNetCore.Observability;
+using EtcdNet.Configuration.Options;
 using EtcdNet.Core.Metrics;
+using EtcdNet.Observability;
 using EtcdNet.Protocol;
 using Prometheus;
 

@@ -1,7 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
-using EtcdNet.AspNetCore.Observability;
 using EtcdNet.Core.Metrics;
+using EtcdNet.Observability;
 using EtcdNet.Protocol.Otlp;
 using EtcdNet.Testing;
 using Prometheus;

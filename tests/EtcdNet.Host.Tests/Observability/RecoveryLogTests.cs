@@ -1,4 +1,4 @@
-using EtcdNet.AspNetCore.Observability;
+using EtcdNet.Observability;
 using EtcdNet.Storage.Progress;
 using EtcdNet.Testing;
 using Serilog.Events;

@@ -1,6 +1,6 @@
-using EtcdNet.AspNetCore.Observability;
-using EtcdNet.AspNetCore.Platform;
+using EtcdNet.Observability;
 using EtcdNet.Operations.Diagnostics;
+using EtcdNet.Platform;
 using EtcdNet.Testing;
 using Prometheus;
 using Serilog.Events;

@@ -1,6 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
-using EtcdNet.AspNetCore.Platform;
+using EtcdNet.Platform;
 using EtcdNet.Testing;
 
 namespace EtcdNet.Host.Tests.Platform;

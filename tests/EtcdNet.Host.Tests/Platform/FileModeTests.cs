@@ -1,8 +1,9 @@
 using System.Runtime.Versioning;
 using System.Text.Json;
-using EtcdNet.AspNetCore.Logging;
-using EtcdNet.AspNetCore.Observability;
-using EtcdNet.AspNetCore.Platform;
+using EtcdNet.Configuration.Options;
+using EtcdNet.Observability;
+using EtcdNet.Observability.Logging;
+using EtcdNet.Platform;
 using Serilog.Events;
 
 namespace EtcdNet.Host.Tests.Platform;

@@ -1,4 +1,4 @@
-using EtcdNet.AspNetCore.Platform;
+using EtcdNet.Platform;
 using EtcdNet.Testing;
 using EtcdNet.Testing.Processes;
 using Serilog;

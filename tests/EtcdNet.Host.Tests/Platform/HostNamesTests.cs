@@ -1,8 +1,8 @@
 using System.Net;
 using System.Security.Cryptography.X509Certificates;
-using EtcdNet.AspNetCore.Platform;
-using EtcdNet.AspNetCore.Tls;
+using EtcdNet.Platform;
 using EtcdNet.Testing.Certificates;
+using EtcdNet.Tls;
 
 namespace EtcdNet.Host.Tests.Platform;
 

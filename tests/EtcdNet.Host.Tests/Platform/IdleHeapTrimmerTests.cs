@@ -1,4 +1,4 @@
-using EtcdNet.AspNetCore.Platform;
+using EtcdNet.Platform;
 using EtcdNet.Testing;
 
 namespace EtcdNet.Host.Tests.Platform;

@@ -1,6 +1,6 @@
 using System.Net.Sockets;
 using System.Text;
-using EtcdNet.AspNetCore.Platform;
+using EtcdNet.Platform;
 
 namespace EtcdNet.Host.Tests.Platform;
 

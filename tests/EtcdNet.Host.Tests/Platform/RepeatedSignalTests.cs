@@ -1,6 +1,6 @@
 using System.Runtime.InteropServices;
-using EtcdNet.AspNetCore.Platform;
 using EtcdNet.Operations.Migration;
+using EtcdNet.Platform;
 using EtcdNet.Testing;
 using EtcdNet.Testing.Processes;
 

@@ -1,4 +1,4 @@
-using EtcdNet.AspNetCore.Platform;
+using EtcdNet.Platform;
 
 namespace EtcdNet.Host.Tests.Platform;
 

@@ -1,8 +1,8 @@
 using System.Text;
-using EtcdNet.AspNetCore.Common;
-using EtcdNet.AspNetCore.Policies;
+using EtcdNet.Configuration;
 using EtcdNet.Core.Policies;
 using EtcdNet.Host.Tests.Diagnostics;
+using EtcdNet.Hosting.Policies;
 using EtcdNet.Testing;
 using EtcdNet.Testing.Processes;
 using Prometheus;

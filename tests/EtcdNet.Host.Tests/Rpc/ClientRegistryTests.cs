@@ -1,10 +1,10 @@
 using System.Net;
-using EtcdNet.AspNetCore.Rpc;
+using EtcdNet.Api.Rpc;
 using EtcdNet.Core.Calls;
-using EtcdNet.Grpc;
 using EtcdNet.Protocol;
 using EtcdNet.Protocol.Etcdnetpb;
 using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Transport;
 using Google.Protobuf;
 
 namespace EtcdNet.Host.Tests.Rpc;

@@ -1,8 +1,8 @@
 using System.Net;
 using System.Net.Http.Headers;
-using EtcdNet.AspNetCore.Rpc;
-using EtcdNet.Grpc;
+using EtcdNet.Api.Rpc;
 using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Transport;
 using Google.Protobuf;
 
 namespace EtcdNet.Host.Tests.Rpc;

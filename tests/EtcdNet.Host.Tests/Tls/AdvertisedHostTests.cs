@@ -1,6 +1,6 @@
-using EtcdNet.AspNetCore.Configuration.Options;
-using EtcdNet.AspNetCore.Tls;
+using EtcdNet.Configuration.Options;
 using EtcdNet.Testing.Certificates;
+using EtcdNet.Tls;
 using Serilog.Core;
 
 namespace EtcdNet.Host.Tests.Tls;

@@ -1,9 +1,9 @@
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
-using EtcdNet.AspNetCore.Tls;
-using EtcdNet.AspNetCore.Tls.Validation;
 using EtcdNet.Testing;
 using EtcdNet.Testing.Certificates;
+using EtcdNet.Tls;
+using EtcdNet.Tls.Validation;
 
 namespace EtcdNet.Host.Tests.Tls;
 

@@ -2,11 +2,11 @@ using System.Security.Authentication;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using System.Text;
-using EtcdNet.AspNetCore.Configuration.Options;
-using EtcdNet.AspNetCore.Observability;
-using EtcdNet.AspNetCore.Tls;
+using EtcdNet.Configuration.Options;
+using EtcdNet.Observability;
 using EtcdNet.Testing;
 using EtcdNet.Testing.Certificates;
+using EtcdNet.Tls;
 using Prometheus;
 using Serilog.Events;
 

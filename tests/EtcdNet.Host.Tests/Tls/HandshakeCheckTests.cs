@@ -1,11 +1,11 @@
 using System.Security.Authentication;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
-using EtcdNet.AspNetCore.Configuration.Options;
-using EtcdNet.AspNetCore.Observability;
-using EtcdNet.AspNetCore.Tls;
 using EtcdNet.Cli.Commands;
+using EtcdNet.Configuration.Options;
+using EtcdNet.Observability;
 using EtcdNet.Testing.Processes;
+using EtcdNet.Tls;
 using Serilog.Events;
 
 namespace EtcdNet.Host.Tests.Tls;

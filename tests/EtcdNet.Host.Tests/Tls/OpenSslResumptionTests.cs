@@ -2,10 +2,10 @@ using System.Net;
 using System.Net.Security;
 using System.Net.Sockets;
 using System.Security.Authentication;
-using EtcdNet.AspNetCore.Tls;
-using EtcdNet.Grpc;
 using EtcdNet.Testing.Certificates;
 using EtcdNet.Testing.Processes;
+using EtcdNet.Tls;
+using EtcdNet.Transport;
 using Microsoft.AspNetCore.Http;
 using Serilog.Core;
 

@@ -1,6 +1,6 @@
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
-using EtcdNet.AspNetCore.Tls.Validation;
+using EtcdNet.Tls.Validation;
 
 namespace EtcdNet.Host.Tests.Tls;
 

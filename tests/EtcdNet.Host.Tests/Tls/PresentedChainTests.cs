@@ -1,10 +1,10 @@
 using System.Net.Security;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
-using EtcdNet.AspNetCore.Client;
-using EtcdNet.AspNetCore.Configuration.Options;
-using EtcdNet.AspNetCore.Tls;
+using EtcdNet.CommandClient;
+using EtcdNet.Configuration.Options;
 using EtcdNet.Testing.Processes;
+using EtcdNet.Tls;
 
 namespace EtcdNet.Host.Tests.Tls;
 

@@ -1,12 +1,12 @@
 using System.Net;
-using EtcdNet.AspNetCore.Common;
-using EtcdNet.AspNetCore.Observability;
-using EtcdNet.AspNetCore.Tls;
+using EtcdNet.Configuration;
 using EtcdNet.Core.Auth;
 using EtcdNet.Core.Logging;
+using EtcdNet.Observability;
 using EtcdNet.Testing;
 using EtcdNet.Testing.Certificates;
 using EtcdNet.Testing.Processes;
+using EtcdNet.Tls;
 using Serilog.Events;
 
 namespace EtcdNet.Host.Tests.Tls;

@@ -3,11 +3,10 @@ using System.Net.Security;
 using System.Net.Sockets;
 using System.Security.Authentication;
 using System.Text;
-using EtcdNet.AspNetCore.Configuration;
-using EtcdNet.AspNetCore.Configuration.Options;
-using EtcdNet.AspNetCore.Tls;
-using EtcdNet.Grpc;
+using EtcdNet.Configuration.Options;
 using EtcdNet.Testing.Certificates;
+using EtcdNet.Tls;
+using EtcdNet.Transport;
 using Microsoft.AspNetCore.Http;
 using Serilog.Core;
 

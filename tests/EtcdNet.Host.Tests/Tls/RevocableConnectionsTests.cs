@@ -1,13 +1,13 @@
 using System.Net;
 using System.Security.Authentication;
-using EtcdNet.AspNetCore.Configuration.Options;
-using EtcdNet.AspNetCore.Observability;
-using EtcdNet.AspNetCore.Tls;
-using EtcdNet.Grpc;
+using EtcdNet.Configuration.Options;
+using EtcdNet.Observability;
 using EtcdNet.Peer.Transport;
 using EtcdNet.Testing;
 using EtcdNet.Testing.Certificates;
 using EtcdNet.Testing.Processes;
+using EtcdNet.Tls;
+using EtcdNet.Transport;
 using Microsoft.AspNetCore.Http;
 using Serilog.Events;
 

@@ -1,10 +1,10 @@
 using System.Runtime.Versioning;
 using System.Security.Cryptography.X509Certificates;
 using System.Text;
-using EtcdNet.AspNetCore.Tls;
 using EtcdNet.Storage.Disk;
 using EtcdNet.Testing;
 using EtcdNet.Testing.Processes;
+using EtcdNet.Tls;
 using Serilog.Core;
 
 namespace EtcdNet.Host.Tests.Tls;

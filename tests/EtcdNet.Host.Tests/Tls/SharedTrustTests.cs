@@ -1,9 +1,9 @@
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
-using EtcdNet.AspNetCore.Configuration;
-using EtcdNet.AspNetCore.Configuration.Flags;
-using EtcdNet.AspNetCore.Tls;
+using EtcdNet.Configuration;
+using EtcdNet.Configuration.Flags;
 using EtcdNet.Testing.Certificates;
+using EtcdNet.Tls;
 using Serilog.Core;
 
 namespace EtcdNet.Host.Tests.Tls;

@@ -3,14 +3,14 @@ using System.Net.Security;
 using System.Net.Sockets;
 using System.Security.Authentication;
 using System.Security.Cryptography.X509Certificates;
-using EtcdNet.AspNetCore.Configuration.Options;
-using EtcdNet.AspNetCore.Observability;
-using EtcdNet.AspNetCore.Tls;
-using EtcdNet.Grpc;
+using EtcdNet.Configuration.Options;
+using EtcdNet.Observability;
 using EtcdNet.Peer.Transport;
 using EtcdNet.Testing;
 using EtcdNet.Testing.Certificates;
 using EtcdNet.Testing.Processes;
+using EtcdNet.Tls;
+using EtcdNet.Transport;
 using Microsoft.AspNetCore.Http;
 using Serilog.Events;
 

@@ -1,7 +1,7 @@
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
-using EtcdNet.AspNetCore.Tls;
 using EtcdNet.Testing.Processes;
+using EtcdNet.Tls;
 using Serilog.Core;
 
 namespace EtcdNet.Host.Tests.Tls;

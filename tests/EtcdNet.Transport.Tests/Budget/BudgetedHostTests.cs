@@ -7,7 +7,7 @@ using EtcdNet.Testing;
 using Google.Protobuf;
 using Grpc.Core;
 
-namespace EtcdNet.Grpc.Tests.Budget;
+namespace EtcdNet.Transport.Tests.Budget;
 
 /// <summary>Tests that a host counts its connections, calls and buffers. The budget runs on a manual clock.</summary>
 public sealed class BudgetedHostTests

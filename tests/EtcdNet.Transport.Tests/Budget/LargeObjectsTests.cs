@@ -1,6 +1,7 @@
 using EtcdNet.Memory;
+using EtcdNet.Runtime;
 
-namespace EtcdNet.Grpc.Tests.Budget;
+namespace EtcdNet.Transport.Tests.Budget;
 
 public sealed class LargeObjectsTests
 {

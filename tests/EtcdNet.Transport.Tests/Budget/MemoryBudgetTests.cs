@@ -1,7 +1,7 @@
 using EtcdNet.Memory;
 using EtcdNet.Testing;
 
-namespace EtcdNet.Grpc.Tests.Budget;
+namespace EtcdNet.Transport.Tests.Budget;
 
 /// <summary>Tests the rules of the memory budget on a manual clock. Each of its halves has 16 MiB.</summary>
 public sealed class MemoryBudgetTests

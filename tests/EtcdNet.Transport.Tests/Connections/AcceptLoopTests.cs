@@ -1,8 +1,8 @@
 using System.Net;
-using EtcdNet.Grpc.Transport;
+using EtcdNet.Transport.Connections;
 using Microsoft.AspNetCore.Connections;
 
-namespace EtcdNet.Grpc.Tests.Transport;
+namespace EtcdNet.Transport.Tests.Connections;
 
 /// <summary>The accept loop of a listener.</summary>
 public sealed class AcceptLoopTests

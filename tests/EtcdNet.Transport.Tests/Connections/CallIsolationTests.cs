@@ -1,10 +1,10 @@
 using System.Net;
-using EtcdNet.Grpc.Transport.Http2;
 using EtcdNet.Memory;
 using EtcdNet.Testing;
-using static EtcdNet.Grpc.Tests.Transport.WatchedConnection;
+using EtcdNet.Transport.Connections.Http2;
+using static EtcdNet.Transport.Tests.Connections.WatchedConnection;
 
-namespace EtcdNet.Grpc.Tests.Transport;
+namespace EtcdNet.Transport.Tests.Connections;
 
 /// <summary>A problem of one call ends only that call, as in grpc-go.</summary>
 public sealed class CallIsolationTests

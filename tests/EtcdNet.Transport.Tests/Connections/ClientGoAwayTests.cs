@@ -1,6 +1,6 @@
-using static EtcdNet.Grpc.Tests.Transport.WatchedConnection;
+using static EtcdNet.Transport.Tests.Connections.WatchedConnection;
 
-namespace EtcdNet.Grpc.Tests.Transport;
+namespace EtcdNet.Transport.Tests.Connections;
 
 /// <summary>Tests clients that send GOAWAY and leave their socket open.</summary>
 public sealed class ClientGoAwayTests

@@ -1,12 +1,12 @@
 using System.Buffers.Binary;
 using System.Text;
-using EtcdNet.Grpc.Hosting;
-using EtcdNet.Grpc.Transport;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Testing;
+using EtcdNet.Transport.Connections;
+using EtcdNet.Transport.Dispatch;
 using Google.Protobuf;
 
-namespace EtcdNet.Grpc.Tests.Transport;
+namespace EtcdNet.Transport.Tests.Connections;
 
 /// <summary>The limits of a connection, which both transports enforce.</summary>
 public sealed class ConnectionLimitTests

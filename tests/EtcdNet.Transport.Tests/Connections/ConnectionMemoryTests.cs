@@ -1,8 +1,8 @@
 using System.Buffers;
-using EtcdNet.Grpc.Transport;
+using EtcdNet.Transport.Connections;
 using Microsoft.AspNetCore.Connections;
 
-namespace EtcdNet.Grpc.Tests.Transport;
+namespace EtcdNet.Transport.Tests.Connections;
 
 /// <summary>
 /// Tests the pool of read buffers: it has a limited number of large blocks, then falls back to Kestrel's, and never

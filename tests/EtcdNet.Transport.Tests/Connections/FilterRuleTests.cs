@@ -1,11 +1,11 @@
-using EtcdNet.Grpc.Transport.Http2;
+using EtcdNet.Transport.Connections.Http2;
 using Microsoft.AspNetCore.Builder;
 using Xunit.Abstractions;
 using Xunit.Sdk;
-using static EtcdNet.Grpc.Tests.Transport.WatchedConnection;
-using Check = System.Func<EtcdNet.Grpc.Tests.Transport.WatchedConnection, System.Threading.Tasks.Task>;
+using static EtcdNet.Transport.Tests.Connections.WatchedConnection;
+using Check = System.Func<EtcdNet.Transport.Tests.Connections.WatchedConnection, System.Threading.Tasks.Task>;
 
-namespace EtcdNet.Grpc.Tests.Transport;
+namespace EtcdNet.Transport.Tests.Connections;
 
 /// <summary>
 /// Runs a check for each rule of the frame filter, which our host must pass and the <see cref="StockServer"/> must

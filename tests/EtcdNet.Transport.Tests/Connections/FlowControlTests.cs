@@ -1,6 +1,6 @@
 using System.Buffers.Binary;
 
-namespace EtcdNet.Grpc.Tests.Transport;
+namespace EtcdNet.Transport.Tests.Connections;
 
 /// <summary>Tests flow control when a client fills its window or reads no responses.</summary>
 public sealed class FlowControlTests

@@ -4,7 +4,7 @@ using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Testing;
 using Google.Protobuf;
 
-namespace EtcdNet.Grpc.Tests.Transport;
+namespace EtcdNet.Transport.Tests.Connections;
 
 /// <summary>Tests pings, garbage, resets and flow control at the frame level.</summary>
 public sealed class FrameTests

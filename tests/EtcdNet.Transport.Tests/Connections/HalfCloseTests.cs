@@ -2,14 +2,14 @@ using System.Net;
 using System.Net.Security;
 using System.Net.Sockets;
 using System.Text;
-using EtcdNet.Grpc.Transport;
 using EtcdNet.Memory;
 using EtcdNet.Testing;
+using EtcdNet.Transport.Connections;
 using Microsoft.AspNetCore.Connections.Features;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 
-namespace EtcdNet.Grpc.Tests.Transport;
+namespace EtcdNet.Transport.Tests.Connections;
 
 /// <summary>Tests HTTP clients that close their sending side after the request, as socat and nc do.</summary>
 public sealed class HalfCloseTests

@@ -3,7 +3,7 @@ using EtcdNet.Memory;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Testing;
 
-namespace EtcdNet.Grpc.Tests.Transport;
+namespace EtcdNet.Transport.Tests.Connections;
 
 /// <summary>Both transports accept 256 KiB of headers, and bound the memory that those take.</summary>
 public sealed class LargeHeaderTests

@@ -5,7 +5,7 @@ using System.Text;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Server.Kestrel.Https;
 
-namespace EtcdNet.Grpc.Tests.Transport;
+namespace EtcdNet.Transport.Tests.Connections;
 
 /// <summary>
 /// <see cref="GrpcServerOptions.ReadTimeout"/>. Kestrel's clock cannot be replaced, so all cases run concurrently.

@@ -1,6 +1,6 @@
 using System.Net;
 using System.Text;
-using EtcdNet.Grpc.Transport;
+using EtcdNet.Transport.Connections;
 using Grpc.AspNetCore.Server.Model;
 using Grpc.Core;
 using Microsoft.AspNetCore.Builder;
@@ -8,7 +8,7 @@ using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.Extensions.DependencyInjection;
 
-namespace EtcdNet.Grpc.Tests.Transport;
+namespace EtcdNet.Transport.Tests.Connections;
 
 /// <summary>
 /// Kestrel and Grpc.AspNetCore without the frame filter, but with the options that make them more tolerant. It has

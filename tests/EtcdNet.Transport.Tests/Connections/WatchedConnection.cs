@@ -2,11 +2,11 @@ using System.Buffers.Binary;
 using System.Collections.Concurrent;
 using System.Net;
 using System.Text;
-using EtcdNet.Grpc.Transport.Http2;
 using EtcdNet.Memory;
+using EtcdNet.Transport.Connections.Http2;
 using Microsoft.AspNetCore.Server.Kestrel.Https;
 
-namespace EtcdNet.Grpc.Tests.Transport;
+namespace EtcdNet.Transport.Tests.Connections;
 
 /// <summary>A host, and a connection to it that has a watch on stream 1 beside the calls under test.</summary>
 internal sealed class WatchedConnection : IAsyncDisposable

@@ -3,7 +3,7 @@ using System.Diagnostics;
 using System.Text;
 using Grpc.Core;
 
-namespace EtcdNet.Grpc.Tests.Hosting;
+namespace EtcdNet.Transport.Tests.Dispatch;
 
 /// <summary>Tests calls that are cancelled or expire before a busy server reads their requests.</summary>
 public sealed class LateCallTests

@@ -4,7 +4,7 @@ using System.Net.Http.Headers;
 using EtcdNet.Protocol.Etcdserverpb;
 using Google.Protobuf;
 
-namespace EtcdNet.Grpc.Tests.Hosting;
+namespace EtcdNet.Transport.Tests.Dispatch;
 
 /// <summary>Checks that rejected and failed calls get the same status code and message as in grpc-go.</summary>
 public sealed class StatusTests : IAsyncLifetime, IDisposable

@@ -6,7 +6,7 @@ using Grpc.Core;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 
-namespace EtcdNet.Grpc.Tests.Hosting;
+namespace EtcdNet.Transport.Tests.Dispatch;
 
 /// <summary>Tests bidirectional streams at and after their end.</summary>
 public sealed class StreamEndTests

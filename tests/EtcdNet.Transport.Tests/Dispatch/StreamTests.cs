@@ -1,7 +1,7 @@
 using EtcdNet.Protocol.Etcdserverpb;
 using Google.Protobuf;
 
-namespace EtcdNet.Grpc.Tests.Hosting;
+namespace EtcdNet.Transport.Tests.Dispatch;
 
 public sealed class StreamTests : IAsyncLifetime, IDisposable
 {

@@ -2,7 +2,7 @@ using System.Net;
 using EtcdNet.Protocol.Etcdserverpb;
 using Google.Protobuf;
 
-namespace EtcdNet.Grpc.Tests.Hosting;
+namespace EtcdNet.Transport.Tests.Dispatch;
 
 public sealed class UnaryTests
 {

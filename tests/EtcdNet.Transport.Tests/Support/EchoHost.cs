@@ -7,7 +7,7 @@ using Google.Protobuf;
 using Grpc.Core;
 using Microsoft.AspNetCore.Http;
 
-namespace EtcdNet.Grpc.Tests;
+namespace EtcdNet.Transport.Tests;
 
 /// <summary>
 /// A test host with one method of each kind, backed by a dictionary, and an HTTP fallback that echoes requests.

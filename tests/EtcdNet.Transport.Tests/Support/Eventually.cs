@@ -1,6 +1,6 @@
 using System.Diagnostics;
 
-namespace EtcdNet.Grpc.Tests;
+namespace EtcdNet.Transport.Tests;
 
 internal static class Eventually
 {

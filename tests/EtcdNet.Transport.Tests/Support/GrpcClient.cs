@@ -5,7 +5,7 @@ using System.Net;
 using System.Threading.Channels;
 using Google.Protobuf;
 
-namespace EtcdNet.Grpc.Tests;
+namespace EtcdNet.Transport.Tests;
 
 /// <summary>The result of a call, as received on the wire.</summary>
 internal sealed record GrpcResult<T>(T? Message, int Code, string Text, bool TrailersOnly, HttpResponseMessage Response)

@@ -3,11 +3,11 @@ using System.Net;
 using System.Net.Security;
 using System.Net.Sockets;
 using System.Text;
-using EtcdNet.Grpc.Transport.Http2;
 using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Transport.Connections.Http2;
 using Google.Protobuf;
 
-namespace EtcdNet.Grpc.Tests;
+namespace EtcdNet.Transport.Tests;
 
 internal sealed record Frame(byte Type, byte Flags, int Stream, byte[] Payload)
 {

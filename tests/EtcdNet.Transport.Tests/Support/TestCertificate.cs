@@ -1,7 +1,7 @@
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 
-namespace EtcdNet.Grpc.Tests;
+namespace EtcdNet.Transport.Tests;
 
 /// <summary>Certificates generated at run time.</summary>
 internal static class TestCertificate

@@ -1,6 +1,6 @@
 using EtcdNet.Core.Policies;
 
-namespace EtcdNet.AspNetCore.Http.V2.Auth;
+namespace EtcdNet.Api.V2.Auth;
 
 /// <summary>Charges an admitted v2 request to its client's budget. The default value has no limits.</summary>
 internal readonly struct V2Admission(ClientBudget? budget, Allowance? allowance, bool isWatch, long requestBytes)

@@ -2,7 +2,7 @@ using EtcdNet.Protocol.Etcdnetpb;
 using Microsoft.AspNetCore.Http;
 using Serilog;
 
-namespace EtcdNet.AspNetCore.Http.V2.Auth;
+namespace EtcdNet.Api.V2.Auth;
 
 /// <summary>
 /// Changes users, roles and the enabled state. Updates are conditional and retried, so that concurrent requests cannot

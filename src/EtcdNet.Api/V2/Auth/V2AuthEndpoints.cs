@@ -2,6 +2,7 @@ using System.Buffers;
 using System.Text;
 using System.Text.Unicode;
 using System.Web;
+using EtcdNet.Api.Http;
 using EtcdNet.Core.Logging;
 using EtcdNet.Core.Metrics;
 using EtcdNet.Core.V2;
@@ -11,7 +12,7 @@ using EtcdNet.StateMachine.Errors;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 
-namespace EtcdNet.AspNetCore.Http.V2.Auth;
+namespace EtcdNet.Api.V2.Auth;
 
 /// <summary>Serves /v2/auth/enable, /v2/auth/users and /v2/auth/roles.</summary>
 internal sealed class V2AuthEndpoints

@@ -1,4 +1,4 @@
-namespace EtcdNet.AspNetCore.Http.V2.Auth;
+namespace EtcdNet.Api.V2.Auth;
 
 /// <summary>A failed auth request. The message is sent to the client.</summary>
 internal sealed class V2AuthException(int status, string message) : Exception(message)

@@ -1,6 +1,6 @@
 using System.Text.Json;
 
-namespace EtcdNet.AspNetCore.Http.V2.Auth;
+namespace EtcdNet.Api.V2.Auth;
 
 /// <summary>
 /// Parses users and roles. As in etcd, field names are case-insensitive, unknown fields are ignored, null is valid

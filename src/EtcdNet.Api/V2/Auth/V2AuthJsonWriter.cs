@@ -1,6 +1,6 @@
 using System.Text;
 
-namespace EtcdNet.AspNetCore.Http.V2.Auth;
+namespace EtcdNet.Api.V2.Auth;
 
 /// <summary>Formats users and roles with etcd's field order and escaping.</summary>
 internal static class V2AuthJsonWriter

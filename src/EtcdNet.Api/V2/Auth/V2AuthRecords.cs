@@ -4,7 +4,7 @@ using EtcdNet.Protocol.Etcdnetpb;
 using Microsoft.AspNetCore.Http;
 using Request = EtcdNet.Protocol.Etcdserverpb.Request;
 
-namespace EtcdNet.AspNetCore.Http.V2.Auth;
+namespace EtcdNet.Api.V2.Auth;
 
 /// <summary>Reads and writes the auth records under /2 of the v2 store, in the same layout as etcd.</summary>
 internal sealed class V2AuthRecords(V2Service service)

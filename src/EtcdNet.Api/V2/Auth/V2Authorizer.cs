@@ -1,13 +1,13 @@
-using EtcdNet.AspNetCore.Tls;
 using EtcdNet.Core.Logging;
 using EtcdNet.Core.V2;
 using EtcdNet.StateMachine.Errors;
+using EtcdNet.Tls;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 using Serilog;
 using Request = EtcdNet.Protocol.Etcdserverpb.Request;
 
-namespace EtcdNet.AspNetCore.Http.V2.Auth;
+namespace EtcdNet.Api.V2.Auth;
 
 /// <summary>Authenticates v2 requests and checks their permissions. No error ever grants access.</summary>
 /// <param name="service">The v2 store.</param>

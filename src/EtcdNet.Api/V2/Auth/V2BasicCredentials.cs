@@ -1,6 +1,6 @@
 using EtcdNet.Protocol.Wire;
 
-namespace EtcdNet.AspNetCore.Http.V2.Auth;
+namespace EtcdNet.Api.V2.Auth;
 
 /// <summary>Parses the Authorization header of HTTP basic authentication.</summary>
 internal static class V2BasicCredentials

@@ -1,4 +1,4 @@
-namespace EtcdNet.AspNetCore.Http.V2.Auth;
+namespace EtcdNet.Api.V2.Auth;
 
 /// <summary>The result of a permission check for a key.</summary>
 internal enum V2KeyAccess

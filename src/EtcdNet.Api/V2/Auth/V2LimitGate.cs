@@ -3,7 +3,7 @@ using EtcdNet.Core.V2;
 using Microsoft.AspNetCore.Http;
 using Request = EtcdNet.Protocol.Etcdserverpb.Request;
 
-namespace EtcdNet.AspNetCore.Http.V2.Auth;
+namespace EtcdNet.Api.V2.Auth;
 
 /// <summary>
 /// Applies the client limits of the policy file to v2 requests. It runs after the permission check, which names the

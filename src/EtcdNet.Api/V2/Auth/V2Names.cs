@@ -1,6 +1,6 @@
 using System.Text;
 
-namespace EtcdNet.AspNetCore.Http.V2.Auth;
+namespace EtcdNet.Api.V2.Auth;
 
 /// <summary>Rules for the names of users and roles.</summary>
 internal static class V2Names

@@ -4,7 +4,7 @@ using System.Text;
 using EtcdNet.Core.Auth;
 using EtcdNet.Protocol.Wire;
 
-namespace EtcdNet.AspNetCore.Http.V2.Auth;
+namespace EtcdNet.Api.V2.Auth;
 
 /// <summary>
 /// Hashes and verifies passwords. Every v2 request carries its password, so successful verifications are cached.

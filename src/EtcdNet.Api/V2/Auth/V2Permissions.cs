@@ -1,6 +1,6 @@
 using Microsoft.AspNetCore.Http;
 
-namespace EtcdNet.AspNetCore.Http.V2.Auth;
+namespace EtcdNet.Api.V2.Auth;
 
 /// <summary>
 /// The key patterns that a role may read and write. A pattern is an exact key, or a prefix followed by <c>*</c>.

@@ -2,7 +2,7 @@ using EtcdNet.Core.V2;
 using EtcdNet.StateMachine.Errors;
 using Microsoft.AspNetCore.Http;
 
-namespace EtcdNet.AspNetCore.Http.V2.Auth;
+namespace EtcdNet.Api.V2.Auth;
 
 /// <summary>Maps server errors to HTTP statuses that tell a client whether to retry.</summary>
 internal static class V2Rejections

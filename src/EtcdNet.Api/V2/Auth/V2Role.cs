@@ -1,4 +1,4 @@
-namespace EtcdNet.AspNetCore.Http.V2.Auth;
+namespace EtcdNet.Api.V2.Auth;
 
 /// <summary>A stored role, or a request to create or change a role.</summary>
 internal sealed record V2Role(

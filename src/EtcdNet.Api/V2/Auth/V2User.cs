@@ -1,6 +1,6 @@
 using Microsoft.AspNetCore.Http;
 
-namespace EtcdNet.AspNetCore.Http.V2.Auth;
+namespace EtcdNet.Api.V2.Auth;
 
 /// <summary>
 /// A stored user, whose <c>Password</c> is a bcrypt hash, or a request to create or change a user, whose

@@ -1,9 +1,9 @@
 using System.Text.Unicode;
-using EtcdNet.AspNetCore.Client;
-using EtcdNet.AspNetCore.Configuration.Flags;
-using EtcdNet.AspNetCore.Configuration.Options;
 using EtcdNet.Cli.Client;
 using EtcdNet.Cli.Terminal;
+using EtcdNet.CommandClient;
+using EtcdNet.Configuration.Flags;
+using EtcdNet.Configuration.Options;
 using EtcdNet.Protocol.Wire;
 using EtcdNet.StateMachine.Errors;
 using Google.Protobuf;

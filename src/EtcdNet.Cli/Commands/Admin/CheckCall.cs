@@ -1,8 +1,8 @@
 using System.Diagnostics;
-using EtcdNet.AspNetCore.Client;
-using EtcdNet.AspNetCore.Common;
 using EtcdNet.Cli.Checks;
 using EtcdNet.Cli.Client;
+using EtcdNet.CommandClient;
+using EtcdNet.Configuration;
 using EtcdNet.Protocol.Etcdserverpb;
 using Google.Protobuf;
 using Grpc.Core;

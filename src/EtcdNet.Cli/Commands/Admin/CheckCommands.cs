@@ -1,9 +1,9 @@
 using System.Diagnostics;
 using System.Runtime.InteropServices;
-using EtcdNet.AspNetCore.Configuration.Flags;
-using EtcdNet.AspNetCore.Platform;
 using EtcdNet.Cli.Checks;
 using EtcdNet.Cli.Client;
+using EtcdNet.Configuration.Flags;
+using EtcdNet.Platform;
 using Grpc.Core;
 
 namespace EtcdNet.Cli.Commands.Admin;

@@ -1,8 +1,8 @@
 using System.Diagnostics;
-using EtcdNet.AspNetCore.Client;
-using EtcdNet.AspNetCore.Configuration.Flags;
-using EtcdNet.AspNetCore.Platform;
 using EtcdNet.Cli.Client;
+using EtcdNet.CommandClient;
+using EtcdNet.Configuration.Flags;
+using EtcdNet.Platform;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.Mvccpb;
 using Google.Protobuf;

@@ -1,10 +1,10 @@
 using System.Globalization;
 using System.Text.RegularExpressions;
-using EtcdNet.AspNetCore.Client;
-using EtcdNet.AspNetCore.Configuration.Flags;
 using EtcdNet.Cli.Client;
 using EtcdNet.Cli.Commands.Etcdctl;
 using EtcdNet.Cli.Terminal;
+using EtcdNet.CommandClient;
+using EtcdNet.Configuration.Flags;
 using EtcdNet.Operations.Diagnostics;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.StateMachine.Errors;

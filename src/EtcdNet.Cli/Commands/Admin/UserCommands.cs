@@ -1,5 +1,5 @@
-using EtcdNet.AspNetCore.Client;
-using EtcdNet.AspNetCore.Configuration.Flags;
+using EtcdNet.CommandClient;
+using EtcdNet.Configuration.Flags;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.StateMachine.Errors;
 using static EtcdNet.Cli.Commands.Admin.AdminCall;

@@ -1,5 +1,5 @@
-using EtcdNet.AspNetCore.Client;
-using EtcdNet.AspNetCore.Configuration.Flags;
+using EtcdNet.CommandClient;
+using EtcdNet.Configuration.Flags;
 using Grpc.Core;
 
 namespace EtcdNet.Cli.Commands.Etcdctl;

@@ -1,4 +1,4 @@
-using EtcdNet.AspNetCore.Configuration.Flags;
+using EtcdNet.Configuration.Flags;
 
 namespace EtcdNet.Cli.Commands.Etcdctl;
 

@@ -1,6 +1,6 @@
 using System.Text.RegularExpressions;
-using EtcdNet.AspNetCore.Configuration.Flags;
-using EtcdNet.AspNetCore.Configuration.Options;
+using EtcdNet.Configuration.Flags;
+using EtcdNet.Configuration.Options;
 using EtcdNet.Protocol.Etcdserverpb;
 using Google.Protobuf;
 using Grpc.Core;

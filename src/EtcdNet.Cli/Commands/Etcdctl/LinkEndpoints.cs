@@ -1,6 +1,6 @@
-using EtcdNet.AspNetCore.Client;
 using EtcdNet.Cli.Client;
 using EtcdNet.Cli.Commands.Admin;
+using EtcdNet.CommandClient;
 using EtcdNet.Protocol.Etcdserverpb;
 
 namespace EtcdNet.Cli.Commands.Etcdctl;

@@ -1,8 +1,8 @@
-using EtcdNet.AspNetCore.Client;
-using EtcdNet.AspNetCore.Common;
-using EtcdNet.AspNetCore.Configuration.Flags;
-using EtcdNet.AspNetCore.Observability;
-using EtcdNet.AspNetCore.Platform;
+using EtcdNet.CommandClient;
+using EtcdNet.Configuration;
+using EtcdNet.Configuration.Flags;
+using EtcdNet.Observability;
+using EtcdNet.Platform;
 using EtcdNet.Protocol.Wire;
 using Grpc.Core;
 using Serilog.Events;

@@ -1,7 +1,7 @@
 using System.Net;
 using Amazon.S3;
 using Amazon.S3.Model;
-using EtcdNet.Memory;
+using EtcdNet.Runtime;
 using Serilog;
 
 namespace EtcdNet.Operations.Backups.S3;

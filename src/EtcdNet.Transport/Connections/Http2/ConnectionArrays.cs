@@ -1,6 +1,6 @@
 using EtcdNet.Memory;
 
-namespace EtcdNet.Grpc.Transport.Http2;
+namespace EtcdNet.Transport.Connections.Http2;
 
 /// <summary>Rents the arrays of one connection from the shared pool, and reports the memory that it holds.</summary>
 /// <param name="buffered">Receives each change in bytes; null if they are not counted.</param>

@@ -1,6 +1,6 @@
 using System.Buffers;
 
-namespace EtcdNet.Grpc.Transport.Http2;
+namespace EtcdNet.Transport.Connections.Http2;
 
 /// <summary>The rules for field names and values (RFC 9113, section 8.2).</summary>
 internal static class FieldRules

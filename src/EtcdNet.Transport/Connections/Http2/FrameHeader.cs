@@ -1,7 +1,7 @@
 using System.Buffers;
 using System.Buffers.Binary;
 
-namespace EtcdNet.Grpc.Transport.Http2;
+namespace EtcdNet.Transport.Connections.Http2;
 
 /// <summary>The frame types of RFC 9113, section 6. Unknown types are ignored.</summary>
 internal enum FrameType : byte

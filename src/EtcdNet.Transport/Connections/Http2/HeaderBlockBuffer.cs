@@ -1,6 +1,6 @@
 using System.Buffers;
 
-namespace EtcdNet.Grpc.Transport.Http2;
+namespace EtcdNet.Transport.Connections.Http2;
 
 /// <summary>Collects a header block that arrives in several frames, and limits its size and its duration.</summary>
 internal sealed class HeaderBlockBuffer(TimeProvider clock, ConnectionArrays arrays)

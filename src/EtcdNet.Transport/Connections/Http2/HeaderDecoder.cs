@@ -1,7 +1,7 @@
 using System.Buffers;
 using System.Text;
 
-namespace EtcdNet.Grpc.Transport.Http2;
+namespace EtcdNet.Transport.Connections.Http2;
 
 /// <summary>Receives the fields of a header block as they are decoded.</summary>
 internal interface IHeaderReceiver

@@ -1,6 +1,6 @@
 using System.Buffers.Binary;
 
-namespace EtcdNet.Grpc.Transport.Http2;
+namespace EtcdNet.Transport.Connections.Http2;
 
 /// <summary>
 /// Caches the header strings that a client sends as literals with every request, usually the path. A string that was

@@ -1,6 +1,6 @@
 using Microsoft.Net.Http.Headers;
 
-namespace EtcdNet.Grpc.Transport.Http2;
+namespace EtcdNet.Transport.Connections.Http2;
 
 /// <summary>An entry of the HPACK table. It is validated once, however often a client refers to it.</summary>
 internal sealed record HeaderField(string Name, string Value, bool HasValidName = true, bool HasValidValue = true)

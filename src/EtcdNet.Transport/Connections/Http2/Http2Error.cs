@@ -1,4 +1,4 @@
-namespace EtcdNet.Grpc.Transport.Http2;
+namespace EtcdNet.Transport.Connections.Http2;
 
 /// <summary>The error codes of RFC 9113, section 7.</summary>
 internal enum Http2Error

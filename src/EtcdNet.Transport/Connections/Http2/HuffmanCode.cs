@@ -1,4 +1,4 @@
-namespace EtcdNet.Grpc.Transport.Http2;
+namespace EtcdNet.Transport.Connections.Http2;
 
 /// <summary>
 /// HPACK's Huffman code (RFC 7541, appendix B). The code is canonical: codes of equal length are assigned in symbol

@@ -1,6 +1,6 @@
 using System.Globalization;
 
-namespace EtcdNet.Grpc.Transport.Http2;
+namespace EtcdNet.Transport.Connections.Http2;
 
 /// <summary>
 /// Collects the fields that control a request, and checks that the request is well-formed (RFC 9113, sections 8.2, 8.3

@@ -1,8 +1,8 @@
 using System.Buffers;
 using System.Buffers.Binary;
-using EtcdNet.Grpc.Transport.Http2;
+using EtcdNet.Transport.Connections.Http2;
 
-namespace EtcdNet.Grpc.Transport.Kestrel;
+namespace EtcdNet.Transport.Connections.Kestrel;
 
 /// <summary>The frames that Kestrel reads next. It holds memory only until Kestrel has consumed them.</summary>
 internal sealed class FrameBatch(ConnectionArrays arrays)

@@ -1,9 +1,9 @@
 using System.Buffers;
 using System.Buffers.Binary;
 using System.Text;
-using EtcdNet.Grpc.Transport.Http2;
+using EtcdNet.Transport.Connections.Http2;
 
-namespace EtcdNet.Grpc.Transport.Kestrel;
+namespace EtcdNet.Transport.Connections.Kestrel;
 
 /// <summary>
 /// Confines the problems of a call to that call. Kestrel closes the whole connection for a late frame or an invalid

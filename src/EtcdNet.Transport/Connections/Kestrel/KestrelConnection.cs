@@ -5,7 +5,7 @@ using Microsoft.AspNetCore.Connections.Features;
 using Microsoft.AspNetCore.Http.Features;
 using Microsoft.AspNetCore.Server.Kestrel.Core.Features;
 
-namespace EtcdNet.Grpc.Transport.Kestrel;
+namespace EtcdNet.Transport.Connections.Kestrel;
 
 /// <summary>
 /// Runs Kestrel's HTTP/2 server on one connection, and adds what gRPC clients need: a <see cref="FrameFilter"/> and an

@@ -1,9 +1,9 @@
 using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
-using EtcdNet.Grpc.Transport.Http2;
 using EtcdNet.Memory;
+using EtcdNet.Transport.Connections.Http2;
 
-namespace EtcdNet.Grpc.Transport.Kestrel;
+namespace EtcdNet.Transport.Connections.Kestrel;
 
 /// <summary>
 /// Follows the streams that were passed to Kestrel, to decide which of the client's frames it may see. It also counts

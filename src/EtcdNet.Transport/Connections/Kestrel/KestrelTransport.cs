@@ -6,7 +6,7 @@ using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
 using Microsoft.Extensions.DependencyInjection;
 
-namespace EtcdNet.Grpc.Transport.Kestrel;
+namespace EtcdNet.Transport.Connections.Kestrel;
 
 /// <summary>
 /// Configures Kestrel's sockets and HTTP/2 for a host, and serves each HTTP/2 connection through a

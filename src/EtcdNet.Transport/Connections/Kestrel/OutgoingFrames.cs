@@ -2,9 +2,9 @@ using System.Buffers;
 using System.Buffers.Binary;
 using System.IO.Pipelines;
 using System.Security.Cryptography;
-using EtcdNet.Grpc.Transport.Http2;
+using EtcdNet.Transport.Connections.Http2;
 
-namespace EtcdNet.Grpc.Transport.Kestrel;
+namespace EtcdNet.Transport.Connections.Kestrel;
 
 /// <summary>
 /// Follows the frames that Kestrel writes, to learn when its streams end and why it rejects something. It also adds

@@ -1,10 +1,10 @@
 using System.Buffers;
 using System.Globalization;
 using System.Text;
-using EtcdNet.Grpc.Transport.Http2;
 using EtcdNet.Memory;
+using EtcdNet.Transport.Connections.Http2;
 
-namespace EtcdNet.Grpc.Transport.Kestrel;
+namespace EtcdNet.Transport.Connections.Kestrel;
 
 /// <summary>
 /// Decodes a client's header blocks, and encodes the valid requests again without HPACK's dynamic table. Kestrel

@@ -1,10 +1,10 @@
 using System.Net;
 using System.Net.WebSockets;
 using System.Security.Cryptography.X509Certificates;
-using EtcdNet.AspNetCore.Http.Gateway;
-using EtcdNet.Grpc;
+using EtcdNet.Api.Gateway;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Testing.Certificates;
+using EtcdNet.Transport;
 using Microsoft.AspNetCore.Server.Kestrel.Https;
 using Serilog;
 

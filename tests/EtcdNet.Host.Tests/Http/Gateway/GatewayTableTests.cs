@@ -1,7 +1,7 @@
-using EtcdNet.AspNetCore.Http.Gateway;
-using EtcdNet.Grpc;
+using EtcdNet.Api.Gateway;
 using EtcdNet.Protocol;
 using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Transport;
 using Microsoft.AspNetCore.Http;
 
 namespace EtcdNet.Host.Tests.Http.Gateway;

@@ -1,6 +1,6 @@
 using System.Buffers;
 using System.Text;
-using EtcdNet.AspNetCore.Http.Gateway;
+using EtcdNet.Api.Gateway;
 using EtcdNet.Protocol.Etcdnetpb;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.Mvccpb;

@@ -1,5 +1,5 @@
-using EtcdNet.AspNetCore.Http.V2.Auth;
-using EtcdNet.AspNetCore.Rpc;
+using EtcdNet.Api.Rpc;
+using EtcdNet.Api.V2.Auth;
 using EtcdNet.Core;
 using EtcdNet.Core.Calls;
 using EtcdNet.Core.Policies;

@@ -1,5 +1,5 @@
 using System.Diagnostics;
-using EtcdNet.AspNetCore.Http.V2;
+using EtcdNet.Api.V2;
 using EtcdNet.Core.Metrics;
 using EtcdNet.Core.V2;
 using Microsoft.AspNetCore.Http;

@@ -1,7 +1,7 @@
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
-using EtcdNet.AspNetCore.Http.V2;
-using EtcdNet.AspNetCore.Http.V2.Auth;
+using EtcdNet.Api.V2;
+using EtcdNet.Api.V2.Auth;
 using EtcdNet.Core;
 using EtcdNet.Core.Metrics;
 using EtcdNet.Core.Options;

@@ -1,5 +1,5 @@
-using EtcdNet.AspNetCore.Http.V2;
-using EtcdNet.AspNetCore.Http.V2.Auth;
+using EtcdNet.Api.V2;
+using EtcdNet.Api.V2.Auth;
 using EtcdNet.Protocol;
 using EtcdNet.Protocol.Etcdnetpb;
 using EtcdNet.StateMachine.Errors;

@@ -1,6 +1,6 @@
 using System.Text;
 using System.Text.RegularExpressions;
-using EtcdNet.AspNetCore.Http.V2.Auth;
+using EtcdNet.Api.V2.Auth;
 using EtcdNet.Testing;
 using Xunit.Abstractions;
 

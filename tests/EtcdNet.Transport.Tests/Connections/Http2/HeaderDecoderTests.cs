@@ -1,8 +1,8 @@
 using System.Text;
-using EtcdNet.Grpc.Transport.Http2;
 using EtcdNet.Testing;
+using EtcdNet.Transport.Connections.Http2;
 
-namespace EtcdNet.Grpc.Tests.Transport.Http2;
+namespace EtcdNet.Transport.Tests.Connections.Http2;
 
 /// <summary>Tests the HPACK decoder against RFC 7541.</summary>
 public sealed class HeaderDecoderTests

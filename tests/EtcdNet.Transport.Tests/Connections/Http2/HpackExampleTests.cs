@@ -1,6 +1,6 @@
-using EtcdNet.Grpc.Transport.Http2;
+using EtcdNet.Transport.Connections.Http2;
 
-namespace EtcdNet.Grpc.Tests.Transport.Http2;
+namespace EtcdNet.Transport.Tests.Connections.Http2;
 
 /// <summary>The examples of RFC 7541, appendix C, with the dynamic table after each of them.</summary>
 public sealed class HpackExampleTests

@@ -1,12 +1,12 @@
 using System.Buffers;
 using System.IO.Pipelines;
 using System.Net;
-using EtcdNet.Grpc.Transport;
-using EtcdNet.Grpc.Transport.Http2;
-using EtcdNet.Grpc.Transport.Kestrel;
 using EtcdNet.Testing;
+using EtcdNet.Transport.Connections;
+using EtcdNet.Transport.Connections.Http2;
+using EtcdNet.Transport.Connections.Kestrel;
 
-namespace EtcdNet.Grpc.Tests.Transport.Kestrel;
+namespace EtcdNet.Transport.Tests.Connections.Kestrel;
 
 /// <summary>Kestrel's buffered output reaches the writer in pieces that can end within any frame.</summary>
 public sealed class OutgoingFramesTests
