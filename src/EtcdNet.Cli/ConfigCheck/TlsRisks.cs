@@ -7,7 +7,7 @@ using EtcdNet.Tls;
 namespace EtcdNet.Cli.ConfigCheck;
 
 /// <summary>
-/// Finds certificates that expire soon and world-readable keys. <see cref="StartupChecks"/> reports unusable files.
+/// Finds certificates that expire soon and world-readable keys. <see cref="Hosting.Inspection.StartupChecks"/> reports unusable files.
 /// </summary>
 internal static class TlsRisks
 {

@@ -12,7 +12,9 @@ internal sealed class NotifiedClient(Action onApplier) : SynchronizationContext
     {
         var answered = new TaskCompletionSource<IMessage>(TaskCreationOptions.RunContinuationsAsynchronously);
         ValueTask<IMessage> proposal = member.Consensus.Proposer.ProposeAsync(new() { Put = put }, default);
+#pragma warning disable CA2012 // The awaiter only registers the continuation, which consumes the result.
         ValueTaskAwaiter<IMessage> awaiter = proposal.GetAwaiter();
+#pragma warning restore CA2012
         SynchronizationContext? previous = Current;
         SetSynchronizationContext(this);
         awaiter.OnCompleted(() => answered.SetFromTask(proposal.AsTask()));
