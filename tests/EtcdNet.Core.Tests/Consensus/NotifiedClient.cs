@@ -11,8 +11,8 @@ internal sealed class NotifiedClient(Action onApplier) : SynchronizationContext
     public Task PutAsync(RunningMember member, PutRequest put)
     {
         var answered = new TaskCompletionSource<IMessage>(TaskCreationOptions.RunContinuationsAsynchronously);
-        ValueTask<IMessage> proposal = member.Consensus.Proposer.ProposeAsync(new() { Put = put }, default);
 #pragma warning disable CA2012 // The awaiter only registers the continuation, which consumes the result.
+        ValueTask<IMessage> proposal = member.Consensus.Proposer.ProposeAsync(new() { Put = put }, default);
         ValueTaskAwaiter<IMessage> awaiter = proposal.GetAwaiter();
 #pragma warning restore CA2012
         SynchronizationContext? previous = Current;
