@@ -259,13 +259,11 @@ public sealed partial class GrpcCall : IServiceProvidersFeature, IServiceProvide
 
     private CancellationTokenSource StartTimer()
     {
-        var made = new CancellationTokenSource();
         TimeSpan? left = TimeLeft;
-        if (left <= TimeSpan.Zero)
-            made.Cancel();
-        else if (left <= GrpcTimeout.LongestTimer)
-            made.CancelAfter(left.Value + GrpcTimeout.TimerError);
-        return made;
+        TimeSpan delay = left <= TimeSpan.Zero ? TimeSpan.Zero // creates a cancelled source
+            : left <= GrpcTimeout.LongestTimer ? left.Value + GrpcTimeout.TimerError
+            : Timeout.InfiniteTimeSpan;
+        return new CancellationTokenSource(delay, _host.Options.TimeProvider);
     }
 
     /// <summary>Stores a source and returns it, or returns the one that another thread has stored first.</summary>

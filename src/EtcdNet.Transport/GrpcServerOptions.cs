@@ -88,7 +88,7 @@ public sealed record GrpcServerOptions
     public Func<GrpcCall, Status> OverBudgetStatus { get; init; } =
         static _ => new Status(StatusCode.Unavailable, MemoryBudgetException.Text);
 
-    /// <summary>The clock for ping intervals and connection timeouts.</summary>
+    /// <summary>The clock for ping intervals, connection timeouts and the timers of deadlines.</summary>
     public TimeProvider TimeProvider { get; init; } = TimeProvider.System;
 
     /// <summary>The logger factory for Kestrel, or null to disable its log.</summary>

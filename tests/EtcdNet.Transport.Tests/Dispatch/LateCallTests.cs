@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using System.Diagnostics;
 using System.Text;
+using EtcdNet.Testing;
 using Grpc.Core;
 
 namespace EtcdNet.Transport.Tests.Dispatch;
@@ -35,6 +36,25 @@ public sealed class LateCallTests
         Assert.Contains("context deadline exceeded", Encoding.Latin1.GetString(answer!.Payload), StringComparison.Ordinal);
         await Eventually.TrueAsync(() => !observer.Ends.IsEmpty, "the end of the call");
         Assert.Equal([$"{EchoHost.Range} DeadlineExceeded"], observer.Ends);
+    }
+
+    /// <summary>The clock of an embedded member keeps a timer's exceptions from ending the application.</summary>
+    [Fact]
+    public async Task A_deadline_is_a_timer_of_the_servers_clock()
+    {
+        var time = new ManualTimeProvider();
+        CancellationToken expiry = default;
+        var observer = new Late(call => (expiry = call.Expiry).CanBeCanceled);
+        await using EchoHost host =
+            await EchoHost.StartAsync(new GrpcServerOptions { Observer = observer, TimeProvider = time });
+        using RawHttp2 client = await RawHttp2.ConnectAsync(host.Port);
+        await client.SendAsync(Begin(EchoHost.Range, 1, "grpc-timeout", "1H"));
+        await Eventually.TrueAsync(() => expiry.CanBeCanceled, "the call begins");
+        Assert.False(expiry.IsCancellationRequested);
+
+        time.Advance(TimeSpan.FromMinutes(61));
+
+        Assert.True(expiry.IsCancellationRequested);
     }
 
     /// <summary>
