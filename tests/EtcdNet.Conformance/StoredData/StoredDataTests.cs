@@ -3,6 +3,7 @@ using System.IO.Compression;
 using EtcdNet.Conformance.Startup;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Testing.Clients;
+using EtcdNet.Testing.Load;
 using EtcdNet.Testing.Processes;
 using Google.Protobuf;
 
@@ -106,6 +107,42 @@ public sealed class StoredDataTests
         long revision = (await client.DeleteAsync(new DeleteRangeRequest { Key = all, RangeEnd = all })).Answer.Header.Revision;
         _ = (await client.CompactAsync(new CompactionRequest { Revision = revision, Physical = true })).Answer;
         Assert.Equal(0, await member.TerminateAsync());
+    }
+
+    /// <summary>
+    /// 0.3.0 put 128 keys four times, deleted 28, and reported the hash. Its threshold was lowered, so that it saved
+    /// the index of so small a store. This version does not read the layout of that index.
+    /// </summary>
+    [Fact]
+    public async Task A_saved_index_of_an_older_layout_is_rebuilt_from_the_records()
+    {
+        ServerTarget.RequireEtcdNet();
+        using var directory = new TempDirectory();
+        await UnpackAsync("saved-index-0351769", directory.Path);
+        Assert.True(File.Exists(directory.At("keep/member/store/0000000000000001/summary.0001000000000000")));
+        await using var member = ServerProcess.Create(
+            ServerTarget.UnderTest, ServerPlace.OnLoopback("keep"), directory.At("keep"));
+        TimeSpan limit = TimeSpan.FromMinutes(1);
+        for (int start = 0; start < 2; start++)
+        {
+            await member.StartAsync();
+            // Replaying the WAL would also restore the data, but a larger store no longer has all of it.
+            Assert.DoesNotMatch("\"warn\".*(checkpoint|index)|loaded the saved key index", member.Log);
+            using var client = new GrpcTestClient(member.ClientUrl);
+            ByteString all = ByteString.CopyFrom(0);
+            for (int revision = 2; revision <= 6; revision++)
+            {
+                var range = new RangeRequest { Key = all, RangeEnd = all, Revision = revision };
+                RangeResponse found =
+                    (await GoClient.AttemptAsync<RangeResponse>(client, "KV/Range", range, limit)).Answer;
+                Assert.Equal(revision < 6 ? 128 : 100, found.Kvs.Count);
+                Assert.All(found.Kvs, pair => Assert.Equal(Math.Min(revision, 5), pair.ModRevision));
+            }
+            var hash = await GoClient.AttemptAsync<HashKVResponse>(
+                client, "Maintenance/HashKV", new HashKVRequest(), limit);
+            Assert.Equal(2_904_873_972, hash.Answer.Hash);
+            Assert.Equal(0, await member.TerminateAsync());
+        }
     }
 
     /// <summary>The fixture has two backups of one chain, and log files that end at revision 13.</summary>
