@@ -20,12 +20,15 @@ internal sealed class DataShare(MemoryBudget budget)
     private int _blockedTicks;
     private int _passingTicksLeft;
     private long _blockedBytes;
+    private long _turnsServed;
 
     public long Reserved => Volatile.Read(ref _reserved);
 
     public long Buffered => Volatile.Read(ref _buffered);
 
     public long Arriving => Volatile.Read(ref _arriving);
+
+    public long TurnsServed => Volatile.Read(ref _turnsServed);
 
     private long Used => Reserved + Buffered;
 
@@ -227,8 +230,11 @@ internal sealed class DataShare(MemoryBudget budget)
         {
             Add(next.Reservation, next.Bytes);
             _queue.Complete(next, isGranted: true);
-            if (next.Bytes >= _blockedBytes / 2)
-                _blockedTicks = 0;
+            if (next.Bytes < _blockedBytes / 2)
+                continue;
+            _blockedTicks = 0;
+            if (next == first)
+                Interlocked.Increment(ref _turnsServed);
         }
     }
 

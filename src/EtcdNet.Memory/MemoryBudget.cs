@@ -70,6 +70,12 @@ public sealed class MemoryBudget
     /// <summary>The bytes in the transport's buffers.</summary>
     public long Buffered => Data.Buffered;
 
+    /// <summary>
+    /// Grows while waiting work is admitted in order, so that every waiter's turn will come. Work that passes a blocked
+    /// waiter, or is much smaller, does not count.
+    /// </summary>
+    public long TurnsServed => Data.TurnsServed;
+
     /// <summary>The account of work that belongs to no client.</summary>
     public MemoryAccount Internal { get; }
 

@@ -64,7 +64,7 @@ internal sealed class WatchMemory(MemoryBudget budget, WatchOptions options, Tim
 
     /// <summary>Reserves memory for a stream's writer, which keeps its turn for as long as it waits.</summary>
     /// <exception cref="MemoryBudgetException">
-    /// The wait is long and the stream holds events, which may be what it waits for. The stream must end.
+    /// The budget's queue has stopped and the stream holds events, which may be what blocks it. The stream must end.
     /// </exception>
     public async ValueTask WaitAsync(
         StreamMemory stream, MemoryReservation memory, long bytes, CancellationToken cancellation)
@@ -72,9 +72,10 @@ internal sealed class WatchMemory(MemoryBudget budget, WatchOptions options, Tim
         Task waiting = memory.WaitAsync(bytes, cancellation).AsTask();
         while (!waiting.IsCompleted)
         {
+            long served = budget.TurnsServed;
             await waiting.WaitAsync(MemoryBudget.WaitLimit, time, CancellationToken.None)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            if (!waiting.IsCompleted && stream.Held > GuaranteedBytes)
+            if (!waiting.IsCompleted && stream.Held > GuaranteedBytes && budget.TurnsServed == served)
                 throw new MemoryBudgetException();
         }
         await waiting;

@@ -223,6 +223,41 @@ public sealed class WatchMemoryTests : IDisposable
     }
 
     [Fact]
+    public async Task A_stream_that_holds_events_keeps_its_turn_while_the_queue_moves()
+    {
+        MemoryReservation[] ahead =
+            [.. Enumerable.Range(0, 10).Select(_ => new MemoryReservation(_world.Budget.Internal))];
+        WatchCall call = await WaitForPreviousValueAsync(ahead);
+
+        foreach (MemoryReservation one in ahead)
+        {
+            await Task.Run(() => _world.MemoryTime.Advance(MemoryBudget.WaitLimit / 2));
+            one.Dispose();
+        }
+
+        Assert.Equal(400_000, Assert.Single(await call.EventsAsync()).PrevKv.Value.Length);
+    }
+
+    [Fact]
+    public async Task Small_work_does_not_prolong_the_wait_of_a_blocked_stream()
+    {
+        using MemoryAccount other = await _world.Budget.OpenAccountAsync(0, static () => { }, default);
+        using var blocker = new MemoryReservation(_world.Budget.Internal);
+        WatchCall call = await WaitForPreviousValueAsync([blocker]);
+
+        await _world.TickUntilAsync(
+            () =>
+            {
+                using var small = new MemoryReservation(other);
+                Assert.True(small.WaitAsync(1, default).AsTask().IsCompletedSuccessfully);
+                return call.Ended.IsCompleted;
+            },
+            "the stream to end");
+
+        await Assert.ThrowsAsync<MemoryBudgetException>(() => call.Ended);
+    }
+
+    [Fact]
     public async Task A_stalled_stream_holds_few_previous_values()
     {
         Change[] deletions = Fill();
@@ -283,6 +318,19 @@ public sealed class WatchMemoryTests : IDisposable
         Assert.True((await call.NextAsync()).Canceled);
         call.SendProgress();
         Assert.Equal(past + 1, (await call.NextAsync()).Header.Revision);
+    }
+
+    /// <summary>Returns a stream that holds events and waits behind reservations that fit one at a time.</summary>
+    private async Task<WatchCall> WaitForPreviousValueAsync(MemoryReservation[] ahead)
+    {
+        _world.Store.Put("old", new string('v', 400_000));
+        WatchCall call = _world.Open();
+        await call.CreateAsync("old", set: static request => request.PrevKv = true);
+        foreach (MemoryReservation one in ahead)
+            _ = one.WaitAsync(DataBytes, default).AsTask();
+        _world.Store.Commit(new Change("old", null), new Change("other", s_large));
+        await Deadline.UntilAsync(() => _world.Budget.CountOf(Shortage.Waited) == ahead.Length, "the stream to wait");
+        return call;
     }
 
     /// <summary>Writes 3 MB, and returns the changes that delete it.</summary>
