@@ -70,14 +70,14 @@ public sealed partial class BuildTests : IDisposable
             "date.DateTime - date.DateTime", "date.DateTime.Subtract(date.DateTime)",
         ];
         string[] allowed = ["time.GetElapsedTime(time.GetTimestamp())", "date - TimeSpan.Zero", "WallClock.Now(time)"];
-        _project = "src/EtcdNet.Memory/Sample.csproj";
-        Directory.CreateDirectory(_directory.At("src/EtcdNet.Memory"));
+        _project = "src/EtcdNet.Runtime/Sample.csproj";
+        Directory.CreateDirectory(_directory.At("src/EtcdNet.Runtime"));
         File.Move(_directory.At("Sample.csproj"), _directory.At(_project));
-        foreach (string path in (string[])["src/BannedSymbols.Clock.txt", "src/EtcdNet.Memory/WallClock.cs"])
+        foreach (string path in (string[])["src/BannedSymbols.Clock.txt", "src/EtcdNet.Runtime/WallClock.cs"])
             File.Copy(Path.Combine(Repository.Root, path), _directory.At(path));
-        File.WriteAllLines(_directory.At("src/EtcdNet.Memory/Sample.cs"),
+        File.WriteAllLines(_directory.At("src/EtcdNet.Runtime/Sample.cs"),
         [
-            "namespace EtcdNet.Memory; public static class Sample { public static object?[] Read("
+            "namespace EtcdNet.Runtime; public static class Sample { public static object?[] Read("
                 + "TimeProvider time, DateTimeOffset date, DateTimeOffset? optional) => [",
             .. banned.Concat(allowed).Select(static expression => expression + ","),
             "]; }",

@@ -29,7 +29,7 @@ public class CallContext : IProposalClient
     /// <summary>Whether the client can no longer receive responses. A shutdown does not count.</summary>
     public virtual bool IsAborted => Cancellation.IsCancellationRequested;
 
-    /// <summary>The time until the deadline: zero or negative if it has passed, and null if there is none.</summary>
+    /// <summary>The time until the deadline: zero or negative if it has passed, and null without a deadline.</summary>
     public virtual TimeSpan? TimeLeft { get; init; }
 
     /// <inheritdoc/>

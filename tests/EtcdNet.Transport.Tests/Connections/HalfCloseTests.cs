@@ -170,5 +170,5 @@ public sealed class HalfCloseTests
     }
 
     private static async Task WhenCancelledAsync(CancellationToken token) =>
-        await Task.Delay(Timeout.Infinite, token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await new TaskCompletionSource().Task.WaitAsync(token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
 }

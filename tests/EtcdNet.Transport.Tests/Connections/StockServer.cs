@@ -43,7 +43,7 @@ internal sealed class StockServer : IServiceMethodProvider<StockServer>
             At(EchoHost.Range, MethodType.Unary), [], static (_, request, _) => Task.FromResult(request));
         context.AddUnaryMethod(At(EchoHost.Wait, MethodType.Unary), [], static async (_, request, call) =>
         {
-            await Task.Delay(Timeout.Infinite, call.CancellationToken);
+            await new TaskCompletionSource().Task.WaitAsync(call.CancellationToken);
             return request;
         });
         context.AddDuplexStreamingMethod(
