@@ -3,6 +3,9 @@ using System.Net;
 using System.Text;
 using DnsClient;
 using DnsClient.Protocol;
+using DnsResponseCode = DnsClient.DnsResponseCode;
+using PtrRecord = DnsClient.Protocol.PtrRecord;
+using SrvRecord = DnsClient.Protocol.SrvRecord;
 
 namespace EtcdNet.Platform;
 

@@ -64,7 +64,7 @@ public sealed partial class PackageTests : IDisposable
         File.WriteAllText(Path.Combine(folder, "Program.cs"), Assert.Single(Blocks("csharp"), static code => code.Contains("WebApplication", StringComparison.Ordinal)));
         await DotnetAsync(folder, "build");
 
-        var start = new ProcessStartInfo("dotnet", [Path.Combine(folder, "bin/Debug/net10.0/App.dll"), "--urls", "http://127.0.0.1:0"])
+        var start = new ProcessStartInfo("dotnet", [Path.Combine(folder, "bin/Debug/net11.0/App.dll"), "--urls", "http://127.0.0.1:0"])
         {
             WorkingDirectory = folder, RedirectStandardOutput = true,
         };
@@ -104,7 +104,7 @@ public sealed partial class PackageTests : IDisposable
     private static void AssertContents(string package)
     {
         using ZipArchive files = ZipFile.OpenRead(package);
-        Assert.Equal(["ref/net10.0/EtcdNet.Embedded.dll", "ref/net10.0/EtcdNet.Embedded.xml"], Names("ref/"));
+        Assert.Equal(["ref/net11.0/EtcdNet.Embedded.dll", "ref/net11.0/EtcdNet.Embedded.xml"], Names("ref/"));
         string[] own =
         [
             .. Directory.GetDirectories(Path.Combine(Root, "src"), "EtcdNet.*")
@@ -112,9 +112,9 @@ public sealed partial class PackageTests : IDisposable
                 .Where(static project => project is not ("EtcdNet.Host" or "EtcdNet.Cli"))
                 .Order(StringComparer.Ordinal),
         ];
-        Assert.Equal(own.Select(static name => $"lib/net10.0/{name}.dll"), Names("lib/").Where(static name => name.EndsWith(".dll", StringComparison.Ordinal)));
+        Assert.Equal(own.Select(static name => $"lib/net11.0/{name}.dll"), Names("lib/").Where(static name => name.EndsWith(".dll", StringComparison.Ordinal)));
         using (ZipArchive symbols = ZipFile.OpenRead(Path.ChangeExtension(package, "snupkg")))
-            Assert.All(own, name => Assert.NotNull(symbols.GetEntry($"lib/net10.0/{name}.pdb")));
+            Assert.All(own, name => Assert.NotNull(symbols.GetEntry($"lib/net11.0/{name}.pdb")));
         foreach (ZipArchiveEntry file in files.Entries.Where(static file => file.FullName.EndsWith(".dll", StringComparison.Ordinal)))
         {
             using var content = new MemoryStream();

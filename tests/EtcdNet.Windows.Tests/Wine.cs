@@ -30,7 +30,7 @@ public sealed class Wine : IAsyncLifetime, IDisposable
         _server = Launch(Server, ["--foreground", "--persistent=60"]);
         await using RunningProgram boot = Launch(Loader, ["wineboot", "--init"]);
         await boot.SucceedAsync();
-        // A new prefix claims to be Windows 7, which .NET 10 does not support.
+        // A new prefix claims to be Windows 7, which .NET 11 does not support.
         await using RunningProgram configure = Launch(Loader, ["winecfg", "-v", "win10"]);
         await configure.SucceedAsync();
     }

@@ -35,13 +35,15 @@ internal sealed class LocalClusterRun(
             bool hasQuit = false;
             if (await UntilReadyAsync(supervisors, stop).ConfigureAwait(false))
             {
-                await terminal.Output.WriteAsync(Screen(Running(supervisors))).ConfigureAwait(false);
+                await terminal.Output.WriteAsync(Screen(Running(supervisors)), CancellationToken.None)
+                    .ConfigureAwait(false);
                 hasQuit = await ServeCommandsAsync(supervisors, stop).ConfigureAwait(false);
             }
             else if (!stop.IsCancellationRequested)
             {
                 await terminal.Error.WriteLineAsync(
-                    "Too few members are left to form the cluster.").ConfigureAwait(false);
+                    "Too few members are left to form the cluster.",
+                    CancellationToken.None).ConfigureAwait(false);
             }
             bool wasStopped = hasQuit || stop.IsCancellationRequested;
             MemberSupervisor[] running = Running(supervisors);

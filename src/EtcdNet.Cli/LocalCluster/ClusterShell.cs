@@ -37,7 +37,7 @@ internal sealed class ClusterShell(
             case ["quit" or "exit"]:
                 return false;
             case ["help" or "?", ..]:
-                await output.Writer.WriteLineAsync(Help).ConfigureAwait(false);
+                await output.Writer.WriteLineAsync(Help, CancellationToken.None).ConfigureAwait(false);
                 break;
             case ["status"]:
                 await ShowStatusAsync().ConfigureAwait(false);

@@ -112,7 +112,7 @@ public sealed class ClusterTests
         string answer = await GetAsync(metrics, "/api/v1/query?query=" + Uri.EscapeDataString(query));
         if (answer.Length == 0)
             return 0;
-        JsonElement result = JsonDocument.Parse(answer).RootElement.GetProperty("data").GetProperty("result");
+        JsonElement result = JsonElement.Parse(answer).GetProperty("data").GetProperty("result");
         return result.GetArrayLength() == 0 ? 0 : double.Parse(result[0].GetProperty("value")[1].GetString()!, System.Globalization.CultureInfo.InvariantCulture);
     }
 

@@ -378,7 +378,7 @@ public sealed partial class FileTests
     {
         CommandResult config = await Command.RunAsync(compose, ["-f", DockerFolder.PathOf(file), "config", "--format", "json"], null, variables);
         Assert.True(config.ExitCode == 0, config.Error);
-        foreach (JsonProperty service in JsonDocument.Parse(config.Output).RootElement.GetProperty("services").EnumerateObject().Where(static service => service.Name.StartsWith("etcd", StringComparison.Ordinal)))
+        foreach (JsonProperty service in JsonElement.Parse(config.Output).GetProperty("services").EnumerateObject().Where(static service => service.Name.StartsWith("etcd", StringComparison.Ordinal)))
         {
             var ours = ((YamlMappingNode)DockerFolder.Compose(file, variables).Under("services", service.Name, "environment")).Merged();
             Assert.Equal(

@@ -108,7 +108,7 @@ public sealed class DashboardTests
 
     /// <summary>Returns the queries in <c>docker/dashboard.json</c> with the Grafana variables substituted.</summary>
     private static IEnumerable<(string Panel, string Expression)> OwnPanels() =>
-        from panel in JsonDocument.Parse(DockerFolder.Read("dashboard.json")).RootElement.GetProperty("panels").EnumerateArray()
+        from panel in JsonElement.Parse(DockerFolder.Read("dashboard.json")).GetProperty("panels").EnumerateArray()
         where panel.TryGetProperty("targets", out _)
         from target in panel.GetProperty("targets").EnumerateArray()
         let expression = target.GetProperty("expr").GetString()!

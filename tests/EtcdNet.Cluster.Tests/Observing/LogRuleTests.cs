@@ -58,7 +58,7 @@ public sealed partial class LogRuleTests
     }
 
     private static IEnumerable<JsonElement> Lines(string log) =>
-        log.Split('\n', StringSplitOptions.RemoveEmptyEntries).Select(static line => JsonDocument.Parse(line).RootElement);
+        log.Split('\n', StringSplitOptions.RemoveEmptyEntries).Select(static line => JsonElement.Parse(line));
 
     private static string Text(JsonElement line) => line.GetProperty("msg").GetString()!;
 

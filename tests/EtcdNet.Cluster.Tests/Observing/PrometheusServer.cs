@@ -35,7 +35,7 @@ internal sealed class PrometheusServer : IAsyncDisposable
             using var answer = await _http.PostAsync("/api/v1/query", new FormUrlEncodedContent([new("query", expression)]));
             if (answer.StatusCode == System.Net.HttpStatusCode.ServiceUnavailable)
                 return null;
-            var json = JsonDocument.Parse(await answer.Content.ReadAsStringAsync()).RootElement;
+            var json = JsonElement.Parse(await answer.Content.ReadAsStringAsync());
             if (json.GetProperty("status").GetString() != "success")
                 throw new InvalidOperationException($"{expression}: {json}");
             return [.. json.GetProperty("data").GetProperty("result").EnumerateArray()

@@ -128,7 +128,7 @@ public sealed class AuthenticationTests : IDisposable
 
         foreach (var secret in (string[])[Password, other, value, Convert.ToBase64String(Encoding.UTF8.GetBytes(value)), token.Split('.')[0], bob.Split('.')[0], "$2a$", "$2b$", "JDJh", "JDJi"])
             Assert.DoesNotContain(secret, server.Log, StringComparison.Ordinal);
-        JsonElement[] lines = [.. server.Log.Split('\n').Where(static line => line.Contains("\"msg\":\"audit\"", StringComparison.Ordinal)).Select(static line => JsonDocument.Parse(line).RootElement)];
+        JsonElement[] lines = [.. server.Log.Split('\n').Where(static line => line.Contains("\"msg\":\"audit\"", StringComparison.Ordinal)).Select(static line => JsonElement.Parse(line))];
         Assert.Equal(
             """
             AuthUserAdd root by nobody, AuthRoleAdd root by nobody, AuthUserGrantRole root: root by nobody, AuthEnable  by nobody,
@@ -203,7 +203,7 @@ public sealed class AuthenticationTests : IDisposable
         using var response = await SendAsync(server, path, json, token);
         var body = await response.Content.ReadAsStringAsync();
         Assert.True(response.IsSuccessStatusCode, $"{path}: {body}");
-        return JsonDocument.Parse(body).RootElement;
+        return JsonElement.Parse(body);
     }
 
     private Task<(HttpStatusCode Status, string Error)> PutAsync(ServerProcess server, string? token) => TryAsync(server, "kv/put", """{"key":"YQ==","value":"YQ=="}""", token);
@@ -213,7 +213,7 @@ public sealed class AuthenticationTests : IDisposable
     private async Task<(HttpStatusCode Status, string Error)> TryAsync(ServerProcess server, string path, string json, string? token)
     {
         using var response = await SendAsync(server, path, json, token);
-        var answer = JsonDocument.Parse(await response.Content.ReadAsStringAsync()).RootElement;
+        var answer = JsonElement.Parse(await response.Content.ReadAsStringAsync());
         return (response.StatusCode, answer.TryGetProperty("message", out var message) ? message.GetString()! : "");
     }
 

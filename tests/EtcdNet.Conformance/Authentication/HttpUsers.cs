@@ -23,6 +23,6 @@ internal static class HttpUsers
     {
         using var answer = await http.PostAsync($"/v3/auth/{path}", new StringContent(json));
         answer.EnsureSuccessStatusCode();
-        return JsonDocument.Parse(await answer.Content.ReadAsStringAsync()).RootElement;
+        return JsonElement.Parse(await answer.Content.ReadAsStringAsync());
     }
 }

@@ -24,7 +24,7 @@ internal sealed class EtcdCtlTool(ServerProcess server, string program)
 
     /// <summary>Runs a command that must succeed with -w json.</summary>
     public async Task<JsonElement> RunJsonAsync(params string[] arguments) =>
-        JsonDocument.Parse(await RunAsync([.. arguments, "-w", "json"])).RootElement;
+        JsonElement.Parse(await RunAsync([.. arguments, "-w", "json"]));
 
     /// <summary>Runs a command that must fail and returns its standard error.</summary>
     public async Task<string> RunFailingAsync(params string[] arguments)

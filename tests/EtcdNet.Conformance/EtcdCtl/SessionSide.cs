@@ -28,7 +28,7 @@ internal sealed partial class SessionSide(ServerProcess server, string program, 
     /// <summary>Reads the server's IDs.</summary>
     public async Task BeginAsync()
     {
-        var member = JsonDocument.Parse((await RunAsync(["member", "list", "-w", "json"], null)).Output).RootElement.GetProperty("header");
+        var member = JsonElement.Parse((await RunAsync(["member", "list", "-w", "json"], null)).Output).GetProperty("header");
         Name("ENDPOINT", server.Endpoint);
         Name("PEER", server.PeerUrl);
         NameId("MEMBER", member.GetProperty("member_id").GetUInt64());

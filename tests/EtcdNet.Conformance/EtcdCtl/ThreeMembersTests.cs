@@ -18,7 +18,7 @@ public sealed class ThreeMembersTests
         var first = new EtcdCtlTool(members[0], EtcdCtlPrograms.Newer);
         await first.RunAsync("put", "a", "1");
         var health = (await first.RunAsync("endpoint", "health", "--cluster", "-w", "json")).Trim();
-        Assert.All(JsonDocument.Parse(health).RootElement.EnumerateArray(), e => Assert.True(e.GetProperty("health").GetBoolean(), health));
+        Assert.All(JsonElement.Parse(health).EnumerateArray(), e => Assert.True(e.GetProperty("health").GetBoolean(), health));
         await Deadline.UntilAsync(async () => (await HashesAsync(first)).Distinct().Count() == 1, TimeSpan.FromSeconds(10));
         Assert.Equal(3, (await first.RunAsync("defrag", "--cluster")).Split("Finished defragmenting etcd member[http://").Length - 1);
 

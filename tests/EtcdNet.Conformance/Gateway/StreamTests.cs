@@ -45,9 +45,9 @@ public sealed class StreamTests(ServerFixture fixture) : IClassFixture<ServerFix
         var put = await client.PutAsync(key, new string('x', bytes));
         var create = $$$"""{"create_request":{"key":"{{{Base64(key)}}}","start_revision":{{{put.Answer.Header.Revision}}}}}""";
         using var watch = await LineStream.OpenAsync(fixture.Server.ClientUrl, "/v3/watch", create, end: true);
-        var created = JsonDocument.Parse(await watch.NextChunkAsync()).RootElement.GetProperty("result");
+        var created = JsonElement.Parse(await watch.NextChunkAsync()).GetProperty("result");
         Assert.True(created.GetProperty("created").GetBoolean());
-        var told = JsonDocument.Parse(await watch.NextChunkAsync()).RootElement.GetProperty("result");
+        var told = JsonElement.Parse(await watch.NextChunkAsync()).GetProperty("result");
         Assert.Equal(Base64(key), told.GetProperty("events")[0].GetProperty("kv").GetProperty("key").GetString());
     }
 

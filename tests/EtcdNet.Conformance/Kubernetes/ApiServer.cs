@@ -94,7 +94,7 @@ internal sealed class ApiServer : IAsyncDisposable
     public async Task<JsonElement> GetAsync(string path)
     {
         using HttpResponseMessage response = await _http.GetAsync(new Uri(_url + path));
-        return JsonDocument.Parse(await response.Content.ReadAsStringAsync()).RootElement;
+        return JsonElement.Parse(await response.Content.ReadAsStringAsync());
     }
 
     /// <summary>Sends a GET request and returns the body as a string.</summary>

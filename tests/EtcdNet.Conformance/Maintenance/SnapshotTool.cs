@@ -19,7 +19,7 @@ internal static class SnapshotTool
     /// <summary>Runs <c>snapshot status</c>, which makes bbolt check every page.</summary>
     public static async Task<SnapshotStatus> StatusAsync(string file)
     {
-        JsonElement json = JsonDocument.Parse(await RunAsync("snapshot", "status", file, "-w", "json")).RootElement;
+        JsonElement json = JsonElement.Parse(await RunAsync("snapshot", "status", file, "-w", "json"));
         return new SnapshotStatus(json.GetProperty("hash").GetUInt32(), json.GetProperty("revision").GetInt64(), json.GetProperty("totalKey").GetInt64());
     }
 

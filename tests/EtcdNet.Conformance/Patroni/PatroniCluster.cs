@@ -74,7 +74,7 @@ internal sealed class PatroniCluster : IAsyncDisposable
     /// <summary>Returns the role and state of each member from <c>patronictl list</c>, sorted by name.</summary>
     public static async Task<string> ListAsync(PatroniMember asked)
     {
-        var list = JsonDocument.Parse(await ControlAsync(asked, "list", "-f", "json")).RootElement;
+        var list = JsonElement.Parse(await ControlAsync(asked, "list", "-f", "json"));
         return string.Join(", ", list.EnumerateArray().Select(m => $"{m.GetProperty("Member")} {m.GetProperty("Role")} {m.GetProperty("State")}").Order());
     }
 

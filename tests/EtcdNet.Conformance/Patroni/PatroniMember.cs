@@ -120,7 +120,7 @@ internal sealed class PatroniMember : IAsyncDisposable
 
     /// <summary>Returns the status from Patroni's REST API.</summary>
     public async Task<JsonElement> StatusAsync() =>
-        JsonDocument.Parse(await _http.GetStringAsync(new Uri($"http://{_restApi}/patroni"))).RootElement;
+        JsonElement.Parse(await _http.GetStringAsync(new Uri($"http://{_restApi}/patroni")));
 
     /// <summary>Runs a SQL statement that must succeed and returns the result lines.</summary>
     public async Task<string[]> SqlAsync(string statement)

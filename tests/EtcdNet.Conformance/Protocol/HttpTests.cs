@@ -20,7 +20,7 @@ public sealed class HttpTests(ServerFixture fixture) : IClassFixture<ServerFixtu
     {
         using var response = await _http.GetAsync("/version");
         Assert.Equal("application/json", response.Content.Headers.ContentType!.MediaType);
-        var answer = JsonDocument.Parse(await response.Content.ReadAsStringAsync()).RootElement;
+        var answer = JsonElement.Parse(await response.Content.ReadAsStringAsync());
         var release = fixture.Server.Target.Version;
         Assert.Equal(release.ToString(), answer.GetProperty("etcdserver").GetString());
         Assert.Equal($"{release.Major}.{release.Minor}.0", answer.GetProperty("etcdcluster").GetString());
@@ -95,13 +95,13 @@ public sealed class HttpTests(ServerFixture fixture) : IClassFixture<ServerFixtu
         using var put = await _http.PostAsync("/v3/kv/put", new StringContent("{\"key\":\"Z2F0ZQ==\",\"value\":\"d2F5\"}"));
         Assert.Equal(HttpStatusCode.OK, put.StatusCode);
         using var range = await _http.PostAsync("/v3/kv/range", new StringContent("{\"key\":\"Z2F0ZQ==\"}"));
-        var answer = JsonDocument.Parse(await range.Content.ReadAsStringAsync()).RootElement;
+        var answer = JsonElement.Parse(await range.Content.ReadAsStringAsync());
         Assert.Equal("d2F5", answer.GetProperty("kvs")[0].GetProperty("value").GetString());
         Assert.Equal("1", answer.GetProperty("count").GetString());
         Assert.Equal(JsonValueKind.String, answer.GetProperty("header").GetProperty("revision").ValueKind);
         using var bad = await _http.PostAsync("/v3/kv/put", new StringContent("{}"));
         Assert.Equal(HttpStatusCode.BadRequest, bad.StatusCode);
-        var error = JsonDocument.Parse(await bad.Content.ReadAsStringAsync()).RootElement;
+        var error = JsonElement.Parse(await bad.Content.ReadAsStringAsync());
         Assert.Equal(3, error.GetProperty("code").GetInt32());
         Assert.Equal("etcdserver: key is not provided", error.GetProperty("message").GetString());
     }

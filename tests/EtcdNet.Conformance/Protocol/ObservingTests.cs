@@ -123,7 +123,7 @@ public sealed class ObservingTests
         using var http = new HttpClient { BaseAddress = server.ClientUrl };
         using var response = await http.GetAsync("/debug/vars");
         Assert.Equal("application/json; charset=utf-8", response.Content.Headers.ContentType!.ToString());
-        var vars = JsonDocument.Parse(await response.Content.ReadAsStringAsync()).RootElement;
+        var vars = JsonElement.Parse(await response.Content.ReadAsStringAsync());
         Assert.Contains("--data-dir", vars.GetProperty("cmdline").EnumerateArray().Select(argument => argument.GetString()));
         Assert.True(vars.GetProperty("file_descriptor_limit").GetUInt64() > 0);
         Assert.True(vars.GetProperty("memstats").GetProperty("HeapAlloc").GetInt64() > 0);
@@ -220,6 +220,6 @@ public sealed class ObservingTests
         lines.Where(line => line.StartsWith("# TYPE ", StringComparison.Ordinal)).Select(line => line["# TYPE ".Length..]);
 
     private static JsonElement[] Lines(ServerProcess server, string message) =>
-        [.. server.Log.Split('\n').Where(line => line.StartsWith('{')).Select(line => JsonDocument.Parse(line).RootElement)
+        [.. server.Log.Split('\n').Where(line => line.StartsWith('{')).Select(line => JsonElement.Parse(line))
             .Where(line => line.GetProperty("msg").GetString()!.StartsWith(message, StringComparison.Ordinal))];
 }

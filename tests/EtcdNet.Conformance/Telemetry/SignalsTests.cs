@@ -54,7 +54,7 @@ public sealed class SignalsTests
         await using var server = await ServerProcess.StartAsync(
             ServerTarget.EtcdNet, null, "--distributed-tracing-address", receiver.Address, "--distributed-tracing-instance-id", "m1", "--etcdnet-otlp-logs");
         await server.TerminateAsync();
-        var lines = server.Log.Split('\n').Where(line => line.StartsWith('{')).Select(line => System.Text.Json.JsonDocument.Parse(line).RootElement).ToArray();
+        var lines = server.Log.Split('\n').Where(line => line.StartsWith('{')).Select(line => System.Text.Json.JsonElement.Parse(line)).ToArray();
         // Messages about flags precede the log's setup, and messages after the last export are lost.
         int first = Array.FindIndex(lines, line => line.GetProperty("msg").GetString() == "starting an etcd server");
         var records = receiver.Records;

@@ -102,7 +102,7 @@ public sealed class ReplicaTests : IAsyncLifetime
 
         Assert.Empty(Leader.Machine.Alarms.Get(AlarmType.None));
 
-        static bool HasCompactionHash(RunningMember member) => member.Machine.Store.Hashes.NewestFirst().Any();
+        static bool HasCompactionHash(RunningMember member) => member.Machine.Store.Hashes.NewestFirst().Count > 0;
     }
 
     [Fact]

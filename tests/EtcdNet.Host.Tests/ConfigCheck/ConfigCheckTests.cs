@@ -71,7 +71,7 @@ public sealed class ConfigCheckTests : IDisposable
     {
         Starter server = Starter.Run(argument);
         string[] lines = server.Error.Split('\n', StringSplitOptions.RemoveEmptyEntries);
-        string words = server.Result.ExitCode == 2 ? lines[0] : JsonDocument.Parse(lines[^1]).RootElement.GetProperty("error").GetString()!;
+        string words = server.Result.ExitCode == 2 ? lines[0] : JsonElement.Parse(lines[^1]).GetProperty("error").GetString()!;
         (int code, string output, string error) = await RunAsync([], argument);
         Assert.Equal(server.Result.ExitCode, code);
         Assert.Contains(words, output + error, StringComparison.Ordinal);
@@ -314,14 +314,14 @@ public sealed class ConfigCheckTests : IDisposable
     public async Task Scripts_get_json()
     {
         (int code, string output, _) = await RunAsync(new() { ["ETCD_NAME"] = "a" }, "-w", "json", "--force-new-cluster");
-        JsonElement report = JsonDocument.Parse(output).RootElement;
+        JsonElement report = JsonElement.Parse(output);
         Assert.Equal((3, "warning", ""), (code, report.GetProperty("result").GetString(), report.GetProperty("config-file").GetString()));
         JsonElement name = report.GetProperty("settings").EnumerateArray().First(static setting => setting.GetProperty("name").GetString() == "name");
         Assert.Equal(("a", "variable", "ETCD_NAME"), (name.GetProperty("value").GetString(), name.GetProperty("source").GetString(), name.GetProperty("origin").GetString()));
         Assert.Contains(report.GetProperty("findings").EnumerateArray(), static finding =>
             finding.GetProperty("severity").GetString() == "warning" && finding.GetProperty("message").GetString()!.StartsWith("--force-new-cluster", StringComparison.Ordinal));
         (code, output, _) = await RunAsync([], "--write-out=json", "--election-timeout=1");
-        Assert.Equal((1, "error"), (code, JsonDocument.Parse(output).RootElement.GetProperty("result").GetString()));
+        Assert.Equal((1, "error"), (code, JsonElement.Parse(output).GetProperty("result").GetString()));
     }
 
     [Theory]

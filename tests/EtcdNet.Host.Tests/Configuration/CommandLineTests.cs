@@ -117,7 +117,7 @@ public sealed class CommandLineTests
         var run = Starter.Run(args);
         Assert.Equal(1, run.Result.ExitCode);
         Assert.Null(run.Result.Options);
-        var line = JsonDocument.Parse(run.Error.TrimEnd().Split('\n')[^1]).RootElement;
+        var line = JsonElement.Parse(run.Error.TrimEnd().Split('\n')[^1]);
         Assert.Equal("warn", line.GetProperty("level").GetString());
         Assert.Equal("failed to verify flags", line.GetProperty("msg").GetString());
         Assert.Equal(message, line.GetProperty("error").GetString());

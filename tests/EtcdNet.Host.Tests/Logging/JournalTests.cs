@@ -25,7 +25,7 @@ public sealed class JournalTests : IDisposable
         log.ForContext<JournalTests>().ForContext("key", "a\nMESSAGE=forged\n").Warning("two\nlines");
         var (fields, message) = Receive(journal);
         Assert.Equal(["PRIORITY=4", "SYSLOG_IDENTIFIER=etcdnet", "PACKAGE=host", "ETCD_MSG=two\nlines", "ETCD_KEY=a\nMESSAGE=forged\n"], fields);
-        var line = JsonDocument.Parse(message).RootElement;
+        var line = JsonElement.Parse(message);
         Assert.Equal("two\nlines", line.GetProperty("msg").GetString());
         Assert.Equal("a\nMESSAGE=forged\n", line.GetProperty("key").GetString());
         log.Debug("d");

@@ -92,5 +92,5 @@ public sealed class LogFilesTests : IDisposable
     private ServerLog Open(string[] flags) => ServerLog.Open(Starter.Run([.. flags, "--log-outputs", LogPath]).Options);
 
     private static IEnumerable<string> Messages(string path) =>
-        File.ReadLines(path).Select(static line => System.Text.Json.JsonDocument.Parse(line).RootElement.GetProperty("msg").GetString()!);
+        File.ReadLines(path).Select(static line => System.Text.Json.JsonElement.Parse(line).GetProperty("msg").GetString()!);
 }

@@ -153,7 +153,7 @@ public sealed class LogQueueTests
         }
 
         public IEnumerable<string> Messages => string.Concat(Writes).Split('\n', StringSplitOptions.RemoveEmptyEntries)
-            .Select(static line => JsonDocument.Parse(line).RootElement.GetProperty("msg").GetString()!);
+            .Select(static line => JsonElement.Parse(line).GetProperty("msg").GetString()!);
 
         public void Emit(LogEvent logEvent) => Write(
             Encoding.UTF8.GetBytes(JsonSerializer.Serialize(new { msg = ZapFormatter.Message(logEvent) }) + "\n"));

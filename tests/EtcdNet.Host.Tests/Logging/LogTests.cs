@@ -24,7 +24,7 @@ public sealed class LogTests
     [Fact]
     public void Template_properties_are_rendered_without_quotes_and_are_fields_too()
     {
-        var json = JsonDocument.Parse(Write(log => log.Warning("member {MemberId} is {RaftState} {{so}}", 7UL, "slow"))).RootElement;
+        var json = JsonElement.Parse(Write(log => log.Warning("member {MemberId} is {RaftState} {{so}}", 7UL, "slow")));
         Assert.Equal("warn", json.GetProperty("level").GetString());
         Assert.Equal("member 7 is slow {so}", json.GetProperty("msg").GetString());
         Assert.Equal(7UL, json.GetProperty("member-id").GetUInt64());
@@ -34,7 +34,7 @@ public sealed class LogTests
     [Fact]
     public void An_id_that_the_message_writes_in_hex_is_so_as_a_field()
     {
-        var json = JsonDocument.Parse(Write(log => log.Information("lost {RemotePeerId:x} after {Took}", 0x8e9e05c52164694dUL, TimeSpan.FromMilliseconds(1500)))).RootElement;
+        var json = JsonElement.Parse(Write(log => log.Information("lost {RemotePeerId:x} after {Took}", 0x8e9e05c52164694dUL, TimeSpan.FromMilliseconds(1500))));
         Assert.Equal("lost 8e9e05c52164694d after 1.5s", json.GetProperty("msg").GetString());
         Assert.Equal(("8e9e05c52164694d", "1.5s"), (json.GetProperty("remote-peer-id").GetString(), json.GetProperty("took").GetString()));
     }
@@ -60,7 +60,7 @@ public sealed class LogTests
     [Fact]
     public void An_exception_gives_error_and_stacktrace()
     {
-        var json = JsonDocument.Parse(Write(log => log.Error(new IOException("disk gone"), "cannot write"))).RootElement;
+        var json = JsonElement.Parse(Write(log => log.Error(new IOException("disk gone"), "cannot write")));
         Assert.Equal("disk gone", json.GetProperty("error").GetString());
         Assert.Contains("IOException", json.GetProperty("stacktrace").GetString(), StringComparison.Ordinal);
     }

@@ -40,7 +40,7 @@ public sealed class FileModeTests : IDisposable
         }
         else
         {
-            JsonElement line = JsonDocument.Parse(output.ToString()).RootElement;
+            JsonElement line = JsonElement.Parse(output.ToString());
             Assert.Equal(("warn", "check file permission"), (line.GetProperty("level").GetString(), line.GetProperty("msg").GetString()));
             Assert.Equal(
                 $"directory \"{path}\" exist, but the permission is \"{shown}\". The recommended permission is \"-rwx------\" to prevent possible unprivileged access to the data",

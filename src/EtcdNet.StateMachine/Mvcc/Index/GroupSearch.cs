@@ -48,6 +48,7 @@ internal static class GroupSearch
     }
 
     // All leaves have the same depth.
+    [SuppressMessage("Performance", "CA1517", Justification = "The loop changes the elements through references.")]
     private static void Descend(IndexEpoch epoch, Span<Search> searches)
     {
         while (!epoch[searches[0].Page].IsLeaf)

@@ -87,7 +87,7 @@ public sealed class JsonTests
         {
             IMessage message = RandomMessage(random, types[random.Next(types.Length)], 0);
             string ours = Write(message, escapeHtml: false);
-            Assert.True(JsonElement.DeepEquals(JsonDocument.Parse(formatter.Format(message)).RootElement, JsonDocument.Parse(ours).RootElement), $"seed {seed}, round {round}: {ours}");
+            Assert.True(JsonElement.DeepEquals(JsonElement.Parse(formatter.Format(message)), JsonElement.Parse(ours)), $"seed {seed}, round {round}: {ours}");
             Assert.Equal(message, JsonMessageParser.Parse(Encoding.UTF8.GetBytes(ours), message.Descriptor));
             Assert.Equal(message, JsonMessageParser.Parse(Encoding.UTF8.GetBytes(JsonFormatter.Default.Format(message)), message.Descriptor));
         }
