@@ -165,7 +165,8 @@ install_npm_client() {
 }
 
 # Builds the server of a released commit into artifacts/releases, unless it is already there. This is the managed build,
-# which takes a fraction of the time of the native one. The name COMMIT-native selects the native one.
+# which takes a fraction of the time of the native one. The name COMMIT-native selects the native one. Both contain
+# the .NET runtime that the release targets, which the machine may lack.
 build_release() (
   target=artifacts/releases/$1 commit=${1%-native} verb=build output=bin/EtcdNet.Host/release
   [ "$commit" = "$1" ] || verb=publish output=publish/EtcdNet.Host/native
@@ -177,7 +178,7 @@ build_release() (
   work=$(mktemp -d)
   trap 'rm -rf "$work"' EXIT
   git archive "$commit" | tar -x -C "$work"
-  StrictBuild=false dotnet $verb "$work/src/EtcdNet.Host" -c Release -v q > "$work/log" 2>&1 ||
+  StrictBuild=false dotnet $verb "$work/src/EtcdNet.Host" -c Release --self-contained -v q > "$work/log" 2>&1 ||
     { cat "$work/log"; echo "cannot build the release $1"; exit 1; }
   rm -rf "$target.partial" && mkdir -p artifacts/releases
   cp -r "$work/artifacts/$output" "$target.partial"
