@@ -24,7 +24,7 @@ internal static class CertificateChain
     public static Refusal? Judge(
         X509Certificate2 certificate, X509Certificate2Collection sent, TrustStore? trusted, string purpose)
     {
-        CertificatePool anchors = (trusted ?? TrustStore.OfSystem).Pool;
+        ILookup<string, ParsedCertificate> anchors = (trusted ?? TrustStore.OfSystem).Pool;
         return ChainValidator.Validate(certificate, sent, anchors, purpose, WallClock.Now().UtcDateTime) is { } error
             ? new Refusal(error.Reason, error.Certificate)
             : null;

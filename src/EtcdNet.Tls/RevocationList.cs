@@ -1,6 +1,8 @@
 using System.Formats.Asn1;
 using System.Security.Cryptography.X509Certificates;
 using EtcdNet.Core.Auth;
+using Org.BouncyCastle.Asn1.X509;
+using Org.BouncyCastle.X509;
 
 namespace EtcdNet.Tls;
 
@@ -49,18 +51,20 @@ internal sealed class RevocationList
         {
             foreach (byte[] data in blocks.Select(static block => block.Data).DefaultIfEmpty(file))
             {
+                // X509CrlParser would silently skip whatever follows a line break after a DER list.
                 ReadOnlyMemory<byte> rest = data;
                 do
                 {
                     ReadOnlyMemory<byte> der = new AsnReader(rest, AsnEncodingRules.DER).ReadEncodedValue();
-                    all.Add(der, all._issues.Count + 1);
+                    all.Add(new X509Crl(der.ToArray()));
                     rest = rest[der.Length..].TrimStart("\r\n"u8);
                 }
                 while (!rest.IsEmpty);
             }
         }
-        catch (AsnContentException error)
+        catch (Exception error) when (error is not OutOfMemoryException)
         {
+            // BouncyCastle has no common exception type for malformed input.
             throw new FormatException($"not a valid CRL: {error.Message}");
         }
         return all;
@@ -68,45 +72,13 @@ internal sealed class RevocationList
         static bool IsCrl(PemBlock block) => block.Label == "X509 CRL";
     }
 
-    /// <summary>Parses one DER-encoded CRL (RFC 5280, section 5.1) and adds its serial numbers.</summary>
-    private void Add(ReadOnlyMemory<byte> der, int position)
+    private void Add(X509Crl list)
     {
-        AsnReader list = new AsnReader(der, AsnEncodingRules.DER).ReadSequence().ReadSequence();
-        if (list.PeekTag().HasSameClassAndValue(Asn1Tag.Integer))
-            list.ReadIntegerBytes();
-        list.ReadSequence();
-        var issuer = new X500DistinguishedName(list.ReadEncodedValue().Span);
-        var times = new List<ReadOnlyMemory<byte>>();
-        while (list.HasData && IsTime(list.PeekTag()))
-            times.Add(list.ReadEncodedValue());
-        // A certificate has the same structure up to here, and would read as an empty list.
-        if (times.Count == 0)
-            throw new AsnContentException("it has no date of issue");
-        _issues.Add((issuer.Name, TryDecodeTime(times[0]) ?? default));
-        if (times is [_, var encoded] && TryDecodeTime(encoded) is { } nextUpdate)
-            _expiries.Add(new Expiry(Expiry.CrlKind, position, Refusal.Short(issuer.Name), "", nextUpdate));
-        if (!list.HasData || !list.PeekTag().HasSameClassAndValue(Asn1Tag.Sequence))
-            return;
-        AsnReader entries = list.ReadSequence();
-        while (entries.HasData)
-            _serials.Add(Convert.ToHexString(entries.ReadSequence().ReadIntegerBytes().Span));
+        string issuer = new X500DistinguishedName(list.IssuerDN.GetEncoded()).Name;
+        _issues.Add((issuer, list.ThisUpdate));
+        if (list.NextUpdate is { } nextUpdate)
+            _expiries.Add(new Expiry(Expiry.CrlKind, _issues.Count, Refusal.Short(issuer), "", nextUpdate));
+        foreach (CrlEntry entry in list.CertificateList.GetRevokedCertificateEnumeration())
+            _serials.Add(Convert.ToHexString(entry.UserCertificate.Value.ToByteArray()));
     }
-
-    /// <summary>
-    /// Decodes a date of a CRL. Returns null if it is malformed, so that the CRL's revocations still apply.
-    /// </summary>
-    private static DateTimeOffset? TryDecodeTime(ReadOnlyMemory<byte> encoded)
-    {
-        var reader = new AsnReader(encoded, AsnEncodingRules.BER);
-        try
-        {
-            return reader.PeekTag() == Asn1Tag.UtcTime ? reader.ReadUtcTime() : reader.ReadGeneralizedTime();
-        }
-        catch (AsnContentException)
-        {
-            return null;
-        }
-    }
-
-    private static bool IsTime(Asn1Tag tag) => tag.HasSameClassAndValue(Asn1Tag.UtcTime) || tag.HasSameClassAndValue(Asn1Tag.GeneralizedTime);
 }

@@ -56,8 +56,8 @@ internal static class SharedTrust
     /// </summary>
     public static bool IsSignedBy(X509Certificate2 certificate, X509Certificate2 issuer) =>
         certificate.Issuer == issuer.Subject
-        && new ParsedCertificate(issuer).Key is { } key
-        && new ParsedCertificate(certificate).Signature?.IsFrom(key) == true;
+        && ParsedCertificate.Parse(issuer, out _) is { } signer
+        && ParsedCertificate.Parse(certificate, out _)?.IsSignedBy(signer) == true;
 
     /// <summary>Returns nothing for a file that cannot be used.</summary>
     private static X509Certificate2[] Read(string path)

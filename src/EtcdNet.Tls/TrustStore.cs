@@ -16,7 +16,8 @@ internal sealed class TrustStore
     public TrustStore(IEnumerable<X509Certificate2> certificates)
     {
         All = [.. certificates];
-        Pool = new CertificatePool(All.Select(static certificate => new ParsedCertificate(certificate)));
+        Pool = All.Select(static certificate => ParsedCertificate.Parse(certificate, out _)).OfType<ParsedCertificate>()
+            .Distinct().ToLookup(static anchor => anchor.Subject);
     }
 
     /// <summary>The CAs of the operating system. They are read again when they are more than a minute old.</summary>
@@ -36,8 +37,8 @@ internal sealed class TrustStore
     /// <summary>All trusted certificates.</summary>
     public X509Certificate2Collection All { get; }
 
-    /// <summary>The same certificates, indexed for validation.</summary>
-    public CertificatePool Pool { get; }
+    /// <summary>The well-formed certificates by subject.</summary>
+    public ILookup<string, ParsedCertificate> Pool { get; }
 
     /// <exception cref="TlsFileException">The file has anything but valid certificates.</exception>
     public static TrustStore Read(string path) => new(PemFile.Read(path, Pem.Authorities));

@@ -28,7 +28,7 @@ public sealed class ProjectDependencyTests
         },
         { "EtcdNet.Platform", ["EtcdNet.Memory"], ["DnsClient", "Serilog"] },
         { "EtcdNet.Configuration", ["EtcdNet.Operations"], ["YamlDotNet"] },
-        { "EtcdNet.Tls", ["EtcdNet.Configuration", "EtcdNet.Platform"], [] },
+        { "EtcdNet.Tls", ["EtcdNet.Configuration", "EtcdNet.Platform"], ["BouncyCastle.Cryptography"] },
         { "EtcdNet.Observability", ["EtcdNet.Configuration", "EtcdNet.Platform", "EtcdNet.Transport"], [] },
         { "EtcdNet.CommandClient", ["EtcdNet.Tls"], ["Grpc.Net.Client"] },
         {

@@ -1,81 +1,63 @@
-using System.Formats.Asn1;
-using System.Runtime.InteropServices;
 using System.Security.Cryptography;
 using Microsoft.IdentityModel.Tokens;
+using Org.BouncyCastle.Asn1;
+using Org.BouncyCastle.Asn1.EdEC;
+using Org.BouncyCastle.Asn1.Pkcs;
+using Org.BouncyCastle.Asn1.X509;
+using Org.BouncyCastle.Crypto.Parameters;
+using Org.BouncyCastle.Math.EC.Rfc8032;
 
 namespace EtcdNet.Core.Auth;
 
 /// <summary>
-/// An Ed25519 key (RFC 8032) that signs and verifies JWTs with <c>sign-method=EdDSA</c> (RFC 8037). It uses the
-/// system's libcrypto (OpenSSL 3), because .NET has no Ed25519 API. Keys are read from PEM files in PKCS #8 or
-/// SubjectPublicKeyInfo format (RFC 8410). Thread-safe.
+/// Connects BouncyCastle's Ed25519 to the JWT library for <c>sign-method=EdDSA</c> (RFC 8037), because .NET has no
+/// Ed25519 API. Thread-safe.
 /// </summary>
-/// <remarks>
-/// NSec.Cryptography would add a second native library, libsodium. .NET already needs libcrypto on Linux.
-/// </remarks>
-internal sealed partial class Ed25519Key : SecurityKey, ICryptoProvider
+internal sealed class Ed25519Key : SecurityKey, ICryptoProvider
 {
     /// <summary>The algorithm name in JWT headers.</summary>
     public const string Algorithm = "EdDSA";
 
-    private const int KeyBytes = 32;
-    private const int SignatureBytes = 64;
-    private const int KindEd25519 = 1087;
-    private const string Oid = "1.3.101.112";
+    private readonly Ed25519PublicKeyParameters _public;
+    private readonly Ed25519PrivateKeyParameters? _secret;
 
-    private readonly NativeKey _key;
-
-    private Ed25519Key(NativeKey key)
+    private Ed25519Key(Ed25519PublicKeyParameters open, Ed25519PrivateKeyParameters? secret = null)
     {
-        _key = key;
-        CryptoProviderFactory = new CryptoProviderFactory { CustomCryptoProvider = this, CacheSignatureProviders = false };
+        (_public, _secret) = (open, secret);
+        CryptoProviderFactory = new() { CustomCryptoProvider = this, CacheSignatureProviders = false };
     }
 
     /// <inheritdoc/>
-    public override int KeySize => KeyBytes * 8;
+    public override int KeySize => Ed25519.PublicKeySize * 8;
 
     /// <summary>The 32 bytes of the public key.</summary>
-    public byte[] Public
-    {
-        get
-        {
-            byte[] bytes = new byte[KeyBytes];
-            nuint length = KeyBytes;
-            Check(GetPublic(_key, bytes, ref length) == 1 && length == KeyBytes);
-            return bytes;
-        }
-    }
+    public byte[] Public => _public.GetEncoded();
 
-    /// <summary>Parses a <c>PRIVATE KEY</c> PEM block.</summary>
-    /// <exception cref="CryptographicException">It is not an Ed25519 key, or libcrypto lacks Ed25519.</exception>
-    public static Ed25519Key OfSecret(string pem)
+    /// <summary>Reads a <c>PRIVATE KEY</c> block (RFC 8410).</summary>
+    /// <exception cref="CryptographicException">It is not an Ed25519 key.</exception>
+    public static Ed25519Key OfSecret(PemBlock block) => Read(block, "PRIVATE KEY", static data =>
     {
-        byte[] bytes = Read(pem, "PRIVATE KEY", static outer =>
-        {
-            outer.ReadInteger();
-            RequireKind(outer);
-            return AsnDecoder.ReadOctetString(outer.ReadOctetString(), AsnEncodingRules.DER, out _);
-        });
-        return new Ed25519Key(Load(() => NewSecret(KindEd25519, 0, bytes, KeyBytes))).Usable();
-    }
+        var info = PrivateKeyInfo.GetInstance(data);
+        RequireEd25519(info.PrivateKeyAlgorithm);
+        var secret = new Ed25519PrivateKeyParameters(Asn1OctetString.GetInstance(info.ParsePrivateKey()).GetOctets());
+        return new Ed25519Key(secret.GeneratePublicKey(), secret);
+    });
 
-    /// <summary>Parses a <c>PUBLIC KEY</c> PEM block.</summary>
-    /// <exception cref="CryptographicException">It is not an Ed25519 key, or libcrypto lacks Ed25519.</exception>
-    public static Ed25519Key OfPublic(string pem)
+    /// <summary>Reads a <c>PUBLIC KEY</c> block (RFC 8410).</summary>
+    /// <exception cref="CryptographicException">It is not an Ed25519 key.</exception>
+    public static Ed25519Key OfPublic(PemBlock block) => Read(block, "PUBLIC KEY", static data =>
     {
-        byte[] bytes = Read(pem, "PUBLIC KEY", static outer =>
-        {
-            RequireKind(outer);
-            return outer.ReadBitString(out _);
-        });
-        return new Ed25519Key(Load(() => NewPublic(KindEd25519, 0, bytes, KeyBytes))).Usable();
-    }
+        var info = SubjectPublicKeyInfo.GetInstance(data);
+        RequireEd25519(info.Algorithm);
+        return new Ed25519Key(new Ed25519PublicKeyParameters(info.PublicKey.GetOctets()));
+    });
 
     /// <inheritdoc/>
     public override bool IsSupportedAlgorithm(string algorithm) => algorithm == Algorithm;
 
     /// <inheritdoc/>
-    public bool IsSupportedAlgorithm(string algorithm, params object[] args) => algorithm == Algorithm && ReferenceEquals(args.FirstOrDefault(), this);
+    public bool IsSupportedAlgorithm(string algorithm, params object[] args) =>
+        algorithm == Algorithm && ReferenceEquals(args.FirstOrDefault(), this);
 
     /// <inheritdoc/>
     public object Create(string algorithm, params object[] args) => new Provider(this);
@@ -86,155 +68,50 @@ internal sealed partial class Ed25519Key : SecurityKey, ICryptoProvider
         // There is nothing to release, because signature providers own no resources.
     }
 
-    private byte[] Sign(byte[] message)
+    private static Ed25519Key Read(PemBlock block, string label, Func<byte[], Ed25519Key> read)
     {
-        byte[] signature = new byte[SignatureBytes];
-        nuint length = SignatureBytes;
-        nint context = NewContext();
+        if (block.Label != label)
+            throw new CryptographicException($"the file has \"{block.Label}\" instead of \"{label}\"");
         try
         {
-            Check(context != 0 && SignInit(context, 0, 0, 0, _key) == 1 && Sign(context, signature, ref length, message, (nuint)message.Length) == 1 && length == SignatureBytes);
-            return signature;
+            return read(block.Data);
         }
-        finally
+        catch (Exception error) when (error is not OutOfMemoryException)
         {
-            FreeContext(context);
+            // BouncyCastle has no common exception type for malformed input.
+            throw new CryptographicException($"not an Ed25519 key: {error.Message}", error);
         }
     }
 
-    /// <summary>Verifies one signature with a raw public key.</summary>
-    public static bool Verify(byte[] publicKey, byte[] message, byte[] signature)
+    private static void RequireEd25519(AlgorithmIdentifier kind)
     {
-        using NativeKey key = Load(() => NewPublic(KindEd25519, 0, publicKey, (nuint)publicKey.Length));
-        Check(!key.IsInvalid);
-        return Verify(key, message, signature);
-    }
-
-    private bool Verify(byte[] message, byte[] signature) => Verify(_key, message, signature);
-
-    private static bool Verify(NativeKey key, byte[] message, byte[] signature)
-    {
-        nint context = NewContext();
-        try
-        {
-            Check(context != 0 && VerifyInit(context, 0, 0, 0, key) == 1);
-            return signature.Length == SignatureBytes && Verify(context, signature, SignatureBytes, message, (nuint)message.Length) == 1;
-        }
-        finally
-        {
-            FreeContext(context);
-        }
-    }
-
-    /// <summary>
-    /// Creates a native key. This is always the first call into libcrypto, so a missing library is reported here.
-    /// </summary>
-    private static NativeKey Load(Func<NativeKey> create)
-    {
-        const string Missing = "Ed25519 requires Linux with OpenSSL 3";
-        try
-        {
-            return OperatingSystem.IsLinux() ? create() : throw new CryptographicException(Missing);
-        }
-        catch (Exception error) when (error is DllNotFoundException or EntryPointNotFoundException)
-        {
-            throw new CryptographicException(Missing, error);
-        }
-    }
-
-    private Ed25519Key Usable()
-    {
-        Check(!_key.IsInvalid);
-        return this;
-    }
-
-    private static byte[] Read(string pem, string label, Func<AsnReader, byte[]> read)
-    {
-        try
-        {
-            PemFields fields = PemEncoding.Find(pem);
-            if (!pem.AsSpan()[fields.Label].SequenceEqual(label))
-                throw new CryptographicException($"the file has \"{pem[fields.Label]}\" instead of \"{label}\"");
-            byte[] key = read(new AsnReader(Convert.FromBase64String(pem[fields.Base64Data]), AsnEncodingRules.DER).ReadSequence());
-            return key.Length == KeyBytes ? key : throw new CryptographicException("an Ed25519 key must be 32 bytes");
-        }
-        catch (Exception error) when (error is ArgumentException or AsnContentException or FormatException)
-        {
-            throw new CryptographicException(error.Message, error);
-        }
-    }
-
-    private static void RequireKind(AsnReader outer)
-    {
-        if (outer.ReadSequence().ReadObjectIdentifier() is var kind && kind != Oid)
-            throw new CryptographicException($"not an Ed25519 key (algorithm {kind})");
-    }
-
-    private static void Check(bool done)
-    {
-        if (!done)
-            throw new CryptographicException("an Ed25519 operation failed in libcrypto");
-    }
-
-    [LibraryImport("libcrypto.so.3", EntryPoint = "EVP_PKEY_new_raw_private_key")]
-    private static partial NativeKey NewSecret(int kind, nint engine, byte[] key, nuint length);
-
-    [LibraryImport("libcrypto.so.3", EntryPoint = "EVP_PKEY_new_raw_public_key")]
-    private static partial NativeKey NewPublic(int kind, nint engine, byte[] key, nuint length);
-
-    [LibraryImport("libcrypto.so.3", EntryPoint = "EVP_PKEY_get_raw_public_key")]
-    private static partial int GetPublic(NativeKey key, byte[] bytes, ref nuint length);
-
-    [LibraryImport("libcrypto.so.3", EntryPoint = "EVP_MD_CTX_new")]
-    private static partial nint NewContext();
-
-    [LibraryImport("libcrypto.so.3", EntryPoint = "EVP_MD_CTX_free")]
-    private static partial void FreeContext(nint context);
-
-    [LibraryImport("libcrypto.so.3", EntryPoint = "EVP_DigestSignInit")]
-    private static partial int SignInit(nint context, nint inner, nint digest, nint engine, NativeKey key);
-
-    [LibraryImport("libcrypto.so.3", EntryPoint = "EVP_DigestSign")]
-    private static partial int Sign(nint context, byte[] signature, ref nuint signatureLength, byte[] message, nuint length);
-
-    [LibraryImport("libcrypto.so.3", EntryPoint = "EVP_DigestVerifyInit")]
-    private static partial int VerifyInit(nint context, nint inner, nint digest, nint engine, NativeKey key);
-
-    [LibraryImport("libcrypto.so.3", EntryPoint = "EVP_DigestVerify")]
-    private static partial int Verify(nint context, byte[] signature, nuint signatureLength, byte[] message, nuint length);
-
-    [LibraryImport("libcrypto.so.3", EntryPoint = "EVP_PKEY_free")]
-    private static partial void FreeKey(nint key);
-
-    /// <summary>
-    /// A native key that is freed only after its last use, because keys can be reloaded while tokens are being
-    /// verified.
-    /// </summary>
-    private sealed class NativeKey() : SafeHandle(0, ownsHandle: true)
-    {
-        public override bool IsInvalid => handle == 0;
-
-        protected override bool ReleaseHandle()
-        {
-            FreeKey(handle);
-            return true;
-        }
+        if (!kind.Algorithm.Equals(EdECObjectIdentifiers.id_Ed25519))
+            throw new FormatException($"its algorithm is {kind.Algorithm}");
     }
 
     private sealed class Provider(Ed25519Key key) : SignatureProvider(key, Ed25519Key.Algorithm)
     {
-        public override byte[] Sign(byte[] input) => key.Sign(input);
+        public override byte[] Sign(byte[] input)
+        {
+            byte[] signature = new byte[Ed25519.SignatureSize];
+            (key._secret ?? throw new CryptographicException("a public key cannot sign"))
+                .Sign(Ed25519.Algorithm.Ed25519, null, input, 0, input.Length, signature, 0);
+            return signature;
+        }
 
         public override bool Sign(ReadOnlySpan<byte> data, Span<byte> destination, out int bytesWritten)
         {
-            bytesWritten = key.Sign(data.ToArray()).AsSpan().TryCopyTo(destination) ? SignatureBytes : 0;
+            bytesWritten = Sign(data.ToArray()).AsSpan().TryCopyTo(destination) ? Ed25519.SignatureSize : 0;
             return bytesWritten > 0;
         }
 
-        public override bool Verify(byte[] input, byte[] signature) => key.Verify(input, signature);
+        public override bool Verify(byte[] input, byte[] signature) =>
+            Verify(input, 0, input.Length, signature, 0, signature.Length);
 
-        public override bool Verify(byte[] input, int inputOffset, int inputLength, byte[] signature, int signatureOffset, int signatureLength) =>
-            key.Verify(input.AsSpan(inputOffset, inputLength).ToArray(), signature.AsSpan(signatureOffset, signatureLength).ToArray());
+        public override bool Verify(
+            byte[] input, int inputOffset, int inputLength, byte[] signature, int signatureOffset,
+            int signatureLength) => signatureLength == Ed25519.SignatureSize && key._public.Verify(
+                Ed25519.Algorithm.Ed25519, null, input, inputOffset, inputLength, signature, signatureOffset);
 
         protected override void Dispose(bool disposing)
         {

@@ -63,7 +63,7 @@ public sealed class JwtKeys
         keys.TrySign();
         return keys;
 
-        ECDsa Elliptic(string pem)
+        ECDsa Elliptic(PemBlock pem)
         {
             (ECCurve curve, string name) = method switch
             {
@@ -75,7 +75,7 @@ public sealed class JwtKeys
                 key => key.ExportParameters(includePrivateParameters: false).Curve.Oid?.Value == curve.Oid.Value);
         }
 
-        RSA Rsa(string pem) => Import(
+        RSA Rsa(PemBlock pem) => Import(
             pem, RSA.Create(), $"sign-method {method} needs an RSA key of at least {RsaBitsMin} bits",
             static key => key.KeySize >= RsaBitsMin);
     }
@@ -124,12 +124,12 @@ public sealed class JwtKeys
     /// tokens.
     /// </summary>
     private static JwtKeys OfPair<T>(
-        string method, KeyFile open, KeyFile secret, Func<string, T> readPublic, Func<string, T> readPrivate,
+        string method, KeyFile open, KeyFile secret, Func<PemBlock, T> readPublic, Func<PemBlock, T> readPrivate,
         Func<T, byte[]> publicPart, Func<T, SecurityKey> use)
         where T : class
     {
         T[] accepted = open.Read(file => PublicKeys(file).Select(readPublic).ToArray()) ?? [];
-        T? signing = secret.Read(file => readPrivate(Pem.PrivateKey(file).Encode()));
+        T? signing = secret.Read(file => readPrivate(Pem.PrivateKey(file)));
         if (signing is null && accepted.Length == 0)
             throw new FormatException("JWT pub-key or priv-key is missing");
         if (signing is not null && accepted.Length > 0 && !accepted.Any(key => publicPart(key).AsSpan().SequenceEqual(publicPart(signing))))
@@ -140,18 +140,18 @@ public sealed class JwtKeys
     }
 
     /// <summary>Returns each key of a file, also those of its certificates, as a PEM block of its own.</summary>
-    private static string[] PublicKeys(byte[] file)
+    private static PemBlock[] PublicKeys(byte[] file)
     {
         IReadOnlyList<PemBlock> blocks = Pem.Blocks(file);
         Pem.RequireOnly(
             blocks, "public keys", static block => IsKey(block) || block.IsCertificate || block.IsParameters);
         X509Certificate2[] certificates =
             blocks.Any(static block => block.IsCertificate) ? Pem.Certificates(blocks, static _ => true) : [];
-        string[] keys =
+        PemBlock[] keys =
         [
-            .. blocks.Where(IsKey).Select(static block => block.Encode()),
+            .. blocks.Where(IsKey),
             .. Signers(certificates).Select(static signer =>
-                PemEncoding.WriteString("PUBLIC KEY", signer.PublicKey.ExportSubjectPublicKeyInfo())),
+                new PemBlock("PUBLIC KEY", signer.PublicKey.ExportSubjectPublicKeyInfo(), line: 0)),
         ];
         return keys.Length > 0 ? keys : throw new FormatException("the file contains no PEM public key or certificate");
 
@@ -174,12 +174,12 @@ public sealed class JwtKeys
             .OfType<X509BasicConstraintsExtension>().Any(static kind => kind.CertificateAuthority);
     }
 
-    private static T Import<T>(string pem, T key, string requirement, Func<T, bool> fits)
+    private static T Import<T>(PemBlock pem, T key, string requirement, Func<T, bool> fits)
         where T : AsymmetricAlgorithm
     {
         try
         {
-            key.ImportFromPem(pem);
+            key.ImportFromPem(pem.Encode());
         }
         catch (Exception error) when (error is CryptographicException or ArgumentException)
         {

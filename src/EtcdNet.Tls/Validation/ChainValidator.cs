@@ -1,5 +1,10 @@
 using System.Globalization;
 using System.Security.Cryptography.X509Certificates;
+using Org.BouncyCastle.Pkix;
+using Org.BouncyCastle.Utilities;
+using Org.BouncyCastle.Utilities.Collections;
+using Org.BouncyCastle.X509.Store;
+using X509Certificate = Org.BouncyCastle.X509.X509Certificate;
 
 namespace EtcdNet.Tls.Validation;
 
@@ -9,30 +14,24 @@ namespace EtcdNet.Tls.Validation;
 internal sealed record ChainError(string Reason, X509Certificate2 Certificate);
 
 /// <summary>
-/// Searches for a valid path from a certificate to a trusted one, with the rules of Go's crypto/x509 package, so that
-/// a member accepts the same certificates as etcd.
+/// BouncyCastle's path builder (RFC 5280), with a limit on its work and with the checks that etcd adds. The builder
+/// alone takes only a name and a key from a trust anchor, accepts weak signatures, ignores extended key usages, and
+/// permits names that etcd's reading of a name constraint excludes.
 /// </summary>
-/// <remarks>
-/// <see cref="X509Chain"/> cannot be configured to do this. It follows only one path, requires key identifiers to
-/// match, does not check the dates of a trusted intermediate CA, applies DNS constraints to the common name, and
-/// ignores policy constraints.
-/// </remarks>
-internal sealed class ChainValidator
+internal sealed class ChainValidator : PkixCertPathBuilder
 {
-    /// <summary>The maximum number of possible issuers that are tried for one certificate chain, as in Go.</summary>
+    /// <summary>The maximum number of certificates that the search visits for one chain, as in Go.</summary>
     public const int MaxCandidates = 100;
 
-    /// <summary>
-    /// The maximum number of comparisons between names and name constraints while validating one certificate chain.
-    /// </summary>
-    public const int MaxNameComparisons = 250_000;
+    /// <summary>The maximum number of certificates in a path, without the trusted one.</summary>
+    public const int MaxPathLength = 16;
+
+    /// <summary>The maximum number of comparisons between names and name constraints for one chain.</summary>
+    private const int MaxNameComparisons = 250_000;
 
     private const string AnyPurpose = "2.5.29.37.0";
-    private const string UnknownAuthority = "x509: certificate signed by unknown authority";
+    private const int KeyCertSign = 5;
 
-    private readonly List<ParsedCertificate> _path = [];
-    private readonly CertificatePool _trusted;
-    private readonly CertificatePool _intermediates;
     private readonly string _purpose;
     private readonly DateTime _now;
     private int _candidates;
@@ -44,124 +43,133 @@ internal sealed class ChainValidator
     /// <summary>The first reason why a possible issuer could not be used.</summary>
     private ChainError? _issuerError;
 
-    private ChainValidator(CertificatePool trusted, CertificatePool intermediates, string purpose, DateTime now) =>
-        (_trusted, _intermediates, _purpose, _now) = (trusted, intermediates, purpose, now);
+    private ChainValidator(string purpose, DateTime now) => (_purpose, _now) = (purpose, now);
 
     /// <summary>Returns null if there is a valid path.</summary>
     /// <param name="certificate">The certificate of the remote side.</param>
     /// <param name="sent">The other certificates that the remote side sent, in any order.</param>
-    /// <param name="trusted">The trust anchors. They do not have to be self-signed.</param>
+    /// <param name="trusted">The trust anchors by subject. They do not have to be self-signed.</param>
     /// <param name="purpose">The OID of the required extended key usage.</param>
     /// <param name="now">The current time in UTC.</param>
     public static ChainError? Validate(
-        X509Certificate2 certificate, IEnumerable<X509Certificate2> sent, CertificatePool trusted, string purpose,
-        DateTime now)
+        X509Certificate2 certificate, IEnumerable<X509Certificate2> sent, ILookup<string, ParsedCertificate> trusted,
+        string purpose, DateTime now)
     {
-        ParsedCertificate[] received = [.. sent.Prepend(certificate).Select(static one => new ParsedCertificate(one))];
-        foreach (ParsedCertificate one in received)
+        var received = new List<ParsedCertificate>();
+        foreach (X509Certificate2 one in sent.Prepend(certificate))
         {
-            if (one.Defect is { } defect)
-                return Error(one, defect);
-            if (one.Key?.RsaBits > CertificateKey.MaxRemoteRsaBits)
-                return Error(one, $"x509: RSA key is larger than {CertificateKey.MaxRemoteRsaBits} bits");
+            if (ParsedCertificate.Parse(one, out string defect) is not { } parsed)
+                return new ChainError(defect, one);
+            if (parsed.Key.RsaBits > CertificateKey.MaxRemoteRsaBits)
+                return Error(parsed, $"x509: RSA key is larger than {CertificateKey.MaxRemoteRsaBits} bits");
+            received.Add(parsed);
         }
-        return new ChainValidator(trusted, new CertificatePool(received.Skip(1)), purpose, now).Validate(received[0]);
+        // BouncyCastle's primality tests of each RSA modulus would cost more than the rest of the handshake.
+        return Properties.WithThreadProperty(
+            Properties.RsaMaxMRTests, "0", () => new ChainValidator(purpose, now).Validate(received, trusted));
     }
 
-    private ChainError? Validate(ParsedCertificate leaf)
+    /// <summary>Runs for each certificate that the builder considers as the next one in a path.</summary>
+    protected override PkixCertPathBuilderResult? Build(
+        X509Certificate tbvCert, PkixBuilderParameters pkixParams, IList<X509Certificate> tbvPath)
     {
-        if (Error(leaf, leaf.Key?.Problem ?? CheckValidity(leaf)) is { } error)
+        ParsedCertificate[] path = [.. tbvPath.Append(tbvCert).Cast<ParsedCertificate>()];
+        if (++_candidates > MaxCandidates || path.Length > MaxPathLength)
+        {
+            _pathError ??= Error(path[0], "x509: signature check attempts limit reached, or the chain is too long");
+            return null;
+        }
+        if (path.Length > 1 && !CanExtend(path[..^1], path[^1], isTrusted: false))
+            return null;
+        var anchor = (ParsedCertificate)pkixParams.GetTrustAnchors().Single().TrustedCert;
+        if (!CanExtend(path, anchor, isTrusted: true))
+        {
+            // The builder would end the path at any anchor that signed, even one that is unusable.
+            bool isSigner = path[^1].Issuer == anchor.Subject && path[^1].IsSignedBy(anchor);
+            return isSigner ? null : base.Build(tbvCert, pkixParams, tbvPath);
+        }
+        ChainError? error = CheckPath([.. path, anchor]);
+        PkixCertPathBuilderResult? result = error is null ? base.Build(tbvCert, pkixParams, tbvPath) : null;
+        _pathError ??= error ?? Error(path[0], "x509: no valid chains built: a certificate policy or key is invalid");
+        return result;
+    }
+
+    private ChainError? Validate(List<ParsedCertificate> received, ILookup<string, ParsedCertificate> trusted)
+    {
+        ParsedCertificate leaf = received[0];
+        if (Error(leaf, leaf.Key.Problem ?? CheckValidity(leaf)) is { } error)
             return error;
-        _path.Add(leaf);
-        if (_trusted.Contains(leaf))
-            return CheckPath();
-        return TryExtendPath() ? null : _pathError ?? _issuerError ?? Error(leaf, UnknownAuthority);
-    }
-
-    /// <summary>Searches depth first, and tries trusted certificates before intermediate ones at each step.</summary>
-    private bool TryExtendPath()
-    {
-        ParsedCertificate child = _path[^1];
-        IEnumerable<(ParsedCertificate, bool)> candidates = _trusted.PossibleIssuersOf(child)
-            .Select(static issuer => (issuer, true))
-            .Concat(_intermediates.PossibleIssuersOf(child).Select(static issuer => (issuer, false)));
-        foreach ((ParsedCertificate issuer, bool isTrusted) in candidates)
+        if (trusted[leaf.Subject].Any(anchor => anchor.Certificate.RawData.SequenceEqual(leaf.Certificate.RawData)))
+            return CheckPath([leaf]);
+        // Key identifiers only order the search, because a CA that was renewed with the same key can have a new one.
+        bool IsUnlikely(ParsedCertificate ca) =>
+            !received.Exists(child => Arrays.AreEqual(child.AuthorityKeyId, ca.SubjectKeyId));
+        IStore<X509Certificate> store =
+            CollectionUtilities.CreateStore<X509Certificate>([.. received.OrderBy(IsUnlikely)]);
+        // Of several anchors with the same name and key, the builder would try only the first.
+        foreach (ParsedCertificate anchor in received.Select(static one => one.Issuer).Distinct()
+            .SelectMany(issuer => trusted[issuer]).OrderBy(IsUnlikely).TakeWhile(_ => _candidates <= MaxCandidates))
         {
-            if (++_candidates > MaxCandidates)
+            var parameters = new PkixBuilderParameters(
+                new HashSet<TrustAnchor> { new(anchor, null) }, new X509CertStoreSelector { Certificate = leaf })
             {
-                _pathError ??= Error(_path[0], "x509: signature check attempts limit reached");
-                return false;
-            }
-            if (!CanIssue(issuer, child, isTrusted))
-                continue;
-            _path.Add(issuer);
-            if (isTrusted ? AcceptsPath() : TryExtendPath())
-                return true;
-            _path.RemoveAt(_path.Count - 1);
+                Date = _now,
+                IsRevocationEnabled = false,
+                MaxPathLength = MaxPathLength,
+            };
+            parameters.AddStoreCert(store);
+            if (Build(leaf, parameters, []) is not null)
+                return null;
         }
-        return false;
+        return _pathError ?? _issuerError ?? Error(leaf, "x509: certificate signed by unknown authority");
     }
 
-    private bool CanIssue(ParsedCertificate issuer, ParsedCertificate child, bool isTrusted)
+    /// <summary>Whether the issuer signed the last certificate of the path, and was allowed to.</summary>
+    private bool CanExtend(ParsedCertificate[] path, ParsedCertificate issuer, bool isTrusted)
     {
-        ChainError? error = Error(issuer, issuer.Defect ?? issuer.Key?.Problem);
-        if (error is null)
-        {
-            if (_path.Exists(issuer.IsSameEntity))
-                return false;
-            if (child.Signature is not { IsSupported: true } signature)
-                error = Error(child, $"x509: cannot verify signature: insecure algorithm {AlgorithmName(child)}");
-            else if (issuer.Key is null || !signature.IsFrom(issuer.Key))
-                return false;
-            else
-                error = Error(issuer, CheckIssuer(issuer, isTrusted) ?? CheckValidity(issuer));
-        }
+        ParsedCertificate child = path[^1];
+        if (child.Issuer != issuer.Subject || path.Any(issuer.IsSameEntity))
+            return false;
+        ChainError? error = child.Scheme is null
+            ? Error(child, $"x509: cannot verify signature: insecure algorithm {Algorithm(child)}")
+            : Error(issuer, issuer.Key.Problem);
+        if (error is null && !child.IsSignedBy(issuer))
+            return false;
+        error ??= Error(issuer, CheckIssuer(issuer, path.Length - 1, isTrusted) ?? CheckValidity(issuer));
         _issuerError ??= error;
         return error is null;
     }
 
-    private string? CheckIssuer(ParsedCertificate issuer, bool isTrusted)
+    private static string? CheckIssuer(ParsedCertificate issuer, int intermediatesBelow, bool isTrusted)
     {
         // A version 1 certificate cannot declare itself a CA, so it counts as one only if it is trusted.
-        bool isCa = issuer.IsCa || (isTrusted && !issuer.HasExtensionSupport);
-        if (!isCa || !issuer.KeyUsageAllowsSigning)
+        int intermediatesMax = isTrusted && issuer.Version < 3 ? int.MaxValue : issuer.IntermediatesMax;
+        if (intermediatesMax < 0 || issuer.GetKeyUsage()?[KeyCertSign] == false)
             return "x509: certificate is not authorized to sign other certificates";
-        return _path.Count - 1 > issuer.MaxPathLength
-            ? "x509: too many intermediates for path length constraint"
-            : null;
+        return intermediatesBelow > intermediatesMax ? "x509: too many intermediates for path length constraint" : null;
     }
 
     private string? CheckValidity(ParsedCertificate certificate)
     {
         if (certificate.UnhandledCriticalExtension is { } oid)
             return $"x509: unhandled critical extension {oid}";
-        if (_now >= certificate.NotBefore && _now <= certificate.NotAfter)
+        (DateTime from, DateTime to) = certificate.Validity;
+        if (_now >= from && _now <= to)
             return null;
-        string bound = _now < certificate.NotBefore
-            ? $"before {Format(certificate.NotBefore)}"
-            : $"after {Format(certificate.NotAfter)}";
+        string bound = _now < from ? $"before {Format(from)}" : $"after {Format(to)}";
         return $"x509: certificate has expired or is not yet valid: current time {Format(_now)} is {bound}";
     }
 
-    private bool AcceptsPath()
+    /// <summary>Checks the extended key usages and name constraints of a path that includes its anchor.</summary>
+    private ChainError? CheckPath(ParsedCertificate[] path)
     {
-        ChainError? error = CheckPath();
-        _pathError ??= error;
-        return error is null;
-    }
-
-    /// <summary>Checks the rules that involve the whole path.</summary>
-    private ChainError? CheckPath()
-    {
-        if (_path.Find(certificate => !AllowsPurpose(certificate)) is { } restricted)
+        if (Array.Find(path, certificate => !AllowsPurpose(certificate)) is { } restricted)
             return Error(restricted, "x509: certificate specifies an incompatible key usage");
-        if (!CertificatePolicies.AreSatisfied(_path))
-            return Error(_path[0], "x509: no valid chains built: the certificate policies are not satisfied");
-        for (int i = 1; i < _path.Count; i++)
+        for (int i = 1; i < path.Length; i++)
         {
-            if (_path[i].NameConstraints is not { } constraints)
+            if (path[i].NameConstraints is not { } constraints)
                 continue;
-            foreach (ParsedCertificate below in _path.Take(i))
+            foreach (ParsedCertificate below in path[..i])
             {
                 _nameComparisons += (long)constraints.Count * below.AlternativeNames.Count;
                 if (_nameComparisons > MaxNameComparisons)
@@ -177,10 +185,10 @@ internal sealed class ChainValidator
     }
 
     private bool AllowsPurpose(ParsedCertificate certificate) =>
-        certificate.Purposes.Count == 0 || certificate.Purposes.Any(oid => oid == _purpose || oid == AnyPurpose);
+        certificate.Purposes.Count == 0 || certificate.Purposes.Any(oid => oid.Id == _purpose || oid.Id == AnyPurpose);
 
-    private static string? AlgorithmName(ParsedCertificate parsed) =>
-        parsed.Certificate.SignatureAlgorithm.FriendlyName ?? parsed.Certificate.SignatureAlgorithm.Value;
+    private static string? Algorithm(ParsedCertificate parsed) =>
+        parsed.Certificate.SignatureAlgorithm.FriendlyName ?? parsed.SigAlgOid;
 
     private static string Format(DateTime time) => time.ToString("yyyy-MM-ddTHH:mm:ssZ", CultureInfo.InvariantCulture);
 

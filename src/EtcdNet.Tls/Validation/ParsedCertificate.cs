@@ -1,169 +1,139 @@
 using System.Formats.Asn1;
-using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
+using Org.BouncyCastle.Asn1;
+using Org.BouncyCastle.Asn1.X509;
+using Org.BouncyCastle.Crypto;
+using Org.BouncyCastle.Security;
 
 namespace EtcdNet.Tls.Validation;
 
-/// <summary>The fields of a certificate that chain validation uses. Immutable after construction.</summary>
-internal sealed class ParsedCertificate
+/// <summary>
+/// A certificate for BouncyCastle's path builder. Threads can share one as an issuer, but not as the issued one.
+/// </summary>
+internal sealed class ParsedCertificate : Org.BouncyCastle.X509.X509Certificate
 {
-    /// <summary>Reads the fields. A malformed certificate sets <see cref="Defect"/> instead of throwing.</summary>
-    public ParsedCertificate(X509Certificate2 certificate)
+    /// <summary>The extensions that the path builder enforces. <see cref="ChainValidator"/> has the others.</summary>
+    private static readonly DerObjectIdentifier[] s_builderExtensions =
+    [
+        X509Extensions.BasicConstraints, X509Extensions.KeyUsage, X509Extensions.CertificatePolicies,
+        X509Extensions.PolicyMappings, X509Extensions.PolicyConstraints, X509Extensions.InhibitAnyPolicy,
+    ];
+
+    private readonly Dictionary<ParsedCertificate, bool> _signers = new(ReferenceEqualityComparer.Instance);
+    private readonly byte[] _signedData, _signature;
+    private readonly Asn1OctetString? _encodedNames;
+    private X509Extensions? _builderExtensions;
+
+    private ParsedCertificate(X509Certificate2 certificate)
+        : base(certificate.RawData)
     {
         Certificate = certificate;
-        Fingerprint = certificate.GetCertHashString(HashAlgorithmName.SHA256);
-        try
-        {
-            Subject = Convert.ToHexString(certificate.SubjectName.RawData);
-            Issuer = Convert.ToHexString(certificate.IssuerName.RawData);
-            // Decoding the names validates every attribute.
-            DistinguishedName.ReadCommonName(certificate.SubjectName);
-            DistinguishedName.ReadCommonName(certificate.IssuerName);
-            (NotBefore, NotAfter) = (certificate.NotBefore.ToUniversalTime(), certificate.NotAfter.ToUniversalTime());
-            Key = new CertificateKey(certificate);
-            Signature = new CertificateSignature(certificate.RawData);
-            HasExtensionSupport = certificate.Version >= 3;
-            if (HasExtensionSupport)
-                ReadExtensions(certificate.Extensions);
-        }
-        catch (Exception error) when (error is AsnContentException or CryptographicException)
-        {
-            Defect = $"x509: malformed certificate: {error.Message}";
-        }
+        Subject = Convert.ToHexString(certificate.SubjectName.RawData);
+        Issuer = Convert.ToHexString(certificate.IssuerName.RawData);
+        // Decoding the names validates every attribute.
+        DistinguishedName.ReadCommonName(certificate.SubjectName);
+        DistinguishedName.ReadCommonName(certificate.IssuerName);
+        (Validity, IntermediatesMax) = ((NotBefore, NotAfter), GetBasicConstraints());
+        Key = new CertificateKey(certificate, SubjectPublicKeyInfo);
+        if (!SignatureAlgorithm.Equals(TbsCertificate.Signature))
+            throw new FormatException("inner and outer signature algorithm identifiers do not match");
+        (Scheme, _signature) = (CertificateKey.SchemeOf(SignatureAlgorithm), GetSignature());
+        // BouncyCastle would encode the signed part anew, and sort the attributes of a multi-valued RDN.
+        _signedData = new AsnReader(certificate.RawDataMemory, AsnEncodingRules.DER)
+            .ReadSequence().PeekEncodedValue().ToArray();
+        if (base.GetX509Extensions() is not { } all)
+            return;
+        Purposes = ExtendedKeyUsage.FromExtensions(all)?.GetAllUsages() ?? [];
+        SubjectKeyId = SubjectKeyIdentifier.FromExtensions(all)?.GetKeyIdentifier();
+        AuthorityKeyId = AuthorityKeyIdentifier.FromExtensions(all)?.KeyIdentifier?.GetOctets();
+        if ((_encodedNames = all.GetExtensionValue(X509Extensions.SubjectAlternativeName)) is not null)
+            AlternativeNames = GeneralNames.ReadAlternativeNames(_encodedNames.GetOctets());
+        if (all.GetExtensionValue(X509Extensions.NameConstraints) is { } constraints)
+            NameConstraints = new NameConstraints(constraints.GetOctets());
+        UnhandledCriticalExtension = all.GetCriticalExtensionOids().FirstOrDefault(oid => !IsHandled(oid))?.Id;
     }
 
     public X509Certificate2 Certificate { get; }
 
-    /// <summary>The SHA-256 hash of the whole certificate.</summary>
-    public string Fingerprint { get; }
-
-    /// <summary>Why the certificate is unusable; null if it is well formed and the other properties are set.</summary>
-    public string? Defect { get; }
-
     /// <summary>The encoded subject in hexadecimal. Names are equal only if their encodings are identical.</summary>
-    public string Subject { get; } = "";
+    public string Subject { get; }
 
     /// <summary>The encoded issuer in hexadecimal.</summary>
-    public string Issuer { get; } = "";
+    public string Issuer { get; }
 
-    public DateTime NotBefore { get; }
+    public (DateTime From, DateTime To) Validity { get; }
 
-    public DateTime NotAfter { get; }
+    /// <summary>The maximum number of intermediate CAs below this certificate; negative if it is not a CA.</summary>
+    public int IntermediatesMax { get; }
 
-    public CertificateKey? Key { get; }
+    public CertificateKey Key { get; }
 
-    public CertificateSignature? Signature { get; }
-
-    /// <summary>False for version 1 and 2 certificates, which cannot declare whether they are CAs.</summary>
-    public bool HasExtensionSupport { get; }
-
-    /// <summary>Whether the basicConstraints extension declares a CA.</summary>
-    public bool IsCa { get; private set; }
-
-    /// <summary>The maximum number of intermediate CAs below this certificate.</summary>
-    public int MaxPathLength { get; private set; } = int.MaxValue;
-
-    /// <summary>Whether the keyUsage extension is absent or empty, or includes keyCertSign.</summary>
-    public bool KeyUsageAllowsSigning { get; private set; } = true;
+    /// <summary>How the certificate is signed; null if that algorithm is not accepted.</summary>
+    public CertificateKey.Scheme? Scheme { get; }
 
     /// <summary>The extended key usages. An empty list allows all of them.</summary>
-    public IReadOnlyList<string?> Purposes { get; private set; } = [];
+    public IList<DerObjectIdentifier> Purposes { get; } = [];
 
-    /// <summary>The key identifiers in hexadecimal, or empty. They only determine the order of the search.</summary>
-    public string SubjectKeyId { get; private set; } = "";
+    public byte[]? SubjectKeyId { get; }
 
-    /// <inheritdoc cref="SubjectKeyId"/>
-    public string AuthorityKeyId { get; private set; } = "";
+    public byte[]? AuthorityKeyId { get; }
 
-    public GeneralNames AlternativeNames { get; private set; } = new();
+    public GeneralNames AlternativeNames { get; } = new();
 
-    public NameConstraints? NameConstraints { get; private set; }
-
-    public CertificatePolicies Policies { get; } = new();
+    public NameConstraints? NameConstraints { get; }
 
     /// <summary>The OID of a critical extension that validation cannot enforce, or null.</summary>
-    public string? UnhandledCriticalExtension { get; private set; }
+    public string? UnhandledCriticalExtension { get; }
 
-    private byte[] EncodedAlternativeNames { get; set; } = [];
+    /// <summary>Returns null for a malformed certificate, and what is wrong with it.</summary>
+    public static ParsedCertificate? Parse(X509Certificate2 certificate, out string defect)
+    {
+        try
+        {
+            defect = "";
+            return new ParsedCertificate(certificate);
+        }
+        catch (Exception error) when (error is not OutOfMemoryException)
+        {
+            // BouncyCastle has no common exception type for malformed input. Some messages include a stack trace.
+            defect = $"x509: malformed certificate: {error.Message.Split('\n')[0]}";
+            return null;
+        }
+    }
 
     /// <summary>Whether both certificates have the same subject, key and SANs, as a renewed CA has.</summary>
-    public bool IsSameEntity(ParsedCertificate other) =>
-        Subject == other.Subject
-        && Certificate.GetPublicKey().AsSpan().SequenceEqual(other.Certificate.GetPublicKey())
-        && EncodedAlternativeNames.AsSpan().SequenceEqual(other.EncodedAlternativeNames);
+    public bool IsSameEntity(ParsedCertificate other) => Subject == other.Subject
+        && SubjectPublicKeyInfo.PublicKey.Equals(other.SubjectPublicKeyInfo.PublicKey)
+        && Equals(_encodedNames, other._encodedNames);
 
-    private void ReadExtensions(X509ExtensionCollection extensions)
+    /// <summary>Whether the issuer's key signed this certificate with an accepted algorithm.</summary>
+    public bool IsSignedBy(ParsedCertificate issuer) => _signers.TryGetValue(issuer, out bool isSigner)
+        ? isSigner
+        : _signers[issuer] = Scheme is not null && issuer.Key.Verifies(Scheme, _signedData, _signature);
+
+    /// <summary>Accepts only a key that <see cref="IsSignedBy"/> has confirmed, so no signature costs twice.</summary>
+    public override void Verify(AsymmetricKeyParameter key)
     {
-        var seen = new HashSet<string>();
-        foreach (X509Extension extension in extensions)
-        {
-            string oid = extension.Oid?.Value ?? "";
-            if (!seen.Add(oid))
-                throw new AsnContentException($"duplicate extension {oid}");
-            if (!TryRead(extension) && extension.Critical)
-                UnhandledCriticalExtension = oid;
-        }
+        if (!_signers.Any(signer => signer.Value && signer.Key.GetPublicKey().Equals(key)))
+            throw new InvalidKeyException("the key did not sign the certificate");
     }
 
-    /// <summary>Returns false for an extension that validation does not fully enforce.</summary>
-    private bool TryRead(X509Extension extension)
+    protected override X509Extensions? GetX509Extensions()
     {
-        switch (extension)
-        {
-            case X509BasicConstraintsExtension constraints:
-                IsCa = constraints.CertificateAuthority;
-                MaxPathLength = constraints.HasPathLengthConstraint ? constraints.PathLengthConstraint : int.MaxValue;
-                return MaxPathLength >= 0 ? true : throw new AsnContentException("negative path length");
-            case X509KeyUsageExtension { KeyUsages: var usages }:
-                KeyUsageAllowsSigning = usages == 0 || usages.HasFlag(X509KeyUsageFlags.KeyCertSign);
-                return true;
-            case X509EnhancedKeyUsageExtension:
-                // The extension fills its list on first use without a lock, and threads can share the certificate.
-                var copy = new X509EnhancedKeyUsageExtension(extension, extension.Critical);
-                Purposes = [.. copy.EnhancedKeyUsages.Cast<Oid>().Select(static oid => oid.Value)];
-                return true;
-            case X509SubjectKeyIdentifierExtension or X509AuthorityKeyIdentifierExtension
-                or X509AuthorityInformationAccessExtension when extension.Critical:
-                throw new AsnContentException($"extension {extension.Oid?.Value} must not be critical");
-            case X509SubjectKeyIdentifierExtension identifier:
-                SubjectKeyId = Convert.ToHexString(identifier.SubjectKeyIdentifierBytes.Span);
-                return true;
-            case X509AuthorityKeyIdentifierExtension identifier:
-                AuthorityKeyId = Convert.ToHexString(identifier.KeyIdentifier.GetValueOrDefault().Span);
-                return true;
-            default:
-                return TryRead(extension.Oid?.Value, extension.RawData);
-        }
+        if (_builderExtensions is not null || base.GetX509Extensions() is not { } all)
+            return _builderExtensions;
+        DerObjectIdentifier[] oids = [.. all.ExtensionOids.Intersect(s_builderExtensions)];
+        return oids.Length == 0 ? null : _builderExtensions = new(oids, Array.ConvertAll(oids, all.GetExtension));
     }
 
-    private bool TryRead(string? oid, byte[] value)
+    private bool IsHandled(DerObjectIdentifier oid) => oid.Id switch
     {
-        var reader = new AsnReader(value, AsnEncodingRules.DER);
-        switch (oid)
-        {
-            case "2.5.29.17":
-                (AlternativeNames, EncodedAlternativeNames) = (GeneralNames.ReadAlternativeNames(value), value);
-                return AlternativeNames.Count > 0;
-            case "2.5.29.30":
-                NameConstraints = new NameConstraints(value);
-                return !NameConstraints.HasUnsupportedTypes;
-            case "2.5.29.31":
-                // cRLDistributionPoints: revocation lists come from the configured files only.
-                return true;
-            case "2.5.29.32":
-                Policies.ReadPolicies(reader);
-                return true;
-            case "2.5.29.33":
-                Policies.ReadMappings(reader);
-                return true;
-            case "2.5.29.36":
-                Policies.ReadConstraints(reader);
-                return true;
-            case "2.5.29.54":
-                Policies.ReadInhibitAnyPolicy(reader);
-                return true;
-            default:
-                return false;
-        }
-    }
+        "2.5.29.17" => AlternativeNames.Count > 0,
+        "2.5.29.30" => NameConstraints is { HasUnsupportedTypes: false },
+        // Extended key usage, and CRL distribution points: revocation lists come from the configured files only.
+        "2.5.29.37" or "2.5.29.31" => true,
+        "2.5.29.14" or "2.5.29.35" or "1.3.6.1.5.5.7.1.1" =>
+            throw new FormatException($"extension {oid} must not be critical"),
+        _ => s_builderExtensions.Contains(oid),
+    };
 }

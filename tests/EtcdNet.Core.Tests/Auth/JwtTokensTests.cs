@@ -218,13 +218,14 @@ public sealed class JwtTokensTests : IDisposable
     public void Signatures_of_EdDSA_are_those_of_the_standard()
     {
         // RFC 8037, A.1 to A.5.
-        Ed25519Key secret = Ed25519Key.OfSecret(EdwardsSecret(Url("nWGxne_9WmC6hEr0kuwsxERJxWl7MmkZcDusAxyuf2A")));
+        Ed25519Key secret =
+            Ed25519Key.OfSecret(Block(EdwardsSecret(Url("nWGxne_9WmC6hEr0kuwsxERJxWl7MmkZcDusAxyuf2A"))));
         Assert.Equal(Url("11qYAYKxCrfVS_7TyWQHOg7hcvPapiMlrwIaaPcHURo"), secret.Public);
         byte[] message = System.Text.Encoding.ASCII.GetBytes("eyJhbGciOiJFZERTQSJ9.RXhhbXBsZSBvZiBFZDI1NTE5IHNpZ25pbmc");
         byte[] signature = Url("hgyY0il_MGCjP0JzlnLWG1PPOt7-09PGcvMg3AIbQR6dWbhijcNR4ki4iylGjg5BhVsPt9g7sVvpAr_MuM0KAg");
         var signer = (SignatureProvider)secret.Create("EdDSA");
         Assert.Equal(signature, signer.Sign(message));
-        var verifier = (SignatureProvider)Ed25519Key.OfPublic(EdwardsPublic(secret.Public)).Create("EdDSA");
+        var verifier = (SignatureProvider)Ed25519Key.OfPublic(Block(EdwardsPublic(secret.Public))).Create("EdDSA");
         Assert.True(verifier.Verify(message, signature));
         for (int bit = 0; bit < 8 * signature.Length; bit += 7)
         {
@@ -322,7 +323,7 @@ public sealed class JwtTokensTests : IDisposable
         if (method == "EdDSA")
         {
             string pem = EdwardsSecret(RandomNumberGenerator.GetBytes(32));
-            return (Write(name + ".pub", EdwardsPublic(Ed25519Key.OfSecret(pem).Public)), Write(name, pem));
+            return (Write(name + ".pub", EdwardsPublic(Ed25519Key.OfSecret(Block(pem)).Public)), Write(name, pem));
         }
         if (method[0] == 'E')
         {
@@ -332,6 +333,8 @@ public sealed class JwtTokensTests : IDisposable
         using var rsa = RSA.Create(2048);
         return (Write(name + ".pub", rsa.ExportSubjectPublicKeyInfoPem()), Write(name, rsa.ExportRSAPrivateKeyPem()));
     }
+
+    private static PemBlock Block(string pem) => Pem.Blocks(System.Text.Encoding.ASCII.GetBytes(pem))[0];
 
     private static string EdwardsSecret(byte[] key) => PemEncoding.WriteString("PRIVATE KEY", [.. Convert.FromHexString("302e020100300506032b657004220420"), .. key]);
 

@@ -88,11 +88,11 @@ public sealed class CertificateChainTests : IDisposable
         X509Certificate2 caller = Read(_middle.Issue("a", wishes).Certificate)[0];
         X509Certificate2[] decoys = [.. all.Select(static one => one.Certificate)];
         var trusted = TrustStore.Read(_root.Authority);
-        using var oneMore = new TestCertificates("middle");
 
         Assert.Null(JudgeWith(caller, [.. decoys, _middle.Certificate]));
-        Assert.Equal($"x509: certificate {Unknown}", JudgeWith(caller, [.. decoys]));
-        Assert.EndsWith("limit reached", JudgeWith(caller, [.. decoys, oneMore.Certificate]), StringComparison.Ordinal);
+        // The search starts only if a sent certificate names a trusted issuer. The caller's certificate counts too.
+        Assert.Equal($"x509: certificate {Unknown}", JudgeWith(caller, [.. decoys[1..], _root.Certificate]));
+        Assert.Contains("limit reached", JudgeWith(caller, [.. decoys, _root.Certificate]), StringComparison.Ordinal);
         all.ForEach(static one => one.Dispose());
 
         string? JudgeWith(X509Certificate2 leaf, X509Certificate2Collection sent) =>

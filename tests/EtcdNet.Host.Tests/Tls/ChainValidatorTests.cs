@@ -20,7 +20,7 @@ public sealed class ChainValidatorTests : IDisposable
         DateTimeOffset from = DateTimeOffset.FromUnixTimeSeconds(2_000_000_000), to = from.AddDays(1);
         using var intermediate = new TestCertificates("middle", _root, new CertificateWishes { From = from, To = to });
         X509Certificate2 leaf = Issue(intermediate, new() { From = from.AddDays(-9), To = to.AddDays(9) });
-        CertificatePool trusted = TrustStore.Read(intermediate.Authority).Pool;
+        ILookup<string, ParsedCertificate> trusted = TrustStore.Read(intermediate.Authority).Pool;
 
         Assert.Null(At(from));
         Assert.Null(At(to));
@@ -59,6 +59,55 @@ public sealed class ChainValidatorTests : IDisposable
 
         Refusal? Validate(X509Certificate2[] chain) =>
             CertificateChain.Judge(chain[0], [chain[1]], trusted, CertificateChain.ClientPurpose);
+    }
+
+    [Fact]
+    public void The_length_of_a_path_is_limited()
+    {
+        var trusted = TrustStore.Read(_root.Authority);
+        List<TestCertificates> cas = [_root];
+        while (cas.Count <= ChainValidator.MaxPathLength)
+            cas.Add(new TestCertificates($"level {cas.Count}", cas[^1]));
+
+        Assert.Null(Judge(cas[^2]));
+        Assert.EndsWith("the chain is too long", Judge(cas[^1]), StringComparison.Ordinal);
+        cas[1..].ForEach(static ca => ca.Dispose());
+
+        string? Judge(TestCertificates issuer) => CertificateChain.Judge(
+            Issue(issuer, new()), [.. cas.Select(static ca => ca.Certificate)], trusted, CertificateChain.ClientPurpose)
+            ?.Reason;
+    }
+
+    [Theory]
+    [InlineData("2.5.29.14")]
+    [InlineData("2.5.29.15")]
+    [InlineData("2.5.29.19")]
+    [InlineData("2.5.29.35")]
+    [InlineData("2.5.29.37")]
+    public void A_deeply_nested_extension_does_not_overflow_the_stack(string oid)
+    {
+        const int Depth = 24_000;
+        byte[] nested =
+            [.. Enumerable.Repeat<byte[]>([0x30, 0x80], Depth).SelectMany(static tag => tag), .. new byte[2 * Depth]];
+        using ECDsa key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
+        var request = new CertificateRequest("CN=a", key, HashAlgorithmName.SHA256);
+        request.CertificateExtensions.Add(new X509Extension(oid, nested, critical: false));
+        DateTimeOffset now = DateTimeOffset.UtcNow;
+        using X509Certificate2 sent = request.Create(
+            request.SubjectName, X509SignatureGenerator.CreateForECDsa(key), now, now.AddDays(1), [1]);
+
+        Refusal? refusal =
+            CertificateChain.Judge(sent, [], TrustStore.Read(_root.Authority), CertificateChain.ClientPurpose);
+        Assert.StartsWith("x509: malformed certificate", refusal?.Reason, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void Names_may_be_longer_than_X520_allows()
+    {
+        var subject = new X500DistinguishedName($"CN=system:node:{new string('a', 200)}, O=system:nodes");
+        Assert.Null(CertificateChain.Judge(
+            Issue(_root, new() { Subject = subject }), [], TrustStore.Read(_root.Authority),
+            CertificateChain.ClientPurpose));
     }
 
     [Fact]

@@ -106,6 +106,7 @@ public sealed class IdentityTests : IDisposable
         byte[][] binary = Array.ConvertAll(lists, static list => Pem.Blocks(list)[0].Data);
         Assert.Equal(2, Read([.. lists[0], .. lists[1]]).Serials.Count);
         Assert.Equal(2, Read([.. binary[0], .. binary[1]]).Serials.Count);
+        Assert.Equal(2, Read([.. binary[0], 10, .. binary[1], 10]).Serials.Count);
         Assert.Throws<TlsFileException>(() => Read([.. binary[0], .. binary[1][..^1]]));
         Assert.Throws<TlsFileException>(() => Read([.. binary[0], 10, .. lists[1]]));
         Assert.Throws<TlsFileException>(() => Read([.. lists[0], 10, .. binary[1]]));

@@ -25,10 +25,10 @@ public sealed class ParsedCertificateTests
             Task<ParsedCertificate> ParseAsync() => Task.Factory.StartNew(() =>
             {
                 start.SignalAndWait();
-                return new ParsedCertificate(shared);
+                return ParsedCertificate.Parse(shared, out _)!;
             }, CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
             foreach (ParsedCertificate parsed in await Task.WhenAll(ParseAsync(), ParseAsync()))
-                Assert.Equal(purposes, parsed.Purposes);
+                Assert.Equal(purposes, parsed.Purposes.Select(static oid => oid.Id));
         }
     }
 }

@@ -1,4 +1,6 @@
+using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
+using EtcdNet.Testing.Certificates;
 using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Conformance.Tls.Pki;
@@ -20,6 +22,26 @@ public sealed class ChainRuleTests
         Add("expired trusted intermediate", Rejected, pki => Trusted(pki).Days = (-900, -365));
         Add("future trusted intermediate", Rejected, pki => Trusted(pki).Days = (365, 900));
         Add("root without basic constraints", Rejected, pki => pki.Root = new(pki.Root.Subject, pki.Root.Subject));
+        Add("expired root", Rejected, pki => pki.Root.Days = (-900, -365));
+        Add("root with path length 0", Rejected, pki => pki.Root = Bare(pki.Root).AsCa(0));
+        Add("root with path length 1", s_admitted, pki => pki.Root = Bare(pki.Root).AsCa(1));
+        Add("root without keyCertSign", Rejected, pki =>
+            pki.Root.With(new X509KeyUsageExtension(X509KeyUsageFlags.CrlSign, critical: true)));
+        Add("root with an unknown critical extension", Rejected, pki => pki.Root.With("2.999.4", [5, 0], true));
+        Add("root for servers only", Rejected, pki => pki.Root.With(Purpose(CertificateWishes.Server)));
+        Add("critical purpose in an intermediate", s_admitted, pki =>
+            pki.Intermediate.With(Purpose(CertificateWishes.Client)));
+        Add("SHA-1", Rejected, pki => pki.Leaf.Hash = "SHA1");
+        Add("name outside the constraints of the root", Rejected, pki =>
+        {
+            pki.Root.WithNameConstraints(["DNS:a.test"], []);
+            pki.Leaf.WithNames(["DNS:b.test"]);
+        });
+        Add("URI in a subdomain of an excluded one", Rejected, pki =>
+        {
+            pki.Intermediate.WithNameConstraints([], ["URI:a.test"]);
+            pki.Leaf.WithNames(["URI:spiffe://x.a.test/app"]);
+        });
         Add("version 1 root", s_admitted, pki => pki.Root.IsVersion1 = true);
         Add("version 1 intermediate", Rejected, pki => pki.Intermediate.IsVersion1 = true);
         Add("renewed with another key identifier", s_admitted, pki =>
@@ -75,6 +97,10 @@ public sealed class ChainRuleTests
             _cases.Select(static one => $"{one.Case.Description}: {one.Expected}"),
             _cases.Zip(outcomes, static (one, outcome) => $"{one.Case.Description}: {outcome}"));
     }
+
+    private static CertificateSpec Bare(CertificateSpec spec) => new(spec.Subject, spec.Issuer);
+
+    private static X509EnhancedKeyUsageExtension Purpose(string oid) => new([new Oid(oid)], critical: true);
 
     private static CertificateSpec Trusted(ThreeLevels pki)
     {
