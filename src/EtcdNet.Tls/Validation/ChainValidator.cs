@@ -84,9 +84,13 @@ internal sealed class ChainValidator : PkixCertPathBuilder
         var anchor = (ParsedCertificate)pkixParams.GetTrustAnchors().Single().TrustedCert;
         if (!CanExtend(path, anchor, isTrusted: true))
         {
-            // The builder would end the path at any anchor that signed, even one that is unusable.
-            bool isSigner = path[^1].Issuer == anchor.Subject && path[^1].IsSignedBy(anchor);
-            return isSigner ? null : base.Build(tbvCert, pkixParams, tbvPath);
+            // The builder ends a path at any anchor that signed, even an unusable one. Only a longer path counts.
+            PkixCertPathBuilderResult? found = base.Build(tbvCert, pkixParams, tbvPath);
+            if (found?.CertPath.Certificates.Count > path.Length)
+                return found;
+            if (tbvPath.Count == path.Length)
+                tbvPath.RemoveAt(tbvPath.Count - 1);
+            return null;
         }
         ChainError? error = CheckPath([.. path, anchor]);
         PkixCertPathBuilderResult? result = error is null ? base.Build(tbvCert, pkixParams, tbvPath) : null;

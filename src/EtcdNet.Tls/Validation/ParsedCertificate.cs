@@ -25,7 +25,7 @@ internal sealed class ParsedCertificate : Org.BouncyCastle.X509.X509Certificate
     private X509Extensions? _builderExtensions;
 
     private ParsedCertificate(X509Certificate2 certificate)
-        : base(certificate.RawData)
+        : base(WithNames(Asn1Sequence.GetInstance(certificate.RawData)))
     {
         Certificate = certificate;
         Subject = Convert.ToHexString(certificate.SubjectName.RawData);
@@ -114,7 +114,8 @@ internal sealed class ParsedCertificate : Org.BouncyCastle.X509.X509Certificate
     /// <summary>Accepts only a key that <see cref="IsSignedBy"/> has confirmed, so no signature costs twice.</summary>
     public override void Verify(AsymmetricKeyParameter key)
     {
-        if (!_signers.Any(signer => signer.Value && signer.Key.GetPublicKey().Equals(key)))
+        // Equals cannot be used: an Ed25519 public key equals every other public key.
+        if (!_signers.Any(signer => signer.Value && ReferenceEquals(signer.Key.GetPublicKey(), key)))
             throw new InvalidKeyException("the key did not sign the certificate");
     }
 
@@ -124,6 +125,18 @@ internal sealed class ParsedCertificate : Org.BouncyCastle.X509.X509Certificate
             return _builderExtensions;
         DerObjectIdentifier[] oids = [.. all.ExtensionOids.Intersect(s_builderExtensions)];
         return oids.Length == 0 ? null : _builderExtensions = new(oids, Array.ConvertAll(oids, all.GetExtension));
+    }
+
+    /// <summary>
+    /// Replaces an empty issuer or subject, as cert-manager's self-signed certificates can have, because BouncyCastle
+    /// rejects it. Signatures and names are still compared in their original encoding.
+    /// </summary>
+    private static X509CertificateStructure WithNames(Asn1Sequence certificate)
+    {
+        Asn1Encodable[] fields = [.. Asn1Sequence.GetInstance(certificate[0])
+            .Select(static field => field is Asn1Sequence { Count: 0 } ? new X509Name("CN=empty") : field)];
+        return X509CertificateStructure.GetInstance(
+            new DerSequence(new DerSequence(fields), certificate[1], certificate[2]));
     }
 
     private bool IsHandled(DerObjectIdentifier oid) => oid.Id switch

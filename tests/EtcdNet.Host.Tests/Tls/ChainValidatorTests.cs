@@ -4,6 +4,10 @@ using EtcdNet.Testing;
 using EtcdNet.Testing.Certificates;
 using EtcdNet.Tls;
 using EtcdNet.Tls.Validation;
+using Org.BouncyCastle.Asn1;
+using Org.BouncyCastle.Crypto.Operators;
+using Org.BouncyCastle.Crypto.Parameters;
+using X509Name = Org.BouncyCastle.Asn1.X509.X509Name;
 
 namespace EtcdNet.Host.Tests.Tls;
 
@@ -108,6 +112,64 @@ public sealed class ChainValidatorTests : IDisposable
         Assert.Null(CertificateChain.Judge(
             Issue(_root, new() { Subject = subject }), [], TrustStore.Read(_root.Authority),
             CertificateChain.ClientPurpose));
+    }
+
+    [Fact]
+    public void Names_may_be_empty_as_with_the_self_signed_issuer_of_cert_manager()
+    {
+        using ECDsa key = ECDsa.Create(ECCurve.NamedCurves.nistP256), own = ECDsa.Create(ECCurve.NamedCurves.nistP256);
+        X509Certificate2 ca = Sign("", key, isCa: true), pinned = Sign("", key, isCa: false);
+
+        Assert.Null(Judge(pinned, pinned));
+        Assert.Null(Judge(Sign("", own, isCa: false), ca));
+        Assert.Null(Judge(Sign("CN=a", own, isCa: false), ca));
+        Assert.NotNull(Judge(Sign("CN=a", own, isCa: false), Sign("CN=empty", key, isCa: true)));
+
+        static Refusal? Judge(X509Certificate2 leaf, X509Certificate2 trusted) =>
+            CertificateChain.Judge(leaf, [], new TrustStore([trusted]), CertificateChain.ClientPurpose);
+
+        X509Certificate2 Sign(string subject, ECDsa holder, bool isCa)
+        {
+            var request = new CertificateRequest(subject, holder, HashAlgorithmName.SHA256);
+            var names = new SubjectAlternativeNameBuilder();
+            names.AddDnsName("a.test");
+            request.CertificateExtensions.Add(names.Build(critical: true));
+            request.CertificateExtensions.Add(new X509BasicConstraintsExtension(isCa, false, 0, critical: true));
+            DateTimeOffset now = DateTimeOffset.UtcNow;
+            return request.Create(
+                new X500DistinguishedName(""), X509SignatureGenerator.CreateForECDsa(key), now.AddHours(-1),
+                now.AddHours(1), [1]);
+        }
+    }
+
+    [Theory]
+    [InlineData(CertificateWishes.Client, true)]
+    [InlineData(CertificateWishes.Server, false)]
+    public void A_namesake_of_an_Ed25519_CA_does_not_vouch_for_its_certificates(string purpose, bool isAccepted)
+    {
+        var key = new Ed25519PrivateKeyParameters(RandomNumberGenerator.GetBytes(32));
+        X509Certificate2 ca = Sign("O=root", new X509BasicConstraintsExtension(true, false, 0, critical: true));
+        X509Certificate2 leaf = Sign("CN=a", new X509EnhancedKeyUsageExtension([new Oid(purpose)], critical: false));
+
+        Assert.Equal(isAccepted, Accepts(new TrustStore([ca, _root.Certificate])));
+        Assert.Equal(isAccepted, Accepts(new TrustStore([_root.Certificate, ca])));
+
+        bool Accepts(TrustStore trusted) =>
+            CertificateChain.Judge(leaf, [], trusted, CertificateChain.ClientPurpose) is null;
+
+        X509Certificate2 Sign(string subject, X509Extension extension)
+        {
+            var generator = new Org.BouncyCastle.X509.X509V3CertificateGenerator();
+            generator.SetSerialNumber(Org.BouncyCastle.Math.BigInteger.One);
+            generator.SetSubjectDN(X509Name.GetInstance(new X500DistinguishedName(subject).RawData));
+            generator.SetIssuerDN(X509Name.GetInstance(_root.Certificate.SubjectName.RawData));
+            generator.SetNotBefore(DateTime.UtcNow.AddHours(-1));
+            generator.SetNotAfter(DateTime.UtcNow.AddHours(1));
+            generator.SetPublicKey(key.GeneratePublicKey());
+            generator.AddExtension(extension.Oid!.Value, extension.Critical, Asn1Object.FromByteArray(extension.RawData));
+            return X509CertificateLoader.LoadCertificate(
+                generator.Generate(new Asn1SignatureFactory("Ed25519", key)).GetEncoded());
+        }
     }
 
     [Fact]

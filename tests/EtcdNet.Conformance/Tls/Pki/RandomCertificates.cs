@@ -47,6 +47,9 @@ internal sealed class RandomCertificates(Choices choose, PkiFocus focus, bool re
     private static readonly string[] s_purposes =
         [CertificateWishes.Client, CertificateWishes.Server, "2.5.29.37.0", "1.3.6.1.5.5.7.3.3", "2.999.9"];
 
+    /// <summary>Whether a certificate maps from or to anyPolicy, which RFC 5280 forbids.</summary>
+    public bool MapsAnyPolicy { get; private set; }
+
     public CertificateSpec Ca(Entity subject, Entity issuer)
     {
         CertificateSpec spec = Common(subject, issuer);
@@ -163,6 +166,7 @@ internal sealed class RandomCertificates(Choices choose, PkiFocus focus, bool re
         if (choose.Chance(30))
         {
             string[] pair = choose.Note("mapping", choose.Some(choose.Chance(90) ? s_policies[..3] : s_policies, 2, 2));
+            MapsAnyPolicy |= pair.Contains(s_policies[3]);
             spec.With("2.5.29.33", Der.Sequence(Der.Sequence(pair.Select(Der.Oid))), isCritical: true);
         }
         if (choose.Chance(55))

@@ -122,6 +122,8 @@ internal sealed class RandomPki
     {
         if (_keysUsed.ContainsKey(KeyKind.Rsa768))
             return "RSA key under 1024 bits";
+        if (_certificates.MapsAnyPolicy)
+            return "policy mapping with anyPolicy";
         if (usesTls12 && sent[0].Subject.Key.Kind == KeyKind.P224)
             return "P-224 client key";
         return sent.Any(child => sent.Any(child.IsMistakenForChildOf)) ? "false issuer in the sent chain" : null;
