@@ -166,7 +166,8 @@ public sealed class ChainValidatorTests : IDisposable
             generator.SetNotBefore(DateTime.UtcNow.AddHours(-1));
             generator.SetNotAfter(DateTime.UtcNow.AddHours(1));
             generator.SetPublicKey(key.GeneratePublicKey());
-            generator.AddExtension(extension.Oid!.Value, extension.Critical, Asn1Object.FromByteArray(extension.RawData));
+            generator.AddExtension(
+                extension.Oid!.Value, extension.Critical, Asn1Object.FromByteArray(extension.RawData));
             return X509CertificateLoader.LoadCertificate(
                 generator.Generate(new Asn1SignatureFactory("Ed25519", key)).GetEncoded());
         }
