@@ -1,5 +1,6 @@
 using System.Runtime.InteropServices;
 using System.Text;
+using EtcdNet.Cli;
 using EtcdNet.Cli.Commands;
 using EtcdNet.Cli.Commands.Admin;
 using EtcdNet.Cli.Commands.Etcdctl;

@@ -17,7 +17,7 @@ internal interface IMemberHost
     /// </summary>
     bool OutlivesMember { get; }
 
-    /// <summary>Sends a <see cref="SystemdNotifier"/> state to the service manager.</summary>
+    /// <summary>Sends a <see cref="ServiceStates"/> state to the service manager.</summary>
     void Notify(string state);
 
     /// <summary>Called when the member starts to serve clients.</summary>

@@ -25,7 +25,7 @@ internal sealed class OpenPhase(EtcdOptions options, IMemberHost owner, ILogger 
     public RunningMember Run(
         MemberOptions settings, ListenAddresses addresses, ServerMetrics metrics, Action<Exception> fatal)
     {
-        using var timer = new Timer(_ => owner.Notify(SystemdNotifier.StillStarting), null, s_keepAlive, s_keepAlive);
+        using var timer = new Timer(_ => owner.Notify(ServiceStates.StillStarting), null, s_keepAlive, s_keepAlive);
         EtcdImporter.RunIfDue(settings, FileDisk.Create, TimeProvider.System, log, owner.Token);
         if (settings.IsFirstStart)
             addresses.Listen();

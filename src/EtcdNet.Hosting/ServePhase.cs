@@ -102,17 +102,17 @@ internal sealed class ServePhase(
     {
         if (!isFirstStart && !owner.Token.IsCancellationRequested)
         {
-            owner.Notify(SystemdNotifier.StillStarting);
-            owner.Notify(SystemdNotifier.Rejoining);
+            owner.Notify(ServiceStates.StillStarting);
+            owner.Notify(ServiceStates.Rejoining);
             Task limit = outcome.WaitAsync(s_rejoinTimeout - s_readyTimeout, time, owner.Token);
             await limit.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             if (limit.Exception?.InnerException is TimeoutException)
                 _log.Warning("the member has not rejoined its cluster after {Timeout}; still trying", s_rejoinTimeout);
         }
         if (!outcome.IsCompleted && !owner.Token.IsCancellationRequested)
-            owner.Notify(SystemdNotifier.Ready);
+            owner.Notify(ServiceStates.Ready);
         await outcome.ConfigureAwait(false);
-        owner.Notify(SystemdNotifier.NoStatus);
+        owner.Notify(ServiceStates.NoStatus);
     }
 
     private void WarnIfClusterIsIgnored(MemberOptions settings, RunningMember member)
@@ -129,7 +129,7 @@ internal sealed class ServePhase(
     {
         lifecycle.Ready();
         owner.Serving(member);
-        owner.Notify(SystemdNotifier.Ready);
+        owner.Notify(ServiceStates.Ready);
         ready?.Invoke();
     }
 

@@ -49,7 +49,7 @@ internal sealed class StopPhase(
     {
         if (isRemoved && mode.OutlivesRemoval)
             return true;
-        owner.Notify(SystemdNotifier.Stopping);
+        owner.Notify(ServiceStates.Stopping);
         if (isRemoved)
         {
             _log.With(("data-dir", options.DataDir)).Warning(

@@ -15,7 +15,7 @@ internal sealed class WaitPhase(
     /// <summary>Receives the reason for the wait.</summary>
     public WaitReporter Reporter { get; } = new(time, serverLog.Logger.ForContext<WaitPhase>())
     {
-        Logged = reason => owner.Notify(SystemdNotifier.NoStatus + "Waiting to join a cluster: " + reason),
+        Logged = reason => owner.Notify(ServiceStates.NoStatus + "Waiting to join a cluster: " + reason),
     };
 
     /// <summary>Serves until <paramref name="wait"/> has completed.</summary>
@@ -29,8 +29,8 @@ internal sealed class WaitPhase(
         await peers.ServeAsync(peerHandler).ConfigureAwait(false);
         await probes.StartAsync().ConfigureAwait(false);
         // The other members may be started only after this one has reported that it is ready.
-        owner.Notify(SystemdNotifier.Ready);
+        owner.Notify(ServiceStates.Ready);
         await wait().ConfigureAwait(false);
-        owner.Notify(SystemdNotifier.NoStatus);
+        owner.Notify(ServiceStates.NoStatus);
     }
 }

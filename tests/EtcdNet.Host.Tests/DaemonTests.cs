@@ -32,7 +32,7 @@ public sealed class DaemonTests : IDisposable
 
         Run stopped = await RestartAloneAsync();
         await stopped.DisposeAsync();
-        Assert.DoesNotContain(SystemdNotifier.Ready, stopped.States);
+        Assert.DoesNotContain(ServiceStates.Ready, stopped.States);
 
         await using (Run alone = await RestartAloneAsync())
         {
@@ -43,7 +43,7 @@ public sealed class DaemonTests : IDisposable
         await using Run waiting = await RestartAloneAsync();
         await using Run peer = Start(1, members: 2);
         await waiting.UntilReadyAsync();
-        Assert.Equal([SystemdNotifier.NoStatus, SystemdNotifier.Ready], waiting.States.TakeLast(2));
+        Assert.Equal([ServiceStates.NoStatus, ServiceStates.Ready], waiting.States.TakeLast(2));
     }
 
     [Fact]
@@ -85,7 +85,7 @@ public sealed class DaemonTests : IDisposable
         await UntilAsync(() => run.Clock.ActiveTimers == 1);
         run.Clock.Advance(TimeSpan.FromSeconds(54));
         Assert.Equal(1, run.Clock.ActiveTimers);
-        Assert.Equal([SystemdNotifier.StillStarting, SystemdNotifier.Rejoining], run.States.Distinct());
+        Assert.Equal([ServiceStates.StillStarting, ServiceStates.Rejoining], run.States.Distinct());
         return run;
     }
 
@@ -157,7 +157,7 @@ public sealed class DaemonTests : IDisposable
 
         public void Serving(RunningMember member) => Member.TrySetResult(member);
 
-        public Task UntilReadyAsync() => UntilAsync(() => States.Contains(SystemdNotifier.Ready));
+        public Task UntilReadyAsync() => UntilAsync(() => States.Contains(ServiceStates.Ready));
 
         public async ValueTask DisposeAsync()
         {
