@@ -129,7 +129,7 @@ public static class OptionsReader
     private static TelemetryOptions Telemetry(FlagValues values) => new()
     {
         Traces = values.Bool("enable-distributed-tracing"),
-        Address = values.Text("distributed-tracing-address"),
+        Address = values.IsGiven("distributed-tracing-address") ? values.Text("distributed-tracing-address") : null,
         ServiceName = values.Text("distributed-tracing-service-name"),
         InstanceId = values.Text("distributed-tracing-instance-id"),
         SamplesPerMillion =

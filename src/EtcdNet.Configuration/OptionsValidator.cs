@@ -114,7 +114,7 @@ public static class OptionsValidator
             throw new ConfigurationException("--etcdnet-otlp-metrics-interval must be at least "
                 + $"{GoValue.FormatDuration(MetricsIntervalMin)} and at most "
                 + $"{GoValue.FormatDuration(MetricsIntervalMax)} (set to {GoValue.FormatDuration(interval)})");
-        if (options.Any && CollectorError(options.Address) is { } error)
+        if (options is { Any: true, Address: { } address } && CollectorError(address) is { } error)
             throw new ConfigurationException(error);
     }
 

@@ -69,10 +69,12 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
         using FailureScope failures = owner.OutlivesMember
             ? new FailureScope(ownsProcess: false, error => _fatal.TrySetResult(error))
             : new FailureScope(ownsProcess: true, ExitExhausted);
+        await using OtlpExport? export = options.Telemetry.Any ? new OtlpExport(options.Telemetry, serverLog) : null;
         try
         {
+            export?.Start(options, ownsProcess: !owner.OutlivesMember);
             using var recovery = new RecoveryLog(_progress, FailureScope.Clock, serverLog.Logger);
-            await RunMembersAsync(owner).ConfigureAwait(false);
+            await RunMembersAsync(owner, export).ConfigureAwait(false);
             // The shutdown itself can fail, for example in the final checkpoint.
             if (_fatal.Task.IsCompleted)
                 return Failed(await _fatal.Task.ConfigureAwait(false));
@@ -136,7 +138,7 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
             or StateMachine.UnknownEntryException;
 
     /// <summary>Prepares the process, and runs one member after another while the startup mode asks for it.</summary>
-    private async Task RunMembersAsync(IMemberHost owner)
+    private async Task RunMembersAsync(IMemberHost owner, OtlpExport? export)
     {
         _lifecycle.Starting();
         if (options.MemoryMlock)
@@ -158,7 +160,7 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
         {
             try
             {
-                await RunMemberAsync(owner, withKeys, tls, mode).ConfigureAwait(false);
+                await RunMemberAsync(owner, withKeys, tls, mode, export).ConfigureAwait(false);
                 if (!mode.Continues || _fatal.Task.IsCompleted)
                     return;
             }
@@ -171,7 +173,8 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
     }
 
     /// <summary>Runs the phases of one member. Its resources are released in the reverse order.</summary>
-    private async Task RunMemberAsync(IMemberHost owner, EtcdOptions withKeys, MemberTls tls, IStartupMode mode)
+    private async Task RunMemberAsync(
+        IMemberHost owner, EtcdOptions withKeys, MemberTls tls, IStartupMode mode, OtlpExport? export)
     {
         await mode.WaitAsync(owner, _progress).ConfigureAwait(false);
         using var addresses = ListenAddresses.Bind(options, tls);
@@ -184,8 +187,7 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
         var features = new MemberFeatures(options, serverLog.Logger);
         (CollectorRegistry registry, ServerMetrics metrics) = NewMetrics();
         using var expiry = new ExpiryMonitor(tls.Files, registry, FailureScope.Clock, serverLog.Logger);
-        await using OtlpExport? export =
-            options.Telemetry.Any ? new OtlpExport(options.Telemetry, registry, serverLog) : null;
+        export?.Attach(registry);
 
         RunningMember member = new OpenPhase(options, owner, serverLog.Logger)
             .Run(settings, addresses, metrics, error => _fatal.TrySetResult(error));

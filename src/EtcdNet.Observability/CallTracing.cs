@@ -1,6 +1,5 @@
 using System.Diagnostics;
 using System.Globalization;
-using EtcdNet.Configuration;
 using EtcdNet.Protocol;
 using EtcdNet.Transport;
 
@@ -10,28 +9,14 @@ namespace EtcdNet.Observability;
 /// Creates a server span for each sampled call, named as otelgrpc does in etcd 3.6. A <c>traceparent</c> header decides
 /// whether a call is traced; other calls are sampled at random. An untraced call costs only the header lookup.
 /// </summary>
-internal sealed class CallTracing : IDisposable
+/// <param name="source">The source of the spans.</param>
+/// <param name="samplesPerMillion">The sampling rate for calls without a <c>traceparent</c>.</param>
+internal sealed class CallTracing(ActivitySource source, int samplesPerMillion)
 {
     private const int Million = 1_000_000;
 
-    private readonly ActivitySource _source = new("EtcdNet", Versions.EtcdNet);
-    private readonly ActivityListener _listener;
-    private readonly int _samplesPerMillion;
-
-    /// <param name="samplesPerMillion">The sampling rate for calls without a <c>traceparent</c>.</param>
-    /// <param name="finished">Receives each completed span. Must not block.</param>
-    public CallTracing(int samplesPerMillion, Action<Activity> finished)
-    {
-        _samplesPerMillion = samplesPerMillion;
-        _listener = new ActivityListener
-        {
-            ShouldListenTo = source => ReferenceEquals(source, _source),
-            // Record every activity, because Begin creates one only for calls that it has already chosen to sample.
-            Sample = static (ref _) => ActivitySamplingResult.AllDataAndRecorded,
-            ActivityStopped = finished,
-        };
-        ActivitySource.AddActivityListener(_listener);
-    }
+    /// <summary>The source of this member's spans. Other members in the process have one of the same name.</summary>
+    public ActivitySource Source => source;
 
     /// <summary>Starts a span if the call is sampled.</summary>
     public void Begin(GrpcCall call)
@@ -44,12 +29,12 @@ internal sealed class CallTracing : IDisposable
             if (!parent.TraceFlags.HasFlag(ActivityTraceFlags.Recorded))
                 return;
         }
-        else if (_samplesPerMillion == 0 || Random.Shared.Next(Million) >= _samplesPerMillion)
+        else if (samplesPerMillion == 0 || Random.Shared.Next(Million) >= samplesPerMillion)
         {
             return;
         }
         GrpcMethod method = call.Method;
-        Activity? activity = _source.StartActivity(method.Path[1..], ActivityKind.Server, parent);
+        Activity? activity = source.StartActivity(method.Path[1..], ActivityKind.Server, parent);
         if (activity is null)
             return;
         // Later work on this thread must not be attributed to the call.
@@ -77,13 +62,6 @@ internal sealed class CallTracing : IDisposable
         if (IsFailure(code))
             activity.SetStatus(ActivityStatusCode.Error, message);
         activity.Stop();
-    }
-
-    /// <inheritdoc/>
-    public void Dispose()
-    {
-        _listener.Dispose();
-        _source.Dispose();
     }
 
     /// <summary>Whether a status is a server error under OpenTelemetry's conventions for gRPC.</summary>

@@ -1,111 +1,147 @@
 using System.Diagnostics;
+using System.Security.Cryptography;
+using System.Text;
+using EtcdNet.Configuration;
 using EtcdNet.Configuration.Options;
 using EtcdNet.Core.Logging;
 using EtcdNet.Core.Metrics;
-using EtcdNet.Protocol.Otlp;
-using EtcdNet.Runtime;
-using EtcdNet.StateMachine.Errors;
+using Microsoft.Extensions.Logging;
+using OpenTelemetry;
+using OpenTelemetry.Exporter;
+using OpenTelemetry.Logs;
+using OpenTelemetry.Resources;
+using OpenTelemetry.Trace;
 using Prometheus;
-using Serilog;
-using Serilog.Events;
 
 namespace EtcdNet.Observability;
 
-/// <summary>
-/// Exports spans, metrics and logs to an OpenTelemetry collector. Exporting never blocks a request, and an unreachable
-/// collector causes one warning.
-/// </summary>
-/// <remarks>
-/// The OpenTelemetry SDK is not used because it cannot export histograms that are already aggregated.
-/// </remarks>
-internal sealed class OtlpExport : IAsyncDisposable
+/// <summary>Exports spans, metrics and logs to an OpenTelemetry collector. Requests never wait for it.</summary>
+internal sealed class OtlpExport(TelemetryOptions options, ServerLog serverLog) : IAsyncDisposable
 {
+    /// <summary>The instrumentation scope of all records.</summary>
+    public const string Scope = "EtcdNet";
+
+    private const string RetryVariable = "OTEL_DOTNET_EXPERIMENTAL_OTLP_RETRY";
+
     // An unreachable collector must not delay the shutdown.
-    private static readonly TimeSpan s_flushTimeout = TimeSpan.FromSeconds(2);
+    private const int FlushMilliseconds = 2000;
 
-    private readonly OtlpClient _client;
-    private readonly CancellationTokenSource _stopping = new();
-    private readonly CancellationTokenSource _abort = new();
-    private readonly List<Task> _running = [];
-    private readonly OtlpQueue<Activity>? _spans;
-    private readonly OtlpQueue<LogEvent>? _lines;
+    private readonly List<OtlpCollector> _collectors = [];
+    private readonly List<Func<Task>> _flushes = [];
+    private readonly List<IDisposable> _owned = [];
+    private OtlpMetrics? _metrics;
 
-    /// <param name="options">What to export; <see cref="TelemetryOptions.Any"/> must be true.</param>
-    /// <param name="registry">The metrics to export. Two export counters are added to it.</param>
-    /// <param name="serverLog">The log of the process, whose events may be exported too.</param>
-    public OtlpExport(TelemetryOptions options, CollectorRegistry registry, ServerLog serverLog)
+    /// <summary>Creates the spans; null if tracing is disabled.</summary>
+    public CallTracing? Tracing { get; private set; }
+
+    /// <summary>Starts the export. Invalid variables disable it, because they must not keep a member down.</summary>
+    /// <param name="member">The member's options.</param>
+    /// <param name="ownsProcess">False for an embedded member, whose environment belongs to its application.</param>
+    public void Start(EtcdOptions member, bool ownsProcess)
     {
-        ILogger log = serverLog.Logger;
-        _client = new OtlpClient(options.Address, log);
-        Resource resource = OtlpText.ResourceOf(options);
-        IMetricFactory factory = registry.Factory();
-        Counter sent = factory.CreateCounter("etcdnet_otlp_sent_total", "Records that the collector has taken, by signal.", ["signal"]);
-        Counter dropped = factory.CreateCounter("etcdnet_otlp_dropped_total", "Records that were not sent, by signal.", ["signal"]);
-        if (options.Traces)
+        if (ownsProcess && string.IsNullOrEmpty(Environment.GetEnvironmentVariable(RetryVariable)))
+            Environment.SetEnvironmentVariable(RetryVariable, "in_memory");
+        try
         {
-            _spans = new OtlpQueue<Activity>(SpanEncoder.Service, new SpanEncoder(resource).Encode);
-            Tracing = new CallTracing(options.SamplesPerMillion, _spans.Add);
-            Run(_spans, "traces");
+            if (bool.TryParse(Environment.GetEnvironmentVariable("OTEL_SDK_DISABLED"), out bool disabled) && disabled)
+                throw new NotSupportedException("OTEL_SDK_DISABLED is true");
+            ResourceBuilder resource = ResourceOf(member, ownsProcess);
+            if (options.Traces)
+                StartTraces(resource, NewCollector("traces"));
+            if (options.Logs)
+                StartLogs(resource, NewCollector("logs"));
+            if (options.Metrics)
+            {
+                _metrics = new OtlpMetrics(resource.Build(), NewCollector("metrics"), options.MetricsInterval);
+                _flushes.Add(_metrics.StopAsync);
+            }
         }
-        if (serverLog.Forwarded is { } lines)
+        catch (Exception error) when (error is not OutOfMemoryException)
         {
-            _lines = lines;
-            Run(lines, "logs");
-        }
-        if (options.Metrics)
-        {
-            var encoder = new MetricsEncoder(registry, resource, Process.GetCurrentProcess().StartTime.ToUniversalTime());
-            _running.Add(SendMetricsAsync(encoder, options.MetricsInterval, sent.WithLabels("metrics"), dropped.WithLabels("metrics")));
-        }
-        log.ForContext<OtlpExport>().With(
-            ("address", options.Address), ("service-name", options.ServiceName), ("service-instance-id", options.InstanceId), ("traces", options.Traces),
-            ("sampling-rate", options.SamplesPerMillion), ("metrics", options.Metrics), ("logs", options.Logs)).Information("distributed tracing setup enabled");
-
-        void Run<T>(OtlpQueue<T> queue, string signal)
-        {
-            queue.Overflowed = () => serverLog.Limits.Report(Limit.TelemetryQueue, signal);
-            Counter.Child droppedHere = dropped.WithLabels(signal);
-            registry.AddBeforeCollectCallback(() => droppedHere.IncTo(queue.Dropped));
-            _running.Add(queue.RunAsync(_client, sent.WithLabels(signal), _stopping.Token, _abort.Token));
+            serverLog.Logger.ForContext<OtlpExport>().With(("error", error.Message))
+                .Warning("cannot export to OpenTelemetry; check the OTEL_* variables");
         }
     }
 
-    /// <summary>Creates the spans; null if tracing is disabled.</summary>
-    public CallTracing? Tracing { get; }
+    /// <summary>Exports the metrics of a member, to which it adds the counters of the export.</summary>
+    public void Attach(CollectorRegistry registry)
+    {
+        IMetricFactory factory = registry.Factory();
+        Counter sent = factory.CreateCounter(
+            "etcdnet_otlp_sent_total", "Records that the collector has taken, by signal.", ["signal"]);
+        Counter dropped = factory.CreateCounter(
+            "etcdnet_otlp_dropped_total", "Records that were not sent, by signal.", ["signal"]);
+        registry.AddBeforeCollectCallback(() => _collectors.ForEach(collector =>
+        {
+            sent.WithLabels(collector.Signal).IncTo(collector.Sent);
+            dropped.WithLabels(collector.Signal).IncTo(collector.Dropped);
+        }));
+        _metrics?.Attach(registry);
+        foreach (OtlpCollector collector in _collectors)
+        {
+            collector.Log.With(("service-name", options.ServiceName), ("sampling-rate", options.SamplesPerMillion))
+                .Information("distributed tracing setup enabled");
+        }
+    }
 
     /// <summary>Flushes pending data for at most two seconds.</summary>
     public async ValueTask DisposeAsync()
     {
-        Tracing?.Dispose();
-        _spans?.Complete();
-        _lines?.Complete();
-        await _stopping.CancelAsync().ConfigureAwait(false);
-        _abort.CancelAfter(s_flushTimeout);
-        await Task.WhenAll(_running).ConfigureAwait(false);
-        _client.Dispose();
-        _stopping.Dispose();
-        _abort.Dispose();
+        serverLog.Forward = null;
+        await Task.WhenAll(_flushes.Select(static flush => flush()))
+            .WaitAsync(TimeSpan.FromMilliseconds(FlushMilliseconds))
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        foreach (IDisposable each in _owned.Concat(_collectors))
+            each.Dispose();
     }
 
-    private async Task SendMetricsAsync(MetricsEncoder encoder, TimeSpan interval, Counter.Child sent, Counter.Child dropped)
+    /// <summary>Builds the attributes that identify the member. Later ones override earlier ones.</summary>
+    private ResourceBuilder ResourceOf(EtcdOptions member, bool ownsProcess)
     {
-        using var timer = new PeriodicTimer(interval);
-        bool more = true;
-        while (more)
+        // Names are unique only in a cluster, but no two members share a data directory. A restart keeps the ID.
+        byte[] place = Encoding.UTF8.GetBytes($"{Environment.MachineName}:{Path.GetFullPath(member.DataDir)}");
+        string derived = $"{member.Name}-{Convert.ToHexStringLower(SHA256.HashData(place), 0, 4)}";
+        // An instance ID in an application's variables would be the same for all of its members.
+        string? instance = options.InstanceId.Length > 0 ? options.InstanceId : ownsProcess ? null : derived;
+        return ResourceBuilder.CreateEmpty().AddAttributes([new("service.instance.id", derived)])
+            .AddEnvironmentVariableDetector()
+            .AddService(options.ServiceName, autoGenerateServiceInstanceId: false, serviceInstanceId: instance);
+    }
+
+    private OtlpCollector NewCollector(string signal)
+    {
+        _collectors.Add(new OtlpCollector(signal, options.Address, serverLog.Logger));
+        return _collectors[^1];
+    }
+
+    private void StartTraces(ResourceBuilder resource, OtlpCollector collector)
+    {
+        var source = new ActivitySource(Scope, Versions.EtcdNet);
+        var queue = new OtlpQueue<Activity>(
+            new OtlpTraceExporter(collector.Options),
+            static (exporter, size, delay) => new BatchActivityExportProcessor(exporter, size, delay),
+            collector, serverLog.Limits)
         {
-            try
-            {
-                await timer.WaitForNextTickAsync(_stopping.Token).ConfigureAwait(false);
-            }
-            catch (OperationCanceledException)
-            {
-                // Export once more before shutdown.
-                more = false;
-            }
-            var metrics = await encoder.EncodeAsync(WallClock.Now().UtcDateTime).ConfigureAwait(false);
-            OtlpOutcome outcome =
-                await _client.SendAsync(MetricsEncoder.Service, metrics, _abort.Token).ConfigureAwait(false);
-            (outcome == OtlpOutcome.Taken ? sent : dropped).Inc();
-        }
+            Accepts = span => span.Source == source,
+        };
+        // CallTracing creates a span only for a call that it has chosen to sample.
+        TracerProvider provider = Sdk.CreateTracerProviderBuilder().SetResourceBuilder(resource).AddSource(Scope)
+            .SetSampler(new AlwaysOnSampler()).AddProcessor(queue).Build();
+        _owned.AddRange(provider, source);
+        _flushes.Add(() => Task.Run(() => queue.Shutdown(FlushMilliseconds)));
+        Tracing = new CallTracing(source, options.SamplesPerMillion);
+    }
+
+    private void StartLogs(ResourceBuilder resource, OtlpCollector collector)
+    {
+        var queue = new OtlpQueue<LogRecord>(
+            new OtlpLogExporter(collector.Options),
+            static (exporter, size, delay) => new BatchLogRecordExportProcessor(exporter, size, delay),
+            collector, serverLog.Limits);
+        ILoggerFactory factory = LoggerFactory.Create(logging => logging.SetMinimumLevel(LogLevel.Trace)
+            .AddOpenTelemetry(otlp => otlp.SetResourceBuilder(resource).AddProcessor(queue)));
+        _owned.Add(factory);
+        _flushes.Add(() => Task.Run(() => queue.Shutdown(FlushMilliseconds)));
+        serverLog.Forward = new OtlpLogSink(factory.CreateLogger(Scope));
     }
 }

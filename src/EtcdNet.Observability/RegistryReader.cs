@@ -3,8 +3,8 @@ using Prometheus;
 namespace EtcdNet.Observability;
 
 /// <summary>
-/// Reads a metrics registry in the form of etcd's <c>/metrics</c> output: families sorted by name, with empty ones
-/// omitted. prometheus-net exposes its values only as text, in registration order.
+/// Reads a metrics registry family by family, and omits those without samples, as etcd does. prometheus-net exposes
+/// its values only as text.
 /// </summary>
 internal sealed class RegistryReader(CollectorRegistry registry)
 {
@@ -23,26 +23,17 @@ internal sealed class RegistryReader(CollectorRegistry registry)
     {
         MemoryStream text = Interlocked.Exchange(ref _spare, null) ?? new MemoryStream(InitialBytes);
         await export(text).ConfigureAwait(false);
-        foreach (ReadOnlyMemory<byte> family in Split(text.GetBuffer().AsMemory(0, (int)text.Length)))
-            show(new MetricFamily(family));
+        ReadOnlyMemory<byte> rest = text.GetBuffer().AsMemory(0, (int)text.Length);
+        while (rest.Length > 0)
+        {
+            int next = rest.Span.IndexOf("\n# HELP "u8) + 1;
+            ReadOnlyMemory<byte> family = next > 0 ? rest[..next] : rest;
+            if (HasSamples(family.Span))
+                show(new MetricFamily(family));
+            rest = rest[family.Length..];
+        }
         text.SetLength(0);
         _spare = text;
-    }
-
-    private static List<ReadOnlyMemory<byte>> Split(ReadOnlyMemory<byte> text)
-    {
-        var families = new List<ReadOnlyMemory<byte>>();
-        while (text.Length > 0)
-        {
-            int next = text.Span.IndexOf("\n# HELP "u8) + 1;
-            ReadOnlyMemory<byte> family = next > 0 ? text[..next] : text;
-            if (HasSamples(family.Span))
-                families.Add(family);
-            text = text[family.Length..];
-        }
-        // This sorts by name: each family starts with its name, and the space after it sorts before any name character.
-        families.Sort(static (a, b) => a.Span.SequenceCompareTo(b.Span));
-        return families;
     }
 
     private static bool HasSamples(ReadOnlySpan<byte> family)

@@ -21,15 +21,12 @@ public sealed class ServerLog : IDisposable
     private readonly LogQueue[] _queues;
     private readonly List<(RotatingFile File, LogQueue Queue)> _files = [];
 
-    private ServerLog(
-        IReadOnlyList<ILogEventSink> sinks, LogEventLevel level, OtlpQueue<LogEvent>? forwarded = null,
-        string configurationFile = "")
+    private ServerLog(IReadOnlyList<ILogEventSink> sinks, LogEventLevel level, string configurationFile = "")
     {
         _queues = [.. sinks.OfType<LogQueue>()];
         Level = new LoggingLevelSwitch(level);
-        Forwarded = forwarded;
         LoggerConfiguration configuration = new LoggerConfiguration().MinimumLevel.ControlledBy(Level);
-        foreach (ILogEventSink sink in forwarded is null ? sinks : [.. sinks, new ForwardingSink(forwarded)])
+        foreach (ILogEventSink sink in sinks.Append(new ForwardingSink(this)))
             configuration.WriteTo.Sink(sink);
         logger = configuration.Enrich.With(new ConfigurationKeyEnricher(configurationFile)).CreateLogger();
     }
@@ -46,8 +43,8 @@ public sealed class ServerLog : IDisposable
     /// <summary>The minimum log level, which can be changed at any time.</summary>
     public LoggingLevelSwitch Level { get; }
 
-    /// <summary>The events queued for the OpenTelemetry collector; null if log export is disabled.</summary>
-    internal OtlpQueue<LogEvent>? Forwarded { get; }
+    /// <summary>Also receives the events, and must not block; null if the log is not exported.</summary>
+    internal ILogEventSink? Forward { get; set; }
 
     /// <summary>Logs and counts the limits that the member reaches.</summary>
     internal LimitReporter Limits =>
@@ -61,13 +58,12 @@ public sealed class ServerLog : IDisposable
     /// <exception cref="ConfigurationException">There is no journal.</exception>
     public static ServerLog Open(EtcdOptions options, string configurationFile = "")
     {
-        OtlpQueue<LogEvent>? forwarded = Forwarding(options);
         if (options.LogOutputs.Contains(LogOutput.Journal))
         {
             if (JournalSink.Missing(JournalSink.SocketPath) is { } reason)
                 throw new ConfigurationException(reason);
             var journal = new JournalSink(JournalSink.SocketPath, options.LogFormat, StandardStream.OpenError());
-            return new ServerLog([new LogQueue(journal)], options.LogLevel, forwarded, configurationFile);
+            return new ServerLog([new LogQueue(journal)], options.LogLevel, configurationFile);
         }
 
         var streams = new List<Stream>();
@@ -81,7 +77,7 @@ public sealed class ServerLog : IDisposable
             });
         }
         LogQueue[] queues = [.. streams.Select(stream => new LogQueue(stream, options.LogFormat))];
-        var log = new ServerLog(queues, options.LogLevel, forwarded, configurationFile);
+        var log = new ServerLog(queues, options.LogLevel, configurationFile);
         for (int i = 0; i < queues.Length; i++)
         {
             if (streams[i] is RotatingFile file)
@@ -131,7 +127,7 @@ public sealed class ServerLog : IDisposable
     /// <summary>Creates the log of an embedded member. The options are null while they are still being read.</summary>
     internal static ServerLog ToSink(ILogEventSink sink, EtcdOptions? options) => options is null
         ? new ServerLog([sink], LogEventLevel.Information)
-        : new ServerLog([new LogQueue(sink)], options.LogLevel, Forwarding(options));
+        : new ServerLog([new LogQueue(sink)], options.LogLevel);
 
     /// <inheritdoc/>
     public void Dispose()
@@ -140,11 +136,8 @@ public sealed class ServerLog : IDisposable
         CloseAsync().Wait(DrainTimeout);
     }
 
-    private static OtlpQueue<LogEvent>? Forwarding(EtcdOptions options) =>
-        options.Telemetry.Logs ? new OtlpQueue<LogEvent>(OtlpLogEncoder.Service, new OtlpLogEncoder(OtlpText.ResourceOf(options.Telemetry)).Encode) : null;
-
-    private sealed class ForwardingSink(OtlpQueue<LogEvent> queue) : ILogEventSink
+    private sealed class ForwardingSink(ServerLog log) : ILogEventSink
     {
-        public void Emit(LogEvent logEvent) => queue.Add(logEvent);
+        public void Emit(LogEvent logEvent) => log.Forward?.Emit(logEvent);
     }
 }

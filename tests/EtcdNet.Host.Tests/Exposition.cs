@@ -37,7 +37,6 @@ internal sealed partial class Exposition
             var words = line.Split(' ', 4);
             if (line.StartsWith("# HELP ", StringComparison.Ordinal))
             {
-                Assert.True(string.CompareOrdinal(family, words[2]) < 0, $"{words[2]} is not in order");
                 family = words[2];
                 result.Help.Add(family, words[3]);
             }

@@ -29,7 +29,10 @@ public sealed class ProjectDependencyTests
         { "EtcdNet.Platform", ["EtcdNet.Memory"], ["DnsClient", "Serilog"] },
         { "EtcdNet.Configuration", ["EtcdNet.Operations"], ["YamlDotNet"] },
         { "EtcdNet.Tls", ["EtcdNet.Configuration", "EtcdNet.Platform"], ["BouncyCastle.Cryptography"] },
-        { "EtcdNet.Observability", ["EtcdNet.Configuration", "EtcdNet.Platform", "EtcdNet.Transport"], [] },
+        {
+            "EtcdNet.Observability", ["EtcdNet.Configuration", "EtcdNet.Platform", "EtcdNet.Transport"],
+            ["OpenTelemetry.Exporter.OpenTelemetryProtocol"]
+        },
         { "EtcdNet.CommandClient", ["EtcdNet.Tls"], ["Grpc.Net.Client"] },
         {
             "EtcdNet.Api", ["EtcdNet.Observability", "EtcdNet.Tls"],

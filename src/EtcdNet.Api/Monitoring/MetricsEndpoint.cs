@@ -16,7 +16,7 @@ namespace EtcdNet.Api.Monitoring;
 /// </summary>
 /// <remarks>
 /// The middleware writes its response to a buffer, called a rendering, because it has no limit on concurrent scrapes,
-/// does not compress, and orders and spells the metrics differently from etcd.
+/// does not compress, and spells bucket bounds differently from etcd.
 /// Scrapes never wait for the memory budget, so that an overload can be observed. Instead, only a few renderings exist
 /// at a time, and further scrapes share the newest. When that is too old, the readers of the oldest are aborted.
 /// </remarks>

@@ -41,11 +41,13 @@ public static partial class FlagTable
         new("enable-distributed-tracing", FlagKind.Bool, "false", FlagGroup.Tracing, FlagStatus.Built,
             "Export a span per RPC to an OpenTelemetry collector.") { Versions = "3.6–3.8" },
         new("distributed-tracing-address", FlagKind.Text, "localhost:4317", FlagGroup.Tracing, FlagStatus.Built,
-            "Address (host:port) of the collector, OTLP over gRPC.") { Versions = "3.6–3.8" },
+            "Address (host:port) of the collector, OTLP over gRPC. Overrides OTEL_EXPORTER_OTLP_ENDPOINT.")
+            { Versions = "3.6–3.8" },
         new("distributed-tracing-service-name", FlagKind.Text, "etcd", FlagGroup.Tracing, FlagStatus.Built,
             "Service name in traces; the same on all members.") { Versions = "3.6–3.8" },
         new("distributed-tracing-instance-id", FlagKind.Text, "", FlagGroup.Tracing, FlagStatus.Built,
-            "Instance ID in traces; unique to this member.") { Versions = "3.6–3.8" },
+            "Instance ID in traces; unique to this member. By default, it is derived from the name.")
+            { Versions = "3.6–3.8" },
         new("distributed-tracing-sampling-rate", FlagKind.Int, "0", FlagGroup.Tracing, FlagStatus.Built,
             "Number of RPCs to sample per million, unless the client has decided (0: only those sampled by the client).") { Versions = "3.6–3.8" },
         new("config-file", FlagKind.Text, "", FlagGroup.Features, FlagStatus.Built,

@@ -12,13 +12,13 @@ public sealed record TelemetryOptions
     /// <summary>Whether to export the log (<c>--etcdnet-otlp-logs</c>).</summary>
     public bool Logs { get; init; }
 
-    /// <summary>host:port of the collector's gRPC receiver (<c>--distributed-tracing-address</c>).</summary>
-    public string Address { get; init; } = "localhost:4317";
+    /// <summary>host:port of the gRPC receiver; null without <c>--distributed-tracing-address</c>.</summary>
+    public string? Address { get; init; }
 
     /// <summary>The attribute service.name (<c>--distributed-tracing-service-name</c>).</summary>
     public string ServiceName { get; init; } = "etcd";
 
-    /// <summary>The attribute service.instance.id, left out when empty (<c>--distributed-tracing-instance-id</c>).</summary>
+    /// <summary>The attribute service.instance.id, or empty (<c>--distributed-tracing-instance-id</c>).</summary>
     public string InstanceId { get; init; } = "";
 
     /// <summary>

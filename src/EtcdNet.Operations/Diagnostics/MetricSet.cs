@@ -1,14 +1,4 @@
-using System.Globalization;
-using System.Text;
-
 namespace EtcdNet.Operations.Diagnostics;
-
-/// <summary>One sample of a metric. The value is finite.</summary>
-internal sealed record MetricValue(string Name, Dictionary<string, string> Labels, double Value)
-{
-    /// <summary>Returns the value of a label; empty if the sample does not have it.</summary>
-    public string Label(string name) => Labels.GetValueOrDefault(name, "");
-}
 
 /// <summary>The samples of a member's metrics that the diagnostics use.</summary>
 internal sealed class MetricSet
@@ -42,7 +32,7 @@ internal sealed class MetricSet
         using var reader = new StringReader(prometheusText);
         while (reader.ReadLine() is { } line)
         {
-            if (ParseLine(line.AsSpan().Trim(), static name => IsUsed(name) || IsHistogramPart(name)) is { } sample)
+            if (MetricValue.Parse(line, static name => IsUsed(name) || IsHistogramPart(name)) is { } sample)
                 metrics._samples.Add(sample);
         }
         return metrics;
@@ -50,7 +40,7 @@ internal sealed class MetricSet
 
     /// <summary>Returns the first value of any metric in the Prometheus text format; null if it has none.</summary>
     public static double? Find(string prometheusText, string name) => prometheusText.Split('\n')
-        .Select(line => ParseLine(line.AsSpan().Trim(), other => other == name)?.Value)
+        .Select(line => MetricValue.Parse(line, other => other == name)?.Value)
         .FirstOrDefault(static value => value is not null);
 
     /// <summary>Returns the samples with a name, in the order of the text.</summary>
@@ -71,7 +61,7 @@ internal sealed class MetricSet
         foreach (MetricValue bucket in All(histogram + "_bucket"))
         {
             // Bucket bounds are computed by repeated multiplication, so allow for rounding errors.
-            if (bucket.Label(label) == labelValue && TryParseNumber(bucket.Label("le"), out double bound)
+            if (bucket.Label(label) == labelValue && MetricValue.TryParseNumber(bucket.Label("le"), out double bound)
                 && bound >= limit * 0.999)
             {
                 within = Math.Min(within, bucket.Value);
@@ -80,70 +70,7 @@ internal sealed class MetricSet
         return (total - within, total);
     }
 
-    private static MetricValue? ParseLine(ReadOnlySpan<char> line, Func<string, bool> isWanted)
-    {
-        int end = line.IndexOfAny('{', ' ', '\t');
-        if (end <= 0 || line[0] == '#')
-            return null;
-        string name = line[..end].ToString();
-        if (!isWanted(name))
-            return null;
-        line = line[end..].TrimStart();
-        var labels = new Dictionary<string, string>();
-        if (line.StartsWith('{') && !TryReadLabels(ref line, labels))
-            return null;
-        line = line.TrimStart();
-        // A timestamp may follow the value.
-        end = line.IndexOfAny(' ', '\t');
-        return TryParseNumber(end < 0 ? line : line[..end], out double value)
-            ? new MetricValue(name, labels, value)
-            : null;
-    }
-
     private static bool IsHistogramPart(string name) =>
         name.LastIndexOf('_') is > 0 and var last && name.AsSpan(last) is "_bucket" or "_count" or "_sum"
         && IsUsed(name[..last]);
-
-    /// <summary>Reads the labels in braces and advances past the closing brace.</summary>
-    private static bool TryReadLabels(ref ReadOnlySpan<char> text, Dictionary<string, string> labels)
-    {
-        text = text[1..].TrimStart();
-        while (!text.StartsWith('}'))
-        {
-            int equals = text.IndexOf('=');
-            if (equals <= 0)
-                return false;
-            string name = text[..equals].TrimEnd().ToString();
-            text = text[(equals + 1)..].TrimStart();
-            if (ReadQuoted(ref text) is not { } value)
-                return false;
-            labels[name] = value;
-            text = text.TrimStart(", \t");
-        }
-        text = text[1..];
-        return true;
-    }
-
-    private static string? ReadQuoted(ref ReadOnlySpan<char> text)
-    {
-        if (!text.StartsWith('"'))
-            return null;
-        var value = new StringBuilder();
-        for (int at = 1; at < text.Length; at++)
-        {
-            char next = text[at];
-            if (next == '"')
-            {
-                text = text[(at + 1)..];
-                return value.ToString();
-            }
-            if (next == '\\' && ++at < text.Length)
-                next = text[at] == 'n' ? '\n' : text[at];
-            value.Append(next);
-        }
-        return null;
-    }
-
-    private static bool TryParseNumber(ReadOnlySpan<char> text, out double value) =>
-        double.TryParse(text, NumberStyles.Float, CultureInfo.InvariantCulture, out value) && double.IsFinite(value);
 }

@@ -61,7 +61,7 @@ public sealed class SignalsTests
         Assert.Equal(
             lines[first..(first + records.Count)].Select(line => line.GetProperty("msg").GetString()), records.Select(record => record.Body.StringValue));
         LogRecord start = records[0];
-        Assert.Equal((9, "info"), (start.SeverityNumber, start.SeverityText));
+        Assert.Equal((9, "Information"), (start.SeverityNumber, start.SeverityText));
         var fields = Attributes(start.Attributes);
         Assert.Equal("hosting/Daemon.cs", fields["caller"]);
         Assert.Equal("default", fields["name"]);

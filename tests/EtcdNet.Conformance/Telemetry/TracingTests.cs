@@ -120,7 +120,9 @@ public sealed class TracingTests
         Assert.Equal(Status.Types.StatusCode.Error, span.Status.Code);
         Assert.Equal("etcdserver: server stopped", span.Status.Message);
         var resource = receiver.Traces.First().ResourceSpans[0].Resource;
-        Assert.Equal("etcd", Assert.Single(Attributes(resource.Attributes)).Value);
+        Assert.Equal(2, resource.Attributes.Count);
+        Assert.Equal("etcd", Attributes(resource.Attributes)["service.name"]);
+        Assert.Matches("^default-[0-9a-f]{8}$", Attributes(resource.Attributes)["service.instance.id"]);
     }
 
     [Fact]
@@ -144,7 +146,7 @@ public sealed class TracingTests
     }
 
     [Fact]
-    public async Task A_collector_that_is_away_is_logged_once_and_blocks_no_call()
+    public async Task A_collector_that_is_away_is_logged_once_per_signal_and_blocks_no_call()
     {
         int port = FreePorts.Take(1)[0];
         await using var server = await ServerProcess.StartAsync(
@@ -156,7 +158,10 @@ public sealed class TracingTests
         using var http = new HttpClient { BaseAddress = server.ClientUrl };
         // Wait for at least two attempts for each of the three signals, and for the span queue to overflow.
         await Deadline.UntilAsync(async () => await DroppedAsync(http, "traces") > 1000 && await DroppedAsync(http, "metrics") > 2, s_limit);
-        Assert.Single(server.Log.Split('\n'), line => line.Contains("collector cannot be reached", StringComparison.Ordinal));
+        string[] Warnings() => [.. server.Log.Split('\n').Where(line => line.Contains("collector cannot be reached"))];
+        await Deadline.UntilAsync(() => Task.FromResult(Warnings().Length >= 3), s_limit);
+        foreach (string signal in new[] { "traces", "metrics", "logs" })
+            Assert.Contains("refused", Assert.Single(Warnings(), line => line.Contains($"\"signal\":\"{signal}\"")));
 
         await using var receiver = await OtlpReceiver.StartAsync(port);
         await receiver.SpanAsync(_ => true);

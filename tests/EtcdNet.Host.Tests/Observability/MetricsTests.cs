@@ -1,6 +1,7 @@
 using EtcdNet.Configuration.Options;
 using EtcdNet.Core.Metrics;
 using EtcdNet.Observability;
+using EtcdNet.Operations.Diagnostics;
 using EtcdNet.Protocol;
 using Prometheus;
 
@@ -82,15 +83,15 @@ public sealed class MetricsTests
     }
 
     [Fact]
-    public void Families_are_sorted_and_none_is_empty()
+    public void Families_without_samples_are_omitted()
     {
         var registry = new CollectorRegistry();
         registry.Factory().CreateCounter("b_total", "B.", ["x"]).WithLabels("q\"b\\n\n").Inc();
         registry.Factory().CreateCounter("c_total", "C.", ["x"]);
         registry.Factory().CreateGauge("a", "A.");
         Assert.Equal(
-            "# HELP a A.\n# TYPE a gauge\na 0\n# HELP b_total B.\n# TYPE b_total counter\nb_total{x=\"q\\\"b\\\\n\\n\"} 1\n",
-            Exposition.TextOf(registry));
+            ["a A.\n# TYPE a gauge\na 0\n", "b_total B.\n# TYPE b_total counter\nb_total{x=\"q\\\"b\\\\n\\n\"} 1\n"],
+            Exposition.TextOf(registry).Split("# HELP ").Skip(1).Order(StringComparer.Ordinal));
     }
 
     [Fact]
@@ -99,9 +100,9 @@ public sealed class MetricsTests
         const string Hard = "a=\"b\",c=\\\"d\\n {}\n 7";
         var registry = new CollectorRegistry();
         registry.Factory().CreateCounter("a_total", "A.", ["x", "y"]).WithLabels(Hard, "").Inc(1.5);
-        var sample = MetricSample.Parse(Exposition.TextOf(registry).Split('\n')[2]);
+        MetricValue sample = MetricValue.Parse(Exposition.TextOf(registry).Split('\n')[2])!;
         Assert.Equal(("a_total", 1.5), (sample.Name, sample.Value));
-        Assert.Equal([("x", Hard), ("y", "")], sample.Labels);
+        Assert.Equal([("x", Hard), ("y", "")], sample.Labels.Select(static label => (label.Key, label.Value)));
     }
 
     [Theory]

@@ -4,6 +4,7 @@ using System.Security.Cryptography.X509Certificates;
 using System.Text;
 using EtcdNet.Configuration.Options;
 using EtcdNet.Observability;
+using EtcdNet.Operations.Diagnostics;
 using EtcdNet.Testing;
 using EtcdNet.Testing.Certificates;
 using EtcdNet.Tls;
@@ -141,8 +142,8 @@ public sealed class ExpiryMonitorTests : IDisposable
         [
             .. (from line in Encoding.UTF8.GetString(text.ToArray()).Split('\n')
                 where line.StartsWith("etcdnet_certificate_expiry_timestamp_seconds{", StringComparison.Ordinal)
-                let sample = MetricSample.Parse(line)
-                let labels = sample.Labels.Where(label => label.Name != "serial").Select(label => label.Value)
+                let sample = MetricValue.Parse(line)!
+                let labels = sample.Labels.Where(label => label.Key != "serial").Select(label => label.Value)
                 select $"{string.Join(' ', labels)} {sample.Value / DaySeconds}").Order(StringComparer.Ordinal),
         ];
     }
