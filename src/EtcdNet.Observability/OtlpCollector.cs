@@ -102,6 +102,10 @@ internal sealed class OtlpCollector : IDisposable
                 ? null
                 : $"gRPC status {Field("grpc-status") ?? "missing"}: {Field("grpc-message")}";
         }
+        catch (HttpRequestException error) when (error.HttpRequestError == HttpRequestError.SecureConnectionError)
+        {
+            return $"the TLS handshake failed; check the certificates: {error.GetBaseException().Message}";
+        }
         catch (Exception error) when (error is HttpRequestException or IOException or SocketException
             or OperationCanceledException or ObjectDisposedException)
         {

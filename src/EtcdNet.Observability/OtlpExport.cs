@@ -137,7 +137,10 @@ internal sealed class OtlpExport(TelemetryOptions options, ServerLog serverLog) 
         var queue = new OtlpQueue<LogRecord>(
             new OtlpLogExporter(collector.Options),
             static (exporter, size, delay) => new BatchLogRecordExportProcessor(exporter, size, delay),
-            collector, serverLog.Limits);
+            collector, serverLog.Limits)
+        {
+            Accepts = static _ => true,
+        };
         ILoggerFactory factory = LoggerFactory.Create(logging => logging.SetMinimumLevel(LogLevel.Trace)
             .AddOpenTelemetry(otlp => otlp.SetResourceBuilder(resource).AddProcessor(queue)));
         _owned.Add(factory);

@@ -29,11 +29,11 @@ internal sealed class OtlpQueue<T> : BaseExportProcessor<T>
     }
 
     /// <summary>Selects the member's own records, because a provider sees the spans of the whole process.</summary>
-    public Func<T, bool>? Accepts { get; init; }
+    public required Func<T, bool> Accepts { get; init; }
 
     protected override void OnExport(T data)
     {
-        if (Accepts?.Invoke(data) == false)
+        if (!Accepts(data))
             return;
         if (Interlocked.Increment(ref _queued) <= RecordsMax)
         {

@@ -89,11 +89,13 @@ public sealed class VariablesTests
         if (isTrusted)
         {
             await ResourcesAsync(receiver);
-            return;
         }
-        await Deadline.UntilAsync(() => Task.FromResult(server.Log.Split('\n')
-            .Count(line => line.Contains("cannot be reached") && line.Contains("certificate")) == 3), s_limit);
-        Assert.Empty(receiver.Tenants);
+        else
+        {
+            await Deadline.UntilAsync(() => Task.FromResult(server.Log.Split('\n')
+                .Count(line => line.Contains("cannot be reached") && line.Contains("certificate")) == 3), s_limit);
+            Assert.Empty(receiver.Tenants);
+        }
     }
 
     [Fact]
