@@ -26,7 +26,7 @@ internal sealed class DnsDiscovery(
 
     /// <summary>Uses the system's resolver.</summary>
     public DnsDiscovery(ILogger log)
-        : this(new DnsLookup(ResolverConfiguration.Read()), HostNames.AddressesAsync, log)
+        : this(new DnsLookup(), HostNames.AddressesAsync, log)
     {
     }
 

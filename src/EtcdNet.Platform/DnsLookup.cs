@@ -1,11 +1,7 @@
 using System.Globalization;
 using System.Net;
+using System.Net.Sockets;
 using System.Text;
-using DnsClient;
-using DnsClient.Protocol;
-using DnsResponseCode = DnsClient.DnsResponseCode;
-using PtrRecord = DnsClient.Protocol.PtrRecord;
-using SrvRecord = DnsClient.Protocol.SrvRecord;
 
 namespace EtcdNet.Platform;
 
@@ -21,107 +17,62 @@ internal sealed record ServiceRecord(string Target, int Port)
     public bool HasValidTarget => Target.All(static c => char.IsAsciiLetterOrDigit(c) || c is '-' or '_' or '.');
 }
 
-/// <summary>Looks up the DNS records that <see cref="Dns"/> does not support.</summary>
-internal sealed class DnsLookup(ResolverConfiguration configuration)
+/// <summary>Looks up SRV and PTR records.</summary>
+internal sealed class DnsLookup(DnsResolver resolver, SearchDomains search)
 {
-    /// <summary>Shared, because a client pools its TCP connections and cannot be disposed.</summary>
-    private static readonly LookupClient s_client = new(new LookupClientOptions { AutoResolveNameServers = false });
-
-    private readonly DnsQueryOptions _options = new()
+    /// <summary>Uses the system's name servers and search domains.</summary>
+    public DnsLookup()
+        : this(new DnsResolver(), SearchDomains.Read())
     {
-        Timeout = configuration.Timeout,
-        UseTcpOnly = configuration.UsesTcp,
-        Retries = 0,
-        UseCache = false,
-        // The maximum UDP response size, as in Go. Larger responses are fetched over TCP instead of being fragmented.
-        ExtendedDnsBufferSize = 1232,
-    };
+    }
 
-    /// <summary>
-    /// Tries the name with the resolver's search domains, and returns the first SRV records found, sorted by priority.
-    /// </summary>
+    /// <summary>Tries the name with the search domains, and returns the first SRV records found, by priority.</summary>
     /// <param name="name">For example <c>_etcd-server._tcp.example.com</c>.</param>
     /// <param name="cancellation">Cancels the lookup.</param>
     /// <exception cref="IOException">No records were found, and at least one query failed.</exception>
     public async Task<IReadOnlyList<ServiceRecord>> ServicesAsync(string name, CancellationToken cancellation)
     {
-        SrvRecord[] records = await SearchAsync<SrvRecord>(name, QueryType.SRV, cancellation).ConfigureAwait(false);
-        return
-        [
-            .. records.OrderBy(static record => record.Priority)
-                .Select(static record => new ServiceRecord(Text(record.Target), record.Port)),
-        ];
-    }
-
-    /// <summary>All names in the PTR records of an address, without the trailing dot.</summary>
-    /// <exception cref="IOException">The query failed.</exception>
-    public async Task<string[]> NamesAsync(IPAddress address, CancellationToken cancellation)
-    {
-        PtrRecord[] records =
-            await SearchAsync<PtrRecord>(address.GetArpaName(), QueryType.PTR, cancellation).ConfigureAwait(false);
-        return [.. records.Select(static record => Text(record.PtrDomainName))];
-    }
-
-    /// <summary>
-    /// Returns the name in ASCII, as the server sent it. DnsClient decodes punycode to Unicode, but URLs and
-    /// certificates use punycode.
-    /// </summary>
-    private static string Text(DnsString name)
-    {
-        string text = name.Value.TrimEnd('.');
-        try
-        {
-            return Ascii.IsValid(text) ? text : new IdnMapping().GetAscii(text);
-        }
-        catch (ArgumentException error)
-        {
-            throw new IOException($"the DNS response has an invalid host name: {text}", error);
-        }
-    }
-
-    private async Task<T[]> SearchAsync<T>(string name, QueryType type, CancellationToken cancellation)
-        where T : DnsResourceRecord
-    {
         string? failure = null;
-        foreach (string candidate in configuration.Candidates(name))
+        foreach (string candidate in search.Candidates(name))
         {
-            (IDnsQueryResponse? response, string? error) =
-                await QueryAsync(candidate, type, cancellation).ConfigureAwait(false);
-            if (response?.Answers.OfType<T>().ToArray() is { Length: > 0 } records)
-                return records;
-            failure ??= error is null ? null : $"lookup {candidate} {error}";
+            try
+            {
+                DnsResult<SrvRecord> found =
+                    await resolver.ResolveSrvAsync(candidate, cancellation).ConfigureAwait(false);
+                if (found.Records.Count > 0)
+                {
+                    return [.. found.Records.OrderBy(static record => record.Priority)
+                        .Select(static record => new ServiceRecord(Text(record.Target), record.Port))];
+                }
+                if (found.ResponseCode is not (DnsResponseCode.NoError or DnsResponseCode.NxDomain))
+                    failure ??= $"lookup {candidate}: {found.ResponseCode}";
+            }
+            catch (Exception error) when (IsFailure(error))
+            {
+                failure ??= $"lookup {candidate}: {error.Message}";
+            }
         }
         return failure is null ? [] : throw new IOException(failure);
     }
 
-    /// <summary>Queries the name servers in order until one responds with success or NXDOMAIN.</summary>
-    private async Task<(IDnsQueryResponse? Response, string? Error)> QueryAsync(
-        string name, QueryType type, CancellationToken cancellation)
+    /// <summary>All names in the PTR records of an address, without the trailing dot; none after a failure.</summary>
+    public async Task<string[]> NamesAsync(IPAddress address, CancellationToken cancellation)
     {
-        string? failure = null;
-        for (int i = 0; i < configuration.Attempts * configuration.Servers.Count; i++)
+        try
         {
-            IPEndPoint server = configuration.Servers[i % configuration.Servers.Count];
-            try
-            {
-                IDnsQueryResponse response = await s_client
-                    .QueryServerAsync([new NameServer(server)], new DnsQuestion(name, type), _options, cancellation)
-                    .ConfigureAwait(false);
-                if (!response.HasError || response.Header.ResponseCode == DnsHeaderResponseCode.NotExistentDomain)
-                    return (response, null);
-                failure = $"on {server}: {response.ErrorMessage}";
-            }
-            catch (DnsResponseException error) when (error.Code == DnsResponseCode.ConnectionTimeout)
-            {
-                failure = $"on {server}: no response";
-            }
-            catch (Exception error) when (error is DnsResponseException or DnsResponseParseException
-                or DnsXidMismatchException or ArgumentException or InvalidOperationException)
-            {
-                failure = $"on {server}: {error.GetBaseException().Message}";
-            }
-            cancellation.ThrowIfCancellationRequested();
+            DnsResult<PtrRecord> found = await resolver.ResolvePtrAsync(address, cancellation).ConfigureAwait(false);
+            return [.. found.Records.Select(static record => Text(record.Name))];
         }
-        return (null, failure);
+        catch (Exception error) when (IsFailure(error))
+        {
+            return [];
+        }
     }
+
+    private static bool IsFailure(Exception error) =>
+        error is SocketException or IOException or TimeoutException or InvalidDataException or ArgumentException;
+
+    /// <summary>Returns the name in ASCII. .NET decodes punycode, but URLs and certificates use it.</summary>
+    private static string Text(string name) =>
+        (Ascii.IsValid(name) ? name : new IdnMapping().GetAscii(name)).TrimEnd('.');
 }

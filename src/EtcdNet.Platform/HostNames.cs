@@ -10,25 +10,25 @@ internal static class HostNames
         ? Path.Combine(Environment.SystemDirectory, "drivers", "etc", "hosts")
         : "/etc/hosts";
 
-    /// <summary>
-    /// The timeout of a reverse lookup. It is short because a TLS handshake waits for the lookup, and DnsClient detects
-    /// an unreachable name server only by timing out.
-    /// </summary>
+    /// <summary>The timeout of a PTR query. It is short because a TLS handshake waits for it.</summary>
     private static readonly TimeSpan s_reverseTimeout = TimeSpan.FromSeconds(1);
 
+    private static readonly DnsLookup s_dns = new();
+
     /// <summary>
-    /// All names of an address, without the trailing dot; .NET's resolver returns only the first. Blocks the thread.
+    /// All names of an address, without the trailing dot; <see cref="Dns.GetHostEntry(IPAddress)"/> has only the first.
     /// </summary>
-    public static string[] Of(IPAddress address)
+    public static async Task<string[]> OfAsync(IPAddress address, CancellationToken cancellation)
     {
         if (InFile(ReadHostsFile(), address) is { Length: > 0 } known)
             return known;
-        var dns = new DnsLookup(ResolverConfiguration.Read() with { Timeout = s_reverseTimeout, Attempts = 1 });
+        using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
+        limit.CancelAfter(s_reverseTimeout);
         try
         {
-            return dns.NamesAsync(address, CancellationToken.None).GetAwaiter().GetResult();
+            return await s_dns.NamesAsync(address, limit.Token).ConfigureAwait(false);
         }
-        catch (IOException)
+        catch (OperationCanceledException) when (!cancellation.IsCancellationRequested)
         {
             return [];
         }

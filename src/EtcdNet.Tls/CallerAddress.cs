@@ -57,24 +57,20 @@ internal interface IResolver
 }
 
 /// <summary>The operating system's resolver.</summary>
-/// <param name="namesOf">The blocking reverse lookup; null for <see cref="HostNames"/>.</param>
-internal sealed class SystemResolver(Func<IPAddress, string[]>? namesOf = null) : IResolver
+internal sealed class SystemResolver : IResolver
 {
-    private readonly Func<IPAddress, string[]> _namesOf = namesOf ?? HostNames.Of;
-    private readonly Dictionary<IPAddress, Task<string[]>> _asked = [];
-
     public async Task<string[]> NamesAsync(IPAddress address, CancellationToken cancellation)
     {
         try
         {
-            string[] names = await AskAsync(address).WaitAsync(cancellation).ConfigureAwait(false);
+            string[] names = await HostNames.OfAsync(address, cancellation).ConfigureAwait(false);
             if (names.Length > 0)
                 return names;
             // Fall back to the other name sources that the system has configured.
             IPHostEntry entry = await Dns.GetHostEntryAsync(address.ToString(), cancellation).ConfigureAwait(false);
             return [entry.HostName, .. entry.Aliases];
         }
-        catch (Exception error) when (error is SocketException or FormatException or IOException or UnauthorizedAccessException or TaskSchedulerException)
+        catch (Exception error) when (error is SocketException or FormatException or IOException or UnauthorizedAccessException)
         {
             return [];
         }
@@ -89,33 +85,6 @@ internal sealed class SystemResolver(Func<IPAddress, string[]>? namesOf = null) 
         catch (Exception error) when (error is SocketException or ArgumentException)
         {
             return [];
-        }
-    }
-
-    /// <summary>
-    /// Runs a reverse lookup on a dedicated thread, at most one per address. An unresponsive DNS server blocks the
-    /// thread while the client keeps reconnecting, which would exhaust the thread pool.
-    /// </summary>
-    private Task<string[]> AskAsync(IPAddress address)
-    {
-        lock (_asked)
-        {
-            if (!_asked.TryGetValue(address, out Task<string[]>? answer))
-                _asked[address] = answer = Task.Factory.StartNew(Ask, CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
-            return answer;
-        }
-
-        string[] Ask()
-        {
-            try
-            {
-                return _namesOf(address);
-            }
-            finally
-            {
-                lock (_asked)
-                    _asked.Remove(address);
-            }
         }
     }
 }

@@ -11,7 +11,7 @@ namespace EtcdNet.Host.Tests;
 internal sealed class MockNameServer : IDisposable
 {
     private const int HeaderBytes = 12;
-    private const int DatagramBytesMax = 1232;
+    private const int DatagramBytesMax = 512;
 
     private readonly Dictionary<string, List<byte[]>> _zone = new(StringComparer.OrdinalIgnoreCase);
     private readonly UdpClient _udp;
@@ -26,8 +26,8 @@ internal sealed class MockNameServer : IDisposable
 
     public IPEndPoint Address => (IPEndPoint)_tcp.LocalEndpoint;
 
-    /// <summary>Settings that send every query to this server only.</summary>
-    public ResolverConfiguration Configuration => new() { Servers = [Address], Timeout = TimeSpan.FromSeconds(30) };
+    /// <summary>Sends every query to this server only.</summary>
+    public DnsLookup Lookup => new(new DnsResolver(new DnsResolverOptions { Servers = [Address] }), new([]));
 
     /// <summary>The names that were queried, in order.</summary>
     public ConcurrentQueue<string> Queries { get; } = [];

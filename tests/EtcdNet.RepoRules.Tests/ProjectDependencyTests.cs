@@ -26,7 +26,7 @@ public sealed class ProjectDependencyTests
             "EtcdNet.Operations", ["EtcdNet.Core", "EtcdNet.Peer"],
             ["AWSSDK.S3", "AWSSDK.SSO", "AWSSDK.SSOOIDC", "AWSSDK.SecurityToken"]
         },
-        { "EtcdNet.Platform", ["EtcdNet.Memory"], ["DnsClient", "Serilog"] },
+        { "EtcdNet.Platform", ["EtcdNet.Memory"], ["Serilog"] },
         { "EtcdNet.Configuration", ["EtcdNet.Operations"], ["YamlDotNet"] },
         { "EtcdNet.Tls", ["EtcdNet.Configuration", "EtcdNet.Platform"], ["BouncyCastle.Cryptography"] },
         {

@@ -102,8 +102,7 @@ internal static class ClientCommand
     {
         string domain = call.Flags.Text("discovery-srv");
         bool isInsecure = call.Flags.Bool("insecure-discovery");
-        var dns = new DnsLookup(call.Terminal.Resolver ?? ResolverConfiguration.Read());
-        var discovery = new EndpointDiscovery(dns, log);
+        var discovery = new EndpointDiscovery(call.Terminal.Resolver ?? new DnsLookup(), log);
         return options with
         {
             Endpoints = await discovery.FindAsync(domain, call.Flags.Text("discovery-srv-name"), isInsecure)

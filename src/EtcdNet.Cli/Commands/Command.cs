@@ -117,8 +117,8 @@ internal sealed record CommandTerminal(
     /// <summary>Returns the undecoded command line; null if it is unavailable.</summary>
     public Func<byte[]?> ReadRawCommandLine { get; init; } = ProcFile.RawCommandLine;
 
-    /// <summary>The DNS settings for SRV lookups; null for the system's settings.</summary>
-    public ResolverConfiguration? Resolver { get; init; }
+    /// <summary>Looks up SRV records; null for the system's name servers.</summary>
+    public DnsLookup? Resolver { get; init; }
 
     /// <summary>Asks a question, and returns whether the answer is yes.</summary>
     public bool Confirms(string question)

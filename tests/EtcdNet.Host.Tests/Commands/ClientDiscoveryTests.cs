@@ -71,7 +71,7 @@ public sealed class ClientDiscoveryTests : IDisposable
         var environment = new Dictionary<string, string> { ["ETCDCTL_DISCOVERY_SRV"] = variable };
         var terminal = new CommandTerminal(environment, TextReader.Null, TextWriter.Null, TextWriter.Null)
         {
-            Resolver = _dns.Configuration,
+            Resolver = _dns.Lookup,
         };
         var call = new CommandCall(CommandArguments.Read(command, arguments, values)!, values, terminal);
         return ClientCommand.ReadOptionsAsync(call, command.Flags);

@@ -75,7 +75,7 @@ public sealed class DnsDiscoveryTests : IDisposable
     {
         _dns.Alter = static response => [.. response[..3], 0x85, .. response[4..]];
         var error = await Assert.ThrowsAsync<ConfigurationException>(() => FindAsync("http://127.0.0.1:2380"));
-        Assert.Contains($"lookup {Plain}. on {_dns.Address}: Query Refused", error.Message, StringComparison.Ordinal);
+        Assert.Contains($"lookup {Plain}.: Refused", error.Message, StringComparison.Ordinal);
     }
 
     [Theory]
@@ -118,7 +118,7 @@ public sealed class DnsDiscoveryTests : IDisposable
     {
         string[] common = ["--name=me", "--discovery-srv=example.test", "--initial-advertise-peer-urls", advertised];
         using ServerLog log = ServerLog.ToWriter(_lines, LogEventLevel.Information);
-        var discovery = new DnsDiscovery(new DnsLookup(_dns.Configuration), ResolveAsync, log.Logger);
+        var discovery = new DnsDiscovery(_dns.Lookup, ResolveAsync, log.Logger);
         EtcdOptions options = Starter.Run([.. common, .. flags]).Options;
         return (await discovery.FindAsync(options, CancellationToken.None)).ToString();
     }

@@ -23,22 +23,10 @@ public sealed class DnsLookupTests : IDisposable
     [InlineData("search x\noptions ndots:5", "host", "a.b.", "a.b.")]
     [InlineData("search x y\ndomain z", "host", "a", "a.z. a.")]
     [InlineData("domain z\r\n\tsearch  x # y\r\n;search w", "host", "a", "a.x. a.")]
+    [InlineData("nameserver 127.0.0.2\nsearch x\noptions edns0 ndots:2 timeout:1", "host", "a.b", "a.b.x. a.b.")]
     [InlineData("search .", "host.corp.test", "a", "a.")]
     public void Search_domains_and_ndots_decide_the_order(string file, string host, string name, string expected) =>
-        Assert.Equal(expected.Split(' '), ResolverConfiguration.Parse(file.Split('\n'), host).Candidates(name));
-
-    [Fact]
-    public void Servers_and_options_are_read()
-    {
-        string[] lines =
-        [
-            "nameserver name.test", "nameserver 127.0.0.2", "nameserver ::1", "nameserver 0.0.0.0",
-            "nameserver 127.0.0.4", "options edns0 timeout:2 attempts:3 ndots:99", "options use-vc",
-        ];
-        var read = ResolverConfiguration.Parse(lines, "host");
-        Assert.Equal("127.0.0.2:53 [::1]:53 127.0.0.1:53", string.Join(' ', read.Servers));
-        Assert.Equal((2, 3, 15, true), (read.Timeout.TotalSeconds, read.Attempts, read.Dots, read.UsesTcp));
-    }
+        Assert.Equal(expected.Split(' '), SearchDomains.Parse(file.Split('\n'), host).Candidates(name));
 
     [Fact]
     public void Any_file_gives_usable_settings()
@@ -53,9 +41,8 @@ public sealed class DnsLookupTests : IDisposable
         for (int round = 0; round < 2000; round++)
         {
             string file = string.Join(' ', random.GetItems(words, random.Next(30)));
-            var read = ResolverConfiguration.Parse(file.Split('\n'), "host.");
-            bool isUsable = read is { Servers.Count: >= 1 and <= 3, Attempts: >= 1, Timeout.TotalSeconds: >= 1 };
-            Assert.True(isUsable && read.Candidates("a").Count(name => name == "a.") == 1, $"seed {seed}: {file}");
+            var read = SearchDomains.Parse(file.Split('\n'), "host.");
+            Assert.True(read.Candidates("a").Count(name => name == "a.") == 1, $"seed {seed}: {file}");
         }
     }
 
@@ -64,10 +51,10 @@ public sealed class DnsLookupTests : IDisposable
     {
         _server.AddService(Service, "m2.example.test", 2, priority: 2);
         _server.AddService(Service, "xn--mller-kva.example.test", 1, priority: 1);
-        var configuration = _server.Configuration with { Search = ["other", "test", "last"], Dots = 5 };
+        var dns = new DnsLookup(Resolver(_server.Address), new(["other", "test", "last"], Dots: 5));
         Assert.Equal(
             [new ServiceRecord("xn--mller-kva.example.test", 1), new ServiceRecord("m2.example.test", 2)],
-            await LookUpAsync(configuration, "_s._tcp.example"));
+            await LookUpAsync(dns, "_s._tcp.example"));
         Assert.Equal(["_s._tcp.example.other", Service], _server.Queries);
     }
 
@@ -76,7 +63,7 @@ public sealed class DnsLookupTests : IDisposable
     {
         for (int i = 0; i < 60; i++)
             _server.AddService(Service, $"member{i}.example.test", 2380);
-        Assert.Equal(60, (await LookUpAsync(_server.Configuration)).Count);
+        Assert.Equal(60, (await LookUpAsync(_server.Lookup)).Count);
     }
 
     [Fact]
@@ -85,43 +72,41 @@ public sealed class DnsLookupTests : IDisposable
         using var failing = new MockNameServer();
         failing.Alter = static response => [.. response[..3], 0x82, .. response[4..]];
         _server.AddService(Service, "m.example.test", 1);
-        Assert.Single(await LookUpAsync(_server.Configuration with { Servers = [failing.Address, _server.Address] }));
-        var error = await Assert.ThrowsAsync<IOException>(() => LookUpAsync(failing.Configuration));
-        Assert.Equal($"lookup {Service}. on {failing.Address}: Server Failure", error.Message);
-        Assert.Equal(1 + failing.Configuration.Attempts, failing.Queries.Count);
+        Assert.Single(await LookUpAsync(new DnsLookup(Resolver(failing.Address, _server.Address), new([]))));
+        var error = await Assert.ThrowsAsync<IOException>(() => LookUpAsync(failing.Lookup));
+        Assert.Equal($"lookup {Service}.: ServerFailure", error.Message);
     }
 
     [Fact]
     public async Task A_silent_server_times_out_and_a_lookup_can_be_cancelled()
     {
         using var silent = new UdpClient(new IPEndPoint(IPAddress.Loopback, 0));
-        var configuration = _server.Configuration with { Servers = [(IPEndPoint)silent.Client.LocalEndPoint!] };
+        var dns = new DnsLookup(Resolver((IPEndPoint)silent.Client.LocalEndPoint!), new([]));
         using var cancellation = new CancellationTokenSource();
-        Task lookup = new DnsLookup(configuration).ServicesAsync(Service, cancellation.Token);
+        Task lookup = dns.ServicesAsync(Service, cancellation.Token);
         await silent.ReceiveAsync();
         await cancellation.CancelAsync();
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => lookup);
 
-        var error = await Assert.ThrowsAsync<IOException>(
-            () => LookUpAsync(configuration with { Timeout = TimeSpan.FromMilliseconds(20) }));
-        Assert.EndsWith("no response", error.Message, StringComparison.Ordinal);
+        Task<string[]> names = dns.NamesAsync(IPAddress.Loopback, CancellationToken.None);
+        await Assert.ThrowsAsync<IOException>(() => LookUpAsync(dns));
+        Assert.Empty(await names);
     }
 
     [Fact]
     public async Task An_invalid_name_is_an_error() =>
-        await Assert.ThrowsAsync<IOException>(() => LookUpAsync(_server.Configuration, new string('a', 64)));
+        await Assert.ThrowsAsync<IOException>(() => LookUpAsync(_server.Lookup, new string('a', 64)));
 
     [Fact]
     public async Task A_damaged_response_gives_records_or_an_error_and_never_hangs()
     {
         _server.AddService(Service, "m1.example.test", 1);
         _server.AddService(Service, "m2.example.test", 2);
-        var configuration = _server.Configuration with { Attempts = 1 };
         // The name in the question points at itself.
         _server.Alter = static response => [.. response[..12], 0xC0, 12, .. response[14..]];
-        await Assert.ThrowsAsync<IOException>(() => LookUpAsync(configuration));
+        await Assert.ThrowsAsync<IOException>(() => LookUpAsync(_server.Lookup));
         _server.Alter = static response => response[..^5];
-        await Assert.ThrowsAsync<IOException>(() => LookUpAsync(configuration));
+        await Assert.ThrowsAsync<IOException>(() => LookUpAsync(_server.Lookup));
 
         int seed = TestSeed.Next();
         var random = new Random(seed);
@@ -133,7 +118,7 @@ public sealed class DnsLookupTests : IDisposable
         };
         for (int round = 0; round < 300; round++)
         {
-            Exception? error = await Record.ExceptionAsync(() => LookUpAsync(configuration));
+            Exception? error = await Record.ExceptionAsync(() => LookUpAsync(_server.Lookup));
             Assert.True(error is null or IOException, $"seed {seed} round {round}: {error}");
         }
     }
@@ -145,14 +130,15 @@ public sealed class DnsLookupTests : IDisposable
     {
         _server.AddPointer(name, "first.other.test");
         _server.AddPointer(name, "second.example.test");
-        var dns = new DnsLookup(_server.Configuration with { Search = ["unused"], Dots = 15 });
+        var dns = new DnsLookup(Resolver(_server.Address), new(["unused"], Dots: 15));
         Assert.Equal(
             ["first.other.test", "second.example.test"],
             await dns.NamesAsync(IPAddress.Parse(address), CancellationToken.None));
         Assert.Equal([name], _server.Queries);
     }
 
-    private static Task<IReadOnlyList<ServiceRecord>> LookUpAsync(
-        ResolverConfiguration settings, string name = Service) =>
-        new DnsLookup(settings).ServicesAsync(name, CancellationToken.None).WaitAsync(TimeSpan.FromSeconds(60));
+    private static DnsResolver Resolver(params IPEndPoint[] servers) => new(new() { Servers = servers });
+
+    private static Task<IReadOnlyList<ServiceRecord>> LookUpAsync(DnsLookup dns, string name = Service) =>
+        dns.ServicesAsync(name, CancellationToken.None).WaitAsync(TimeSpan.FromSeconds(60));
 }

@@ -1,4 +1,3 @@
-using System.Collections.Concurrent;
 using System.Globalization;
 using System.Net;
 using System.Security.Cryptography;
@@ -195,30 +194,6 @@ public sealed class CertificateChainTests : IDisposable
         X509Certificate2 certificate = Read(_root.Issue("a", wishes).Certificate)[0];
         Refusal? refusal = await CallerAddress.JudgeAsync(certificate, IPAddress.Parse("::ffff:10.0.0.7"), new Names(), CancellationToken.None);
         Assert.Equal(isAccepted, refusal is null);
-    }
-
-    [Fact]
-    public async Task A_dns_that_does_not_answer_keeps_one_thread_for_each_address_and_none_of_the_pool()
-    {
-        using var answers = new ManualResetEventSlim();
-        var threads = new ConcurrentBag<bool>();
-        var resolver = new SystemResolver(_ =>
-        {
-            threads.Add(Thread.CurrentThread.IsThreadPoolThread);
-            answers.Wait();
-            return ["member.example"];
-        });
-        using var giveUp = new CancellationTokenSource();
-        Task<string[]>[] impatient = [.. Enumerable.Range(0, 20).Select(_ => resolver.NamesAsync(IPAddress.Loopback, giveUp.Token))];
-        await giveUp.CancelAsync();
-        foreach (Task<string[]> one in impatient)
-            await Assert.ThrowsAnyAsync<OperationCanceledException>(() => one);
-        Task<string[]> patient = resolver.NamesAsync(IPAddress.Loopback, CancellationToken.None);
-        answers.Set();
-        Assert.Equal(["member.example"], await patient);
-        Assert.Equal([false], threads);
-        await resolver.NamesAsync(IPAddress.Loopback, CancellationToken.None);
-        Assert.Equal(2, threads.Count);
     }
 
     [Fact]
