@@ -66,6 +66,8 @@ backup:
     # BUCKET or BUCKET/PREFIX. Each release needs its own, as it does for the claim.
     bucket: ""
     endpoint: ""
+    # "virtual" for a store that accepts only BUCKET.HOST addresses.
+    addressing: ""
     region: ""
     # A Secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. For a role, annotate the service account instead.
     existingSecret: ""

@@ -53,17 +53,19 @@ internal static class BackupReader
         string encryption = values.Text("backup-s3-sse"), key = values.Text("backup-s3-sse-kms-key-id");
         if (key.Length > 0 && encryption != "aws:kms")
             throw new ConfigurationException("--backup-s3-sse-kms-key-id requires --backup-s3-sse aws:kms");
-        S3Options? bucket =
-            Bucket(values.Text("backup-s3-bucket"), values.Text("backup-s3-endpoint"), values.Text("backup-s3-region"));
+        S3Options? bucket = Bucket(values.Text("backup-s3-bucket"), values.Text);
         if (bucket is null && encryption.Length > 0)
             throw new ConfigurationException("--backup-s3-sse requires --backup-s3-bucket");
         return bucket is null ? null : bucket with { Encryption = encryption, KmsKeyId = key };
     }
 
     /// <summary>Parses BUCKET/PREFIX, with or without <c>s3://</c>. Returns null if it is empty.</summary>
-    /// <exception cref="ConfigurationException">The endpoint is invalid.</exception>
-    public static S3Options? Bucket(string place, string endpoint, string region)
+    /// <param name="place">The location.</param>
+    /// <param name="setting">Returns the value of a flag.</param>
+    /// <exception cref="ConfigurationException">The endpoint or the addressing is invalid.</exception>
+    public static S3Options? Bucket(string place, Func<string, string> setting)
     {
+        string endpoint = setting("backup-s3-endpoint"), addressing = setting("backup-s3-addressing");
         if (place.StartsWith("s3://", StringComparison.OrdinalIgnoreCase))
             place = place["s3://".Length..];
         if (place.Length == 0)
@@ -76,8 +78,13 @@ internal static class BackupReader
             throw new ConfigurationException("--backup-s3-endpoint must be a URL like https://minio.example.com:9000 "
                 + $"(set to \"{Redactor.OfValue(endpoint)}\")");
         }
+        if (addressing is not ("" or "path" or "virtual"))
+            throw new ConfigurationException($"--backup-s3-addressing must be path or virtual, not \"{addressing}\"");
         string[] parts = place.Split('/', 2);
         string prefix = parts.Length < 2 ? "" : parts[1].TrimEnd('/');
-        return new S3Options(parts[0], prefix.Length == 0 ? "" : prefix + "/", endpoint, region);
+        return new S3Options(parts[0], prefix.Length == 0 ? "" : prefix + "/", endpoint, setting("backup-s3-region"))
+        {
+            Addressing = addressing,
+        };
     }
 }

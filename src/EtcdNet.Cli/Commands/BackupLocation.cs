@@ -14,6 +14,9 @@ internal static class BackupLocation
     [
         Command.Flag("backup-s3-endpoint", FlagKind.Text, "",
             "URL of an S3-compatible store. If empty: ETCD_BACKUP_S3_ENDPOINT, or Amazon S3."),
+        Command.Flag("backup-s3-addressing", FlagKind.Text, "",
+            "'path' (HOST/BUCKET) or 'virtual' (BUCKET.HOST). If empty: ETCD_BACKUP_S3_ADDRESSING, or 'path' with an "
+            + "endpoint."),
         Command.Flag("backup-s3-region", FlagKind.Text, "",
             "Region of the bucket. If empty: ETCD_BACKUP_S3_REGION, or the region of the AWS variables or profile."),
     ];
@@ -40,18 +43,16 @@ internal static class BackupLocation
                 ? new DirectoryTarget(Path.GetFullPath(location), FileDisk.Create)
                 : throw new IOException($"{location} is neither a directory nor a URL like s3://BUCKET/PREFIX");
         }
-        string endpoint = Setting(call, "backup-s3-endpoint", "ETCD_BACKUP_S3_ENDPOINT");
-        string region = Setting(call, "backup-s3-region", "ETCD_BACKUP_S3_REGION");
-        return BackupReader.Bucket(location, endpoint, region) is { Bucket.Length: > 0 } bucket
+        return BackupReader.Bucket(location, flag => Setting(call, flag)) is { Bucket.Length: > 0 } bucket
             ? new S3Target(bucket, log)
             : throw new ConfigurationException($"{location} names no bucket; use s3://BUCKET/PREFIX", exitCode: 2);
     }
 
     private static bool IsS3(string argument) => argument.StartsWith("s3://", StringComparison.OrdinalIgnoreCase);
 
-    private static string Setting(CommandCall call, string flag, string variable) =>
+    private static string Setting(CommandCall call, string flag) =>
         call.Flags.IsGiven(flag)
             ? call.Flags.Text(flag)
             : MemberSettings.Read(call)?.Values.Text(flag)
-                ?? call.Terminal.Environment.GetValueOrDefault(variable, "");
+                ?? call.Terminal.Environment.GetValueOrDefault(Flags.First(own => own.Name == flag).EnvironmentName, "");
 }

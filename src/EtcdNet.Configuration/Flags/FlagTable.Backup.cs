@@ -24,6 +24,9 @@ public static partial class FlagTable
             { Versions = "EtcdNet" },
         new("backup-s3-endpoint", FlagKind.Text, "", FlagGroup.Backup, FlagStatus.Built,
             "URL of an S3-compatible store such as MinIO or Ceph; Amazon S3 if empty.") { Versions = "EtcdNet" },
+        new("backup-s3-addressing", FlagKind.Choice, "", FlagGroup.Backup, FlagStatus.Built,
+            "Address of the bucket: 'path' (HOST/BUCKET) or 'virtual' (BUCKET.HOST). If empty: 'path' with "
+            + "--backup-s3-endpoint, otherwise 'virtual'.") { Versions = "EtcdNet", Choices = ["path", "virtual", ""] },
         new("backup-s3-region", FlagKind.Text, "", FlagGroup.Backup, FlagStatus.Built,
             "Region of the bucket. If empty: AWS_REGION, AWS_DEFAULT_REGION, the AWS profile's region, or us-east-1.")
             { Versions = "EtcdNet" },

@@ -29,6 +29,11 @@ public sealed record BackupOptions
 /// <param name="Region">The region; empty to take it from the environment or the AWS profile.</param>
 public sealed record S3Options(string Bucket, string Prefix, string Endpoint, string Region)
 {
+    /// <summary>
+    /// Where the bucket is in a URL: "path" or "virtual" (in the host name). If empty: "path" with an endpoint.
+    /// </summary>
+    public string Addressing { get; init; } = "";
+
     /// <summary>The server-side encryption to request, AES256 or aws:kms; empty for the bucket's default.</summary>
     public string Encryption { get; init; } = "";
 

@@ -61,7 +61,6 @@ public sealed class S3BackupTests : IAsyncLifetime, IDisposable
     [InlineData("process")]
     [InlineData("sso")]
     [InlineData("container")]
-    [InlineData("container token with newline")]
     [InlineData("credentials file elsewhere")]
     [InlineData("keys and process")]
     [InlineData("process and role")]
@@ -74,18 +73,34 @@ public sealed class S3BackupTests : IAsyncLifetime, IDisposable
         Assert.Single(_store.Objects);
     }
 
-    [Theory]
-    [InlineData("container")]
-    [InlineData("container token with newline")]
-    public async Task Only_the_store_is_reached_through_the_proxy(string source)
+    [Fact]
+    public async Task Only_the_store_is_reached_through_the_proxy()
     {
         ServerTarget.RequireEtcdNet();
-        Configure(source);
+        Configure("container");
         // The store serves proxy requests itself, and the endpoint would reject them.
         await using S3Store endpoint = await S3Store.StartAsync();
         endpoint.Refusal = 403;
         _environment["http_proxy"] = _store.Url;
         Assert.Null(await FirstErrorAsync("--backup-s3-endpoint", endpoint.Url));
+    }
+
+    [Fact]
+    public async Task A_bucket_can_be_addressed_by_its_host_name()
+    {
+        ServerTarget.RequireEtcdNet();
+        Configure("variables");
+        // The store is also the proxy, so that the name needs no DNS record.
+        _environment["http_proxy"] = _store.Url;
+        _store.Before = async context =>
+        {
+            context.Request.Path = "/backups" + context.Request.Path;
+            return context.Request.Host.Host != "backups.store.invalid"
+                && await S3Store.RejectAsync(context, 403, "SecondLevelDomainForbidden", "Use the bucket's host name");
+        };
+        Assert.Null(await FirstErrorAsync(
+            "--backup-s3-endpoint", "http://store.invalid", "--backup-s3-addressing", "virtual"));
+        Assert.StartsWith("prod/default", Assert.Single(_store.Objects).Key, StringComparison.Ordinal);
     }
 
     [Theory]
@@ -283,10 +298,6 @@ public sealed class S3BackupTests : IAsyncLifetime, IDisposable
     {
         switch (source)
         {
-            case "container token with newline":
-                Configure("container");
-                Write("token", AwsServices.IdentityToken + "\r\n");
-                break;
             case "credentials file elsewhere":
                 Configure("process");
                 _environment["AWS_SHARED_CREDENTIALS_FILE"] = Write("secrets/credentials", "");

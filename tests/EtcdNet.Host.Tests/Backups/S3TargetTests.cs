@@ -63,7 +63,7 @@ public sealed class S3TargetTests
         string? path = null;
         store.Before = context =>
         {
-            path = context.Features.GetRequiredFeature<IHttpRequestFeature>().RawTarget;
+            path = context.Features.GetRequiredFeature<IHttpRequestFeature>().RawTarget.Split('?')[0];
             return S3Store.RespondAsync(context, "");
         };
         using S3Target target = TestBucket.Open(store.Url + endpointPath, prefix);
@@ -122,6 +122,15 @@ public sealed class S3TargetTests
         using S3Target target = TestBucket.Open(store.Url, "prod/");
         IOException error = await Assert.ThrowsAsync<IOException>(() => target.ListAsync(default));
         Assert.EndsWith(reason, error.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task A_token_on_the_last_page_is_ignored()
+    {
+        await using S3Store store = await RespondingAsync(200, "<ListBucketResult><IsTruncated>false</IsTruncated>"
+            + "<NextContinuationToken>t</NextContinuationToken><Contents><Key>a</Key></Contents></ListBucketResult>");
+        using S3Target target = TestBucket.Open(store.Url);
+        Assert.Equal(["a"], await target.ListAsync(default));
     }
 
     [Fact]

@@ -98,6 +98,7 @@ public sealed class MemberSettingsTests : IDisposable
     [InlineData(1, "backup-dir: ~", "snapshot list", "no scheduled backups in ~")]
     [InlineData(1, Member + "\nbackup-dir: ~", "snapshot restore", "there are no backups")]
     [InlineData(1, "backup-s3-bucket: b\nbackup-s3-endpoint: file", "snapshot list", "(set to \"file\")")]
+    [InlineData(1, "name: a", "snapshot list s3://b --backup-s3-addressing=dns", "must be path or virtual")]
     [InlineData(1, "backup-s3-endpoint: file", "snapshot list s3://b --backup-s3-endpoint=flag", "(set to \"flag\")")]
     [InlineData(1, "data-dir: \"~/data\\r\"", Restore, "data-dir ends with a carriage return")]
     [InlineData(1, Member, $"{Restore} --wal-dir='~/log'", "--wal-dir is enclosed in quotes")]

@@ -18,6 +18,10 @@ public sealed class BackupOptionsTests
     public void A_bucket_may_have_a_prefix(string text, string bucket, string prefix) =>
         Assert.Equal(new S3Options(bucket, prefix, "", ""), Run("--backup-s3-bucket", text).Options.Backups.S3);
 
+    [Fact]
+    public void The_addressing_reaches_the_bucket() => Assert.Equal(
+        "virtual", Run("--backup-s3-bucket=b", "--backup-s3-addressing=virtual").Options.Backups.S3?.Addressing);
+
     [Theory]
     [InlineData("--backup-interval requires a destination: --backup-dir or --backup-s3-bucket", "--backup-interval", "1h")]
     [InlineData("--backup-interval must be at least 1s (set to 5ms)", "--backup-interval", "5ms", "--backup-dir", "b")]

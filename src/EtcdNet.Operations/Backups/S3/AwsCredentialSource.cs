@@ -13,24 +13,20 @@ namespace EtcdNet.Operations.Backups.S3;
 /// <param name="time">The clock.</param>
 internal sealed class AwsCredentialSource(Func<AWSCredentials> resolve, TimeProvider time) : AWSCredentials
 {
-    /// <summary>
-    /// The number of hung credential lookups at which new lookups are throttled. They would otherwise accumulate,
-    /// because the SDK cannot stop a credential_process.
-    /// </summary>
-    private const int MaxAbandonedLookups = 3;
-
     private const DynamicallyAccessedMemberTypes Constructors = DynamicallyAccessedMemberTypes.PublicConstructors;
 
     private static readonly TimeSpan s_lookupTimeout = TimeSpan.FromMinutes(1);
-    private static readonly TimeSpan s_throttleInterval = TimeSpan.FromMinutes(15);
+
+    /// <summary>How long requests share a hung lookup. The SDK cannot stop it, so new ones would accumulate.</summary>
+    private static readonly TimeSpan s_sharingLimit = TimeSpan.FromMinutes(15);
 
     /// <summary>
     /// Static keys are read again after this time, because the SDK does not notice when a Kubernetes secret is updated.
     /// </summary>
     private static readonly TimeSpan s_staticKeyLifetime = TimeSpan.FromMinutes(1);
 
-    private readonly List<Task> _abandoned = [];
-    private long _abandonedAt;
+    private readonly Lock _lock = new();
+    private (Task<Lookup>? Task, long StartedAt) _pending;
     private volatile Lookup? _last;
     private volatile ImmutableCredentials? _current;
 
@@ -56,13 +52,12 @@ internal sealed class AwsCredentialSource(Func<AWSCredentials> resolve, TimeProv
         using var chain = new DefaultAWSCredentialsIdentityResolver();
         try
         {
-            AWSCredentials provider = chain.ResolveIdentity(clientConfig: null);
-            return provider is GenericContainerCredentials ? new ContainerCredentials() : provider;
+            return chain.ResolveIdentity(clientConfig: null);
         }
         catch (ProfileNotFoundException) when (AwsEnvironment.Profiles.Selected() is not null)
         {
             // The profile has no credentials and a heading that the SDK ignores. Continue with the rest of the chain.
-            return AwsEnvironment.HasContainer ? new ContainerCredentials() : new InstanceProfileAWSCredentials();
+            return AwsEnvironment.HasContainer ? new GenericContainerCredentials() : new InstanceProfileAWSCredentials();
         }
     }
 
@@ -74,30 +69,15 @@ internal sealed class AwsCredentialSource(Func<AWSCredentials> resolve, TimeProv
     /// <exception cref="IOException">There are no credentials, or the lookup timed out.</exception>
     public async Task RefreshAsync(CancellationToken cancellation)
     {
-        ThrowIfTooManyAbandoned();
-        // The SDK blocks while it waits for the metadata service, which must not occupy the thread pool.
-        Task<Lookup> lookup = Task.Factory
-            .StartNew(LookUpAsync, cancellation, TaskCreationOptions.LongRunning, TaskScheduler.Default).Unwrap();
         try
         {
-            Lookup found = await lookup.WaitAsync(s_lookupTimeout, time, cancellation).ConfigureAwait(false);
+            Lookup found = await StartLookup().WaitAsync(s_lookupTimeout, time, cancellation).ConfigureAwait(false);
             (_last, _current) = (found, found.Credentials);
-            lock (_abandoned)
-                _abandoned.Clear();
         }
         catch (Exception error) when (!cancellation.IsCancellationRequested)
         {
             _last = null;
-            if (lookup.IsFaulted)
-                throw new IOException($"no AWS credentials: {AwsErrors.Describe(error, Secrets)}");
-            lock (_abandoned)
-            {
-                _abandoned.Add(lookup);
-                _abandonedAt = time.GetTimestamp();
-            }
-            throw new IOException(
-                "no AWS credentials: credential_process or the credential service did not respond in "
-                + $"{s_lookupTimeout.TotalSeconds} seconds");
+            throw new IOException($"no AWS credentials: {AwsErrors.Describe(error, Secrets)}");
         }
     }
 
@@ -108,18 +88,16 @@ internal sealed class AwsCredentialSource(Func<AWSCredentials> resolve, TimeProv
             _last = null;
     }
 
-    private void ThrowIfTooManyAbandoned()
+    private Task<Lookup> StartLookup()
     {
-        lock (_abandoned)
+        lock (_lock)
         {
-            _abandoned.RemoveAll(static lookup => lookup.IsCompleted);
-            if (_abandoned.Count >= MaxAbandonedLookups && time.GetElapsedTime(_abandonedAt) < s_throttleInterval)
-            {
-                throw new IOException(
-                    $"no AWS credentials: {_abandoned.Count} earlier lookups are still running, so the next one waits "
-                    + $"up to {s_throttleInterval.TotalMinutes} minutes; "
-                    + "check credential_process or the credential service");
-            }
+            if (_pending.Task is { IsCompleted: false } && time.GetElapsedTime(_pending.StartedAt) < s_sharingLimit)
+                return _pending.Task;
+            // The SDK blocks while it waits for the metadata service, which must not occupy the thread pool.
+            _pending.StartedAt = time.GetTimestamp();
+            return _pending.Task = Task.Factory
+                .StartNew(LookUpAsync, default, TaskCreationOptions.LongRunning, TaskScheduler.Default).Unwrap();
         }
     }
 

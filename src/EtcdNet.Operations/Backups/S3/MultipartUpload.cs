@@ -51,7 +51,7 @@ internal sealed class MultipartUpload : IBackupFile
         }
         catch
         {
-            stale.End(key, mayRemain: true);
+            stale.End(key);
             throw;
         }
     }
@@ -94,7 +94,6 @@ internal sealed class MultipartUpload : IBackupFile
     /// <inheritdoc/>
     public async ValueTask DisposeAsync()
     {
-        bool mayRemain = false;
         try
         {
             if (!_isComplete)
@@ -102,9 +101,9 @@ internal sealed class MultipartUpload : IBackupFile
         }
         catch (IOException)
         {
-            mayRemain = true;
+            // A later cleanup aborts the upload.
         }
-        _stale.End(_key, mayRemain);
+        _stale.End(_key);
     }
 
     [SuppressMessage("Security", "CA5351", Justification = "Content-MD5 is a checksum that the S3 protocol defines.")]

@@ -12,48 +12,49 @@ internal static class ObjectListing
     /// <exception cref="IOException">A request failed, or the listing may be incomplete.</exception>
     public static async Task VisitAsync(S3Connection connection, Action<string> visit, CancellationToken cancellation)
     {
-        string prefix = connection.Prefix;
-        var positions = new HashSet<string>();
-        (string? token, string? marker) = (null, null);
-        while (true)
+        (string bucket, string prefix) = (connection.Bucket, connection.Prefix);
+        var positions = new HashSet<string?>();
+        string? lastKey = null;
+        var request = new ListObjectsV2Request { BucketName = bucket, Prefix = prefix };
+        await foreach (ListObjectsV2Response page in connection
+            .PagesAsync("list", pages => pages.ListObjectsV2(request).Responses, cancellation).ConfigureAwait(false))
         {
-            Page page = await ReadPageAsync(connection, token, marker, cancellation).ConfigureAwait(false);
+            bool isIdentified = page.Name is not null || page.KeyCount is not null;
+            if (!Visit(page.S3Objects ?? [], isIdentified, page.IsTruncated, page.NextContinuationToken))
+                return;
+        }
+        // A store that knows only the first version of the call sends no token, and continues after a given key.
+        if (lastKey is not null)
+        {
+            var rest = new ListObjectsRequest { BucketName = bucket, Prefix = prefix, Marker = lastKey };
+            await foreach (ListObjectsResponse page in connection
+                .PagesAsync("list", pages => pages.ListObjects(rest).Responses, cancellation).ConfigureAwait(false))
+            {
+                if (!Visit(page.S3Objects ?? [], page.Name is not null, page.IsTruncated, token: null))
+                    return;
+            }
+        }
+        throw Failure("the listing is incomplete and cannot be continued");
+
+        // Returns whether more pages follow.
+        bool Visit(List<S3Object> objects, bool isIdentified, bool? isTruncated, string? token)
+        {
             // The SDK reads any well-formed XML, such as a proxy's login page, as an empty listing.
-            if (page is { IsIdentified: false, IsTruncated: null, Objects.Count: 0 })
+            if (!isIdentified && isTruncated is null && objects.Count == 0)
                 throw Failure("the response is not an S3 listing");
-            foreach (S3Object item in page.Objects)
+            foreach (S3Object item in objects)
             {
                 if (item.Key?.StartsWith(prefix, StringComparison.Ordinal) == true)
                     visit(item.Key[prefix.Length..]);
             }
-            token = string.IsNullOrEmpty(page.Token) ? null : page.Token;
-            if (!(page.IsTruncated ?? (token is not null || page.Objects.Count >= PageKeys)))
-                return;
-            // A store that knows only the first version of the call sends no token, and continues after a given key.
-            marker = token is null ? page.Objects.LastOrDefault()?.Key : null;
-            if (!positions.Add(token ?? marker ?? throw Failure("the listing is incomplete and cannot be continued")))
+            lastKey = objects.LastOrDefault()?.Key ?? lastKey;
+            if (!(isTruncated ?? (!string.IsNullOrEmpty(token) || objects.Count >= PageKeys)))
+                return false;
+            if (!positions.Add(string.IsNullOrEmpty(token) ? lastKey : token))
                 throw Failure("the store repeats a page of the listing");
+            return true;
         }
 
         IOException Failure(string reason) => new($"cannot list in {connection.Location}: {reason}");
     }
-
-    private static Task<Page> ReadPageAsync(
-        S3Connection connection, string? token, string? marker, CancellationToken cancellation) =>
-        connection.RunAsync("list", async (client, limit) =>
-        {
-            (string bucket, string prefix) = (connection.Bucket, connection.Prefix);
-            if (marker is not null)
-            {
-                var after = new ListObjectsRequest { BucketName = bucket, Prefix = prefix, Marker = marker };
-                ListObjectsResponse rest = await client.ListObjectsAsync(after, limit).ConfigureAwait(false);
-                return new Page(rest.S3Objects ?? [], rest.IsTruncated, Token: null, rest.Name is not null);
-            }
-            var request = new ListObjectsV2Request { BucketName = bucket, Prefix = prefix, ContinuationToken = token };
-            ListObjectsV2Response page = await client.ListObjectsV2Async(request, limit).ConfigureAwait(false);
-            bool isIdentified = page.Name is not null || page.KeyCount is not null;
-            return new Page(page.S3Objects ?? [], page.IsTruncated, page.NextContinuationToken, isIdentified);
-        }, cancellation);
-
-    private sealed record Page(List<S3Object> Objects, bool? IsTruncated, string? Token, bool IsIdentified);
 }

@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using Amazon;
 using Amazon.Runtime;
 using Amazon.S3;
@@ -24,10 +25,7 @@ internal sealed class S3Connection(S3Options options, AwsCredentialSource creden
     private static readonly TimeSpan s_requestTimeout = TimeSpan.FromMinutes(6);
 
     private readonly Lock _lock = new();
-
-    // One client for each region, because requests may still be using the previous one when the region is corrected.
-    private readonly Dictionary<string, AmazonS3Client> _clients = [];
-    private string? _region;
+    private volatile AmazonS3Client? _client;
     private bool _isDisposed;
 
     /// <summary>The name of the bucket.</summary>
@@ -46,12 +44,14 @@ internal sealed class S3Connection(S3Options options, AwsCredentialSource creden
         {
             Timeout = ResponseTimeout,
             AllowAutoRedirect = false,
+            HttpClientFactory = new S3HttpClientFactory(options),
+            ForcePathStyle = options.Addressing == "path" || options is { Addressing: "", Endpoint.Length: > 0 },
             // Many S3-compatible stores reject the SDK's default checksums. Parts carry Content-MD5 instead.
             RequestChecksumCalculation = RequestChecksumCalculation.WHEN_REQUIRED,
             ResponseChecksumValidation = ResponseChecksumValidation.WHEN_REQUIRED,
         };
         if (options.Endpoint.Length > 0)
-            (config.ServiceURL, config.AuthenticationRegion, config.ForcePathStyle) = (options.Endpoint, region, true);
+            (config.ServiceURL, config.AuthenticationRegion) = (options.Endpoint, region);
         else
             config.RegionEndpoint = RegionEndpoint.GetBySystemName(region);
         // FIPS and dual-stack select among Amazon's endpoints. The SDK rejects them together with a custom endpoint.
@@ -76,7 +76,7 @@ internal sealed class S3Connection(S3Options options, AwsCredentialSource creden
 
     /// <summary>Sends a request.</summary>
     /// <param name="action">The verb for the error message, such as "write".</param>
-    /// <param name="request">Builds and sends the request. It is called again if the bucket's region differs.</param>
+    /// <param name="request">Builds and sends the request.</param>
     /// <param name="cancellation">Cancels the request.</param>
     /// <exception cref="IOException">The request failed.</exception>
     public async Task<T> RunAsync<T>(
@@ -86,22 +86,35 @@ internal sealed class S3Connection(S3Options options, AwsCredentialSource creden
         using var either = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, cancellation);
         try
         {
-            (AmazonS3Client client, string region) = Client();
+            AmazonS3Client client = _client ?? CreateClient();
             await credentials.RefreshAsync(either.Token).ConfigureAwait(false);
-            try
-            {
-                return await request(client, either.Token).ConfigureAwait(false);
-            }
-            catch (Exception) when (Volatile.Read(ref _region) != region)
-            {
-                return await request(Client().Client, either.Token).ConfigureAwait(false);
-            }
+            return await request(client, either.Token).ConfigureAwait(false);
         }
         catch (Exception error)
         {
             cancellation.ThrowIfCancellationRequested();
             credentials.ForgetStaticKeys();
             throw Failure(action, timeout.IsCancellationRequested ? new TimeoutException() : error);
+        }
+    }
+
+    /// <summary>Runs one of the SDK's paginators. Each page is a request of <see cref="RunAsync"/>.</summary>
+    /// <exception cref="IOException">A request failed.</exception>
+    public async IAsyncEnumerable<T> PagesAsync<T>(
+        string action,
+        Func<IS3PaginatorFactory, IAsyncEnumerable<T>> paginator,
+        [EnumeratorCancellation] CancellationToken cancellation)
+    {
+        using var stop = new CancellationTokenSource();
+        IAsyncEnumerator<T>? pages = null;
+        while (await RunAsync(action, NextAsync, cancellation).ConfigureAwait(false))
+            yield return pages!.Current;
+
+        async Task<bool> NextAsync(AmazonS3Client client, CancellationToken token)
+        {
+            using CancellationTokenRegistration link = token.Register(stop.Cancel);
+            pages ??= paginator(client.Paginators).GetAsyncEnumerator(stop.Token);
+            return await pages.MoveNextAsync().ConfigureAwait(false);
         }
     }
 
@@ -119,33 +132,19 @@ internal sealed class S3Connection(S3Options options, AwsCredentialSource creden
         lock (_lock)
         {
             _isDisposed = true;
-            foreach (AmazonS3Client client in _clients.Values)
-                client.Dispose();
+            _client?.Dispose();
         }
     }
 
-    private (AmazonS3Client Client, string Region) Client()
+    private AmazonS3Client CreateClient()
     {
-        // Find the region outside the lock, so that reading a profile on a hung file system cannot block the shutdown.
-        string region = Volatile.Read(ref _region) ?? InitialRegion();
+        // Read the profile outside the lock, so that a hung file system cannot block the shutdown.
+        string region = AwsEnvironment.Prepare() ?? DefaultRegion;
+        AmazonS3Config config = CreateConfig(options, options.Region.Length > 0 ? options.Region : region);
         lock (_lock)
         {
             ObjectDisposedException.ThrowIf(_isDisposed, this);
-            if (!_clients.TryGetValue(region, out AmazonS3Client? client))
-            {
-                AmazonS3Config config = CreateConfig(options, region);
-                config.HttpClientFactory =
-                    new S3HttpClientFactory(options, actual => Volatile.Write(ref _region, actual));
-                _clients[region] = client = new AmazonS3Client(credentials, config);
-            }
-            Interlocked.CompareExchange(ref _region, region, null);
-            return (client, region);
+            return _client ??= new AmazonS3Client(credentials, config);
         }
-    }
-
-    private string InitialRegion()
-    {
-        string? configured = AwsEnvironment.Prepare();
-        return options.Region.Length > 0 ? options.Region : configured ?? DefaultRegion;
     }
 }

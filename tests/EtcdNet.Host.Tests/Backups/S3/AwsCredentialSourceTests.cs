@@ -49,7 +49,7 @@ public sealed class AwsCredentialSourceTests
     }
 
     [Fact]
-    public async Task Hung_lookups_time_out_and_are_throttled_until_one_succeeds()
+    public async Task A_hung_lookup_times_out_and_is_shared_for_a_while()
     {
         Task<string> key = new TaskCompletionSource<string>().Task;
         using var started = new SemaphoreSlim(0);
@@ -62,19 +62,19 @@ public sealed class AwsCredentialSourceTests
         for (int attempt = 0; attempt < 3; attempt++)
         {
             Task refresh = source.RefreshAsync(default);
-            await started.WaitAsync();
+            if (attempt == 0)
+                await started.WaitAsync();
             _time.Advance(TimeSpan.FromMinutes(1));
             IOException timeout = await Assert.ThrowsAsync<IOException>(() => refresh);
-            Assert.EndsWith("did not respond in 60 seconds", timeout.Message, StringComparison.Ordinal);
+            Assert.Equal("no AWS credentials: the request timed out", timeout.Message);
         }
-        IOException error = await Assert.ThrowsAsync<IOException>(() => source.RefreshAsync(default));
-        Assert.Contains("3 earlier lookups are still running", error.Message, StringComparison.Ordinal);
 
         _time.Advance(TimeSpan.FromMinutes(15));
         key = Task.FromResult("key");
         await source.RefreshAsync(default);
         await source.RefreshAsync(default);
         Assert.Equal("key", source.GetCredentials().AccessKey);
+        Assert.Equal(1, started.CurrentCount);
     }
 
     [Fact]

@@ -1,6 +1,5 @@
 using System.Net;
 using System.Net.Sockets;
-using System.Xml.Linq;
 using Amazon.Runtime;
 using EtcdNet.Operations.Backups;
 using EtcdNet.Testing;
@@ -8,7 +7,7 @@ using Microsoft.AspNetCore.Http;
 
 namespace EtcdNet.Host.Tests.Backups.S3;
 
-/// <summary>Retries, corrections and error messages of requests.</summary>
+/// <summary>Retries and error messages of requests.</summary>
 public sealed class S3ConnectionTests
 {
     private static readonly TimeSpan s_limit = TimeSpan.FromSeconds(30);
@@ -33,41 +32,40 @@ public sealed class S3ConnectionTests
         Assert.Equal(requests, seen);
     }
 
-    [Theory]
-    [InlineData(400, "AuthorizationHeaderMalformed")]
-    [InlineData(301, "PermanentRedirect")]
-    public async Task The_region_that_the_store_names_is_taken(int status, string code)
-    {
-        await using S3Store store = await S3Store.StartAsync();
-        var regions = new List<string>();
-        store.Before = async context =>
-        {
-            regions.Add(context.Request.Headers.Authorization.ToString().Split('/')[2]);
-            if (regions[^1] == "eu-west-1")
-                return false;
-            if (status == 400)
-                return await S3Store.RejectAsync(context, status, code, "wrong", new XElement("Region", "eu-west-1"));
-            context.Response.Headers["x-amz-bucket-region"] = "eu-west-1";
-            return await S3Store.RejectAsync(context, status, code, "wrong");
-        };
-        using S3Target target = TestBucket.Open(store.Url);
-        Assert.Empty(await target.ListAsync(default));
-        Assert.Empty(await target.ListAsync(default));
-        Assert.Equal(["us-east-1", "eu-west-1", "eu-west-1"], regions);
-    }
-
     [Fact]
-    public async Task A_redirect_is_reported_and_not_followed()
+    public async Task The_failure_in_a_wrong_region_names_the_right_one()
     {
         await using S3Store store = await S3Store.StartAsync();
         store.Before = context =>
         {
-            context.Response.Headers.Location = store.Url + "/elsewhere";
-            return S3Store.RespondAsync(context, "", 302);
+            context.Response.Headers["x-amz-bucket-region"] = "eu-west-1";
+            return S3Store.RejectAsync(context, 301, "PermanentRedirect", "wrong");
         };
         using S3Target target = TestBucket.Open(store.Url);
         IOException error = await Assert.ThrowsAsync<IOException>(() => target.ListAsync(default));
-        Assert.Contains($"moved to {store.Url}/elsewhere", error.Message, StringComparison.Ordinal);
+        Assert.Contains("region eu-west-1; set --backup-s3-region", error.Message, StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData(301)]
+    [InlineData(302)]
+    [InlineData(307)]
+    [InlineData(308)]
+    public async Task A_redirect_fails_and_is_not_followed(int status)
+    {
+        await using S3Store store = await S3Store.StartAsync();
+        await using S3Store elsewhere = await S3Store.StartAsync();
+        bool isFollowed = false;
+        elsewhere.Before = _ => Task.FromResult(isFollowed = true);
+        store.Before = context =>
+        {
+            context.Response.Headers.Location = elsewhere.Url + "/backups";
+            return S3Store.RespondAsync(context, "", status);
+        };
+        using S3Target target = TestBucket.Open(store.Url);
+        await Assert.ThrowsAsync<IOException>(() => target.ListAsync(default));
+        await Assert.ThrowsAsync<IOException>(() => target.DeleteAsync("a.db", default));
+        Assert.False(isFollowed);
     }
 
     [Fact]

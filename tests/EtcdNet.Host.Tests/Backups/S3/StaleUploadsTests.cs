@@ -33,12 +33,14 @@ public sealed class StaleUploadsTests
     public async Task A_failed_abort_is_repeated_and_spares_an_upload_in_flight()
     {
         await using S3Store store = await S3Store.StartAsync();
+        _time.Advance(DateTimeOffset.UtcNow - _time.GetUtcNow());
         using S3Target target = TestBucket.Open(store.Url, "", _time, _log.Logger);
         await using IBackupFile inFlight = await target.CreateAsync(Backup(1), 1, default);
         await using (await target.CreateAsync(LogFile, 1, default))
             store.Refusal = 403;
         store.Refusal = 0;
         Assert.Equal(2, store.OpenUploads.Length);
+        _time.Advance(TimeSpan.FromHours(2));
         await target.SaveAsync(LogFile, [1]);
         Assert.Equal([Backup(1)], store.OpenUploads);
     }
@@ -72,7 +74,7 @@ public sealed class StaleUploadsTests
     }
 
     [Fact]
-    public async Task An_upload_that_another_process_initiated_after_startup_is_spared()
+    public async Task An_upload_that_another_process_initiated_after_startup_is_spared_for_an_hour()
     {
         await using S3Store store = await S3Store.StartAsync();
         _time.Advance(TimeSpan.FromDays(1));
@@ -82,19 +84,8 @@ public sealed class StaleUploadsTests
         _time.Advance(TimeSpan.FromMinutes(1));
         await target.SaveAsync(Backup(3), [1]);
         Assert.Equal([Backup(2)], store.OpenUploads);
-    }
-
-    [Fact]
-    public async Task A_leftover_of_this_process_is_remembered_after_a_failed_cleanup()
-    {
-        await using S3Store store = await S3Store.StartAsync();
-        using S3Target target = TestBucket.Open(store.Url, "", _time, _log.Logger);
-        await using (await target.CreateAsync(Backup(1), 1, default))
-            store.Refusal = 403;
-        await Assert.ThrowsAsync<IOException>(() => target.SaveAsync(Backup(2), [1]));
-        store.Refusal = 0;
         _time.Advance(TimeSpan.FromHours(1));
-        await target.SaveAsync(Backup(3), [1]);
+        await target.SaveAsync(Backup(4), [1]);
         Assert.Empty(store.OpenUploads);
     }
 
