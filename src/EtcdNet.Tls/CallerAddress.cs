@@ -70,7 +70,8 @@ internal sealed class SystemResolver : IResolver
             IPHostEntry entry = await Dns.GetHostEntryAsync(address.ToString(), cancellation).ConfigureAwait(false);
             return [entry.HostName, .. entry.Aliases];
         }
-        catch (Exception error) when (error is SocketException or FormatException or IOException or UnauthorizedAccessException)
+        catch (Exception error)
+            when (error is SocketException or FormatException or IOException or UnauthorizedAccessException)
         {
             return [];
         }

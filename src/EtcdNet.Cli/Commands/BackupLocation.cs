@@ -54,5 +54,5 @@ internal static class BackupLocation
         call.Flags.IsGiven(flag)
             ? call.Flags.Text(flag)
             : MemberSettings.Read(call)?.Values.Text(flag)
-                ?? call.Terminal.Environment.GetValueOrDefault(Flags.First(own => own.Name == flag).EnvironmentName, "");
+                ?? call.Terminal.Environment.GetValueOrDefault(FlagTable.ByName[flag].EnvironmentName, "");
 }

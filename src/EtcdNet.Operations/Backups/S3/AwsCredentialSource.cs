@@ -57,7 +57,9 @@ internal sealed class AwsCredentialSource(Func<AWSCredentials> resolve, TimeProv
         catch (ProfileNotFoundException) when (AwsEnvironment.Profiles.Selected() is not null)
         {
             // The profile has no credentials and a heading that the SDK ignores. Continue with the rest of the chain.
-            return AwsEnvironment.HasContainer ? new GenericContainerCredentials() : new InstanceProfileAWSCredentials();
+            return AwsEnvironment.HasContainer
+                ? new GenericContainerCredentials()
+                : new InstanceProfileAWSCredentials();
         }
     }
 
