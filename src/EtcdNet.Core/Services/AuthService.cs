@@ -297,9 +297,8 @@ public sealed class AuthService
     // is not valid Base64 is rejected later, when the entry is applied.
     private void RejectExpensiveHash(string hash)
     {
-        byte[] bytes = new byte[Encoding.UTF8.GetMaxByteCount(hash.Length)];
-        if (Convert.TryFromBase64String(hash, bytes, out int length))
-            _passwords.RejectExpensiveHash(bytes.AsSpan(0, length));
+        if (GoBase64.TryDecode(Encoding.UTF8.GetBytes(hash), out ReadOnlyMemory<byte> bytes))
+            _passwords.RejectExpensiveHash(bytes.Span);
     }
 
     /// <summary>Verifies the password and returns the auth revision at which it was valid.</summary>

@@ -1,6 +1,7 @@
 using System.Text;
 using EtcdNet.Protocol;
 using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Protocol.Wire;
 using EtcdNet.StateMachine.Errors;
 
 namespace EtcdNet.StateMachine.Auth;
@@ -235,10 +236,8 @@ public sealed class AuthStore
         if (password.Length > 0 && hash.Length == 0)
             throw new EtcdException(
                 GrpcStatus.Unknown, "etcdserver: passwords proposed by members older than 3.5 are not supported");
-        byte[] bytes = new byte[Encoding.UTF8.GetMaxByteCount(hash.Length)];
-        // .NET's Base64 decoder skips spaces and tabs, but Go's rejects them.
-        return hash.AsSpan().IndexOfAny(' ', '\t') < 0 && Convert.TryFromBase64String(hash, bytes, out int length)
-            ? bytes[..length]
+        return GoBase64.TryDecode(Encoding.UTF8.GetBytes(hash), out ReadOnlyMemory<byte> bytes)
+            ? bytes.ToArray()
             : throw new EtcdException(GrpcStatus.Unknown, "auth: authentication failed, password was given for no password user");
     }
 }

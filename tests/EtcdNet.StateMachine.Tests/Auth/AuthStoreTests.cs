@@ -138,6 +138,14 @@ public sealed class AuthStoreTests
         Assert.Empty(machine.State.Auth.View.Users);
     }
 
+    [Fact]
+    public void The_unused_bits_of_a_hash_in_base64_are_ignored()
+    {
+        var machine = new Machine();
+        machine.Apply(new InternalRaftRequest { AuthUserAdd = new() { Name = "a", HashedPassword = "YR==" } });
+        Assert.Single(machine.State.Auth.View.Users);
+    }
+
     private sealed class Listener : IAuthObserver
     {
         public List<string> Heard { get; } = [];
