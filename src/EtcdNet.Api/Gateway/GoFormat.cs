@@ -6,14 +6,6 @@ namespace EtcdNet.Api.Gateway;
 /// <summary>Quotes bytes and strings as Go does in its error messages.</summary>
 internal static class GoFormat
 {
-    /// <summary>Formats a byte as a Latin-1 character in single quotes.</summary>
-    public static string QuoteByte(byte value) => value switch
-    {
-        (byte)'\'' => @"'\''",
-        (byte)'"' => "'\"'",
-        _ => $"'{Escape(new Rune((char)value))}'",
-    };
-
     /// <summary>Formats bytes as a quoted string, with invalid UTF-8 escaped as <c>\x..</c>.</summary>
     public static string Quote(ReadOnlySpan<byte> bytes)
     {

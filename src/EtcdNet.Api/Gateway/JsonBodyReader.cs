@@ -6,7 +6,7 @@ using Google.Protobuf.Reflection;
 namespace EtcdNet.Api.Gateway;
 
 /// <summary>
-/// Reads consecutive JSON values from a body as they arrive. Data after the last requested value is not parsed. Not
+/// Reads consecutive JSON objects from a body as they arrive. Data after the last requested value is not parsed. Not
 /// thread-safe.
 /// </summary>
 internal sealed class JsonBodyReader(RequestBody body)
@@ -17,9 +17,6 @@ internal sealed class JsonBodyReader(RequestBody body)
     // This many objects are accepted however small the budget is.
     private const int ObjectLimitMin = 16 << 10;
 
-    private readonly JsonScanner _scanner = new();
-    private int _valueBytes;
-
     /// <summary>
     /// Reads and parses the next value, or returns null at the end of the body. The caller must release the body's
     /// reservation when the message is no longer in use.
@@ -29,52 +26,25 @@ internal sealed class JsonBodyReader(RequestBody body)
     /// <exception cref="MemoryBudgetException">The budget has no room.</exception>
     public async ValueTask<IMessage?> ReadMessageAsync(MessageDescriptor type, CancellationToken cancellation)
     {
-        ReadOnlyMemory<byte> json = await ReadAsync(cancellation).ConfigureAwait(false);
-        long objectsMax = Math.Max(ObjectLimitMin, body.Memory.Account.Budget.DataBytes / ObjectBytes);
-        if (_scanner.Objects > objectsMax)
-            throw new GatewayBodyTooLargeException(objectsMax, "objects");
-        await body.EndMessageAsync(_valueBytes, _scanner.Objects * ObjectBytes, cancellation).ConfigureAwait(false);
-        // A string takes two bytes per character.
-        IMessage? message = json.IsEmpty ? null : LargeObjects.Create(
-            2L * json.Length, (json, type), static state => JsonMessageParser.Parse(state.json.Span, state.type));
-        DropValue();
-        return message;
-    }
-
-    /// <summary>
-    /// Returns the next value without leading whitespace, or empty at the end of the body. The memory is valid until
-    /// the next call.
-    /// </summary>
-    public async ValueTask<ReadOnlyMemory<byte>> ReadAsync(CancellationToken cancellation)
-    {
-        DropValue();
-        _scanner.Reset();
-        int scanned = 0;
-        while (true)
+        var framer = new JsonObjectFramer();
+        int length;
+        while ((length = framer.Scan(body.Buffered.Span)) == 0 && !body.HasEnded)
         {
-            int length = _scanner.Scan(body.Buffered.Span[scanned..]);
-            if (length >= 0)
-                return Take(scanned + length);
-            scanned = body.Buffered.Length;
-            if (body.HasEnded)
-                break;
             if (!await body.TryReadMoreAsync(cancellation).ConfigureAwait(false))
                 throw new GatewayBodyTooLargeException(body.BytesMax, "bytes");
         }
-        return _scanner.AtStart || _scanner.EndsHere()
-            ? Take(scanned)
-            : throw new GatewayRequestException("unexpected EOF");
-    }
-
-    private ReadOnlyMemory<byte> Take(int bytes)
-    {
-        _valueBytes = bytes;
-        return body.Buffered[..bytes].TrimStart(" \t\r\n"u8);
-    }
-
-    private void DropValue()
-    {
-        body.Consume(_valueBytes);
-        _valueBytes = 0;
+        long objectsMax = Math.Max(ObjectLimitMin, body.Memory.Account.Budget.DataBytes / ObjectBytes);
+        if (framer.Objects > objectsMax)
+            throw new GatewayBodyTooLargeException(objectsMax, "objects");
+        // The rest of the body is either whitespace, or an incomplete object whose error the parser reports.
+        if (length == 0)
+            length = body.Buffered.Length;
+        await body.EndMessageAsync(length, (long)framer.Objects * ObjectBytes, cancellation).ConfigureAwait(false);
+        // A string takes two bytes per character.
+        IMessage? message = framer.Objects == 0 ? null : LargeObjects.Create(
+            2L * length, (json: body.Buffered[..length], type),
+            static state => JsonMessageParser.Parse(state.json.Span, state.type));
+        body.Consume(length);
+        return message;
     }
 }

@@ -1,184 +1,178 @@
 using System.Collections;
 using System.Globalization;
+using System.Numerics;
 using System.Text;
+using System.Text.Json;
+using System.Text.Unicode;
 using EtcdNet.Api.Rpc;
+using EtcdNet.Protocol.Wire;
 using Google.Protobuf;
 using Google.Protobuf.Reflection;
+using static EtcdNet.Api.Gateway.GatewayRequestException;
 
 namespace EtcdNet.Api.Gateway;
 
 /// <summary>
-/// Parses a JSON value into a message, with the rules and error messages of Go's protojson. It accepts both spellings
-/// of field names and numbers as strings, ignores unknown fields and enum names, and rejects duplicates.
+/// Maps a JSON object to a message. Like etcd, it accepts both spellings of field names and numbers as strings, ignores
+/// unknown fields and enum names, and rejects duplicates.
 /// </summary>
-/// <remarks>
-/// Google.Protobuf's JsonParser is not used because its error messages differ, and clients show them to users.
-/// </remarks>
+/// <remarks>Google.Protobuf's JsonParser is not used because it rounds 64-bit IDs that are not quoted.</remarks>
 internal ref struct JsonMessageParser
 {
-    private const int DepthMax = RpcTable.LevelsMax;
-    private const int SkipDepthMax = 10_000;
+    private const int JsonDepthMax = 10_000;
+    private const int QuotedBytesMax = 1024;
 
-    private JsonTokenReader _tokens;
+    // Lua and JavaScript write some integers as 1e+15 or 1.0. The runtime parses these exactly, and rejects fractions.
+    private const NumberStyles IntegerStyles =
+        NumberStyles.AllowLeadingSign | NumberStyles.AllowDecimalPoint | NumberStyles.AllowExponent;
+
+    private Utf8JsonReader _reader;
     private int _depth;
 
-    private JsonMessageParser(ReadOnlySpan<byte> json) => _tokens = new JsonTokenReader(json);
+    private JsonMessageParser(ReadOnlySpan<byte> json) => _reader = new(json, new() { MaxDepth = JsonDepthMax });
 
     /// <summary>Parses a value from <see cref="JsonBodyReader"/>. An empty value gives an empty message.</summary>
-    /// <exception cref="GatewayRequestException">The value does not match the message type.</exception>
+    /// <exception cref="GatewayRequestException">The value is malformed or does not match the type.</exception>
     public static IMessage Parse(ReadOnlySpan<byte> json, MessageDescriptor type)
     {
-        IMessage message = type.Parser.ParseFrom(ByteString.Empty);
-        if (!json.IsEmpty)
-            new JsonMessageParser(json).ReadMessage(message);
-        return message;
+        if (json.IsEmpty)
+            return type.Parser.ParseFrom(ByteString.Empty);
+        if (!Utf8.IsValid(json))
+            throw InvalidJson("it is not UTF-8");
+        try
+        {
+            var parser = new JsonMessageParser(json);
+            parser.Next();
+            return parser.ReadMessage(type);
+        }
+        catch (JsonException error)
+        {
+            // The reader's own messages advise changing its options.
+            throw InvalidJson(
+                $"syntax error in line {error.LineNumber + 1} at byte {error.BytePositionInLine + 1}");
+        }
     }
 
-    private void ReadMessage(IMessage message)
+    private JsonTokenType Next() => _reader.Read() ? _reader.TokenType : throw new JsonException();
+
+    private IMessage ReadMessage(MessageDescriptor type)
     {
-        if (++_depth > DepthMax)
-            throw new GatewayRequestException("proto: exceeded max recursion depth");
-        JsonToken open = _tokens.Read();
-        if (open.Kind != JsonTokenKind.ObjectOpen)
-            throw Unexpected(open);
-        JsonMessageSchema shape = JsonMessageSchema.Of(message.Descriptor);
+        if (++_depth > RpcTable.LevelsMax)
+            throw InvalidJson("messages are nested too deeply");
+        if (_reader.TokenType != JsonTokenType.StartObject)
+            throw Unexpected($"an object for {type.Name}");
+        IMessage message = type.Parser.ParseFrom(ByteString.Empty);
+        JsonMessageSchema shape = JsonMessageSchema.Of(type);
         var seen = new BitArray(shape.Fields.Length);
-        for (JsonToken name = _tokens.Read(); name.Kind != JsonTokenKind.ObjectClose; name = _tokens.Read())
+        while (Next() != JsonTokenType.EndObject)
         {
-            if (shape.Find(name.Text!) is not { } field)
+            if (shape.Find(Encoding.UTF8.GetString(Text())) is not { } field)
             {
-                SkipValue();
+                _reader.Skip();
                 continue;
             }
             if (seen[field.Index])
-                throw _tokens.Error(name.Position, $"duplicate field {_tokens.RawText(name)}");
+                throw InvalidJson($"duplicate field {field.Descriptor.Name}");
             seen[field.Index] = true;
-            if (_tokens.NextStartsWith('n'))
-                _tokens.Read();
-            else
-                ReadField(message, field, name);
+            if (Next() != JsonTokenType.Null)
+                ReadField(message, field.Descriptor);
         }
         _depth--;
+        return message;
     }
 
-    private void ReadField(IMessage message, JsonField field, JsonToken name)
+    private void ReadField(IMessage message, FieldDescriptor field)
     {
-        FieldDescriptor descriptor = field.Descriptor;
-        if (descriptor.IsRepeated)
-        {
-            ReadList((IList)descriptor.Accessor.GetValue(message), field);
-            return;
-        }
-        if (descriptor.RealContainingOneof is { } oneof && oneof.Accessor.GetCaseFieldDescriptor(message) is not null)
-            throw _tokens.Error(name.Position, $"error parsing {_tokens.RawText(name)}, oneof {oneof.FullName} is already set");
-        if (ReadValue(field) is { } value)
-            descriptor.Accessor.SetValue(message, value);
-    }
-
-    private void ReadList(IList list, JsonField field)
-    {
-        JsonToken open = _tokens.Read();
-        if (open.Kind != JsonTokenKind.ArrayOpen)
-            throw Unexpected(open);
-        while (!_tokens.NextStartsWith(']'))
+        if (field.RealContainingOneof?.Accessor.GetCaseFieldDescriptor(message) is { } other)
+            throw InvalidJson($"the fields {other.Name} and {field.Name} exclude each other");
+        if (!field.IsRepeated)
         {
             if (ReadValue(field) is { } value)
-                list.Add(value);
+                field.Accessor.SetValue(message, value);
+            return;
         }
-        _tokens.Read();
+        if (_reader.TokenType != JsonTokenType.StartArray)
+            throw Unexpected($"an array for the field {field.Name}");
+        var list = (IList)field.Accessor.GetValue(message);
+        while (Next() != JsonTokenType.EndArray)
+        {
+            if (ReadValue(field) is { } item)
+                list.Add(item);
+        }
     }
 
-    /// <summary>Reads a value. Returns null for an unknown enum name.</summary>
-    private object? ReadValue(JsonField field)
+    /// <summary>Returns null for an unknown enum name.</summary>
+    private object? ReadValue(FieldDescriptor field) => (field.FieldType, _reader.TokenType) switch
     {
-        FieldDescriptor descriptor = field.Descriptor;
-        if (descriptor.FieldType == FieldType.Message)
-        {
-            IMessage nested = descriptor.MessageType.Parser.ParseFrom(ByteString.Empty);
-            ReadMessage(nested);
-            return nested;
-        }
-        JsonToken token = _tokens.Read();
-        if (descriptor.FieldType == FieldType.Enum && token.Kind == JsonTokenKind.Text)
-            return descriptor.EnumType.FindValueByName(token.Text!) is { } known ? EnumValue(descriptor, known.Number) : null;
-        return Scalar(descriptor, token)
-            ?? throw _tokens.Error(token.Position, $"invalid value for {field.KindText} field {descriptor.JsonName}: {_tokens.RawText(token)}");
-    }
-
-    private readonly object? Scalar(FieldDescriptor field, JsonToken token) => field.FieldType switch
-    {
-        FieldType.Bool => token.Kind switch
-        {
-            JsonTokenKind.True => true,
-            JsonTokenKind.False => false,
-            _ => null,
-        },
-        FieldType.String => token.Kind == JsonTokenKind.Text ? token.Text : null,
-        FieldType.Bytes => token.Kind == JsonTokenKind.Text ? Base64(token.Text!) : null,
-        FieldType.Enum => token.Kind == JsonTokenKind.Number && Number(token, out int value) ? EnumValue(field, value) : null,
-        FieldType.Int64 => Number(token, out long value) ? value : null,
-        FieldType.UInt64 => Number(token, out ulong value) ? value : null,
-        FieldType.Int32 => Number(token, out int value) ? value : null,
-        FieldType.UInt32 => Number(token, out uint value) ? value : null,
-        _ => throw new NotSupportedException($"{field.FullName} has a type that the gateway does not support"),
+        (FieldType.Message, _) => ReadMessage(field.MessageType),
+        (FieldType.Enum, JsonTokenType.String) =>
+            EnumValue(field, field.EnumType.FindValueByName(Encoding.UTF8.GetString(Text()))?.Number),
+        _ => Scalar(field) ?? throw Unexpected(
+            $"{(field.FieldType == FieldType.Bytes ? "base64" : field.FieldType.ToString().ToLowerInvariant())} "
+            + $"for the field {field.Name}"),
     };
 
-    private readonly bool Number<T>(JsonToken token, out T value)
-        where T : ISpanParsable<T>
+    private readonly object? Scalar(FieldDescriptor field) => (field.FieldType, _reader.TokenType) switch
     {
-        value = default!;
-        ReadOnlySpan<byte> text = token.Kind switch
+        (FieldType.Bool, JsonTokenType.True) => true,
+        (FieldType.Bool, JsonTokenType.False) => false,
+        (FieldType.String, JsonTokenType.String) => Encoding.UTF8.GetString(Text()),
+        (FieldType.Bytes, JsonTokenType.String) => Bytes(Text()),
+        (FieldType.Enum, _) => EnumValue(field, Integer<int>()),
+        (FieldType.Int64, _) => Integer<long>(),
+        (FieldType.UInt64, _) => Integer<ulong>(),
+        (FieldType.Int32, _) => Integer<int>(),
+        (FieldType.UInt32, _) => Integer<uint>(),
+        _ => null,
+    };
+
+    private readonly T? Integer<T>()
+        where T : struct, IBinaryInteger<T> =>
+        T.TryParse(Text(), IntegerStyles, CultureInfo.InvariantCulture, out T value) ? value : null;
+
+    private static object? EnumValue(FieldDescriptor field, int? number) =>
+        number is { } known ? Enum.ToObject(field.EnumType.ClrType, known) : null;
+
+    /// <summary>Decodes base64 as etcd does: either alphabet, optional padding, and line breaks ignored.</summary>
+    private static ByteString? Bytes(ReadOnlySpan<byte> text)
+    {
+        bool isUrl = text.ContainsAny("-_"u8);
+        bool isPadded = text.Length % 4 == 0;
+        if ((isUrl && text.ContainsAny("+/"u8)) || (!isPadded && text.Contains((byte)'=')))
+            return null;
+        if (isUrl || !isPadded)
         {
-            JsonTokenKind.Number => _tokens.Raw(token),
-            JsonTokenKind.Text => JsonNumber.Prefix(Encoding.UTF8.GetBytes(token.Text!)),
-            _ => default,
-        };
-        return !text.IsEmpty && JsonNumber.Normalize(text) is { } digits && T.TryParse(digits, CultureInfo.InvariantCulture, out value!);
-    }
-
-    /// <summary>Decodes base64 as Go does: either alphabet, optional padding, and line breaks ignored.</summary>
-    private static ByteString? Base64(string text)
-    {
-        bool url = text.AsSpan().ContainsAny('-', '_');
-        if (url && text.AsSpan().ContainsAny('+', '/'))
-            return null;
-        bool unpadded = text.Length % 4 != 0;
-        if (unpadded && text.Contains('=', StringComparison.Ordinal))
-            return null;
-        string plain = text.Replace("\r", "", StringComparison.Ordinal).Replace("\n", "", StringComparison.Ordinal);
-        if (plain.AsSpan().ContainsAny(' ', '\t'))
-            return null;
-        if (url)
-            plain = plain.Replace('-', '+').Replace('_', '/');
-        if (unpadded)
-            plain = plain.PadRight((plain.Length + 3) / 4 * 4, '=');
-        var bytes = new byte[plain.Length / 4 * 3];
-        return Convert.TryFromBase64String(plain, bytes, out int length) ? UnsafeByteOperations.UnsafeWrap(bytes.AsMemory(0, length)) : null;
-    }
-
-    private static object EnumValue(FieldDescriptor field, int number) => Enum.ToObject(field.EnumType.ClrType, number);
-
-    private void SkipValue()
-    {
-        int open = 0;
-        do
-        {
-            switch (_tokens.Read().Kind)
-            {
-                case JsonTokenKind.ObjectOpen or JsonTokenKind.ArrayOpen:
-                    if (++open > SkipDepthMax)
-                        throw new GatewayRequestException("proto: exceeded max recursion depth");
-                    break;
-                case JsonTokenKind.ObjectClose or JsonTokenKind.ArrayClose:
-                    open--;
-                    break;
-                default:
-                    break;
-            }
+            int padding = isPadded ? 0 : (text.CountAny("\r\n"u8) - text.Length) & 3;
+            Span<byte> standard = (byte[])[.. text, .. "==="u8[..padding]];
+            standard.Replace((byte)'-', (byte)'+');
+            standard.Replace((byte)'_', (byte)'/');
+            text = standard;
         }
-        while (open > 0);
+        return GoBase64.TryDecode(text, out ReadOnlyMemory<byte> bytes) ? UnsafeByteOperations.UnsafeWrap(bytes) : null;
     }
 
-    private readonly GatewayRequestException Unexpected(JsonToken token) =>
-        _tokens.SyntaxError(token.Position, $"unexpected token {_tokens.RawText(token)}");
+    /// <summary>The current token without escapes. GetString would keep a pooled copy outside the budget.</summary>
+    private readonly ReadOnlySpan<byte> Text()
+    {
+        if (!_reader.ValueIsEscaped)
+            return _reader.ValueSpan;
+        var text = new byte[_reader.ValueSpan.Length];
+        try
+        {
+            return text.AsSpan(0, _reader.CopyString(text));
+        }
+        catch (InvalidOperationException)
+        {
+            throw Unexpected("a string with complete surrogate pairs");
+        }
+    }
+
+    private readonly GatewayRequestException Unexpected(string expected)
+    {
+        ReadOnlySpan<byte> token = _reader.ValueSpan;
+        string found = Encoding.UTF8.GetString(token[..Math.Min(token.Length, QuotedBytesMax)])
+            + (token.Length > QuotedBytesMax ? "..." : "");
+        string quote = _reader.TokenType == JsonTokenType.String ? "\"" : "";
+        return InvalidJson($"expected {expected}, but found {quote}{found}{quote}");
+    }
 }

@@ -82,7 +82,4 @@ internal sealed class JsonField
 
     /// <summary>The quoted name and the colon, as written in responses.</summary>
     public byte[] Prefix { get; }
-
-    /// <summary>The name of the field's type in Go's error messages.</summary>
-    public string KindText => Descriptor.FieldType.ToString().ToLowerInvariant();
 }

@@ -35,7 +35,9 @@ public sealed class GatewayTests
         using var nested = await http.PostAsync("/v3/kv/txn", new StringContent(
             string.Concat(Enumerable.Repeat("{\"success\":[{\"request_txn\":", 2_000)) + "{}" + string.Concat(Enumerable.Repeat("}]}", 2_000))));
         Assert.Equal(HttpStatusCode.BadRequest, nested.StatusCode);
-        Assert.Equal("{\"code\":3,\"message\":\"proto: exceeded max recursion depth\"}", await nested.Content.ReadAsStringAsync());
+        Assert.Equal(
+            """{"code":3,"message":"invalid JSON request: messages are nested too deeply"}""",
+            await nested.Content.ReadAsStringAsync());
         Assert.Equal(HttpStatusCode.OK, (await PutAsync(http, 1)).Status);
     }
 

@@ -3,8 +3,9 @@ using EtcdNet.Testing.Processes;
 namespace EtcdNet.Conformance.Gateway;
 
 /// <summary>
-/// Compares the JSON gateway byte for byte with responses recorded from etcd 3.5.30. Each file in Cases runs on a fresh
-/// server. Set <c>ETCDNET_TEST_TARGET=etcd</c> to verify the files against a real etcd.
+/// Compares the JSON gateway with responses recorded from etcd 3.5.30, byte for byte except for the reason that JSON is
+/// invalid. Each file in Cases runs on a fresh server. Set <c>ETCDNET_TEST_TARGET=etcd</c> to verify the files against
+/// a real etcd.
 /// </summary>
 public sealed class RecordedAnswersTests
 {

@@ -51,9 +51,12 @@ internal sealed partial record RecordedCase(int Line, string Method, string Path
                 text.Append(json[i]);
         }
 
-        var named = Ours().Replace(text.ToString().Replace("proto:\u00a0", "proto: ", StringComparison.Ordinal), "\"$1\":\"#\"");
+        var named = Ours().Replace(WithoutJsonReason(text.ToString()), "\"$1\":\"#\"");
         return Ids().Replace(named, "\"ID\":\"#\"");
     }
+
+    /// <summary>Replaces the reason for which JSON is invalid, because each server words it differently.</summary>
+    public static string WithoutJsonReason(string json) => JsonReason().Replace(json, "\"message\":\"invalid JSON\"");
 
     private static bool IsEscaped(string json, int at)
     {
@@ -79,6 +82,9 @@ internal sealed partial record RecordedCase(int Line, string Method, string Path
     }
 
     public override string ToString() => string.Create(CultureInfo.InvariantCulture, $"line {Line}: {Method} {Path} {Encoding.UTF8.GetString(Body)}");
+
+    [GeneratedRegex(@"""message"":""(invalid JSON request: |proto:|invalid character |unexpected EOF)(\\.|[^""\\])*""")]
+    private static partial Regex JsonReason();
 
     [GeneratedRegex("«([0-9a-f]+)»")]
     private static partial Regex Hex();

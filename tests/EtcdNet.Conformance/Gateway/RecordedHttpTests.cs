@@ -143,9 +143,7 @@ public sealed class RecordedHttpTests(ITestOutputHelper output)
     {
         try
         {
-            // protojson deliberately varies between two space characters, so that clients do not rely on its exact
-            // text.
-            return Masked(JsonNode.Parse(body.Replace('\u00a0', ' ')))?.ToJsonString() ?? "null";
+            return Masked(JsonNode.Parse(RecordedCase.WithoutJsonReason(body)))?.ToJsonString() ?? "null";
         }
         catch (JsonException)
         {

@@ -92,7 +92,7 @@ public sealed class StreamTests(ServerFixture fixture) : IClassFixture<ServerFix
         Assert.Equal("Bearer", socket.SubProtocol);
         await socket.SendAsync("{\"key\":"u8.ToArray(), WebSocketMessageType.Text, false, limit.Token);
         await socket.SendAsync("}"u8.ToArray(), WebSocketMessageType.Text, true, limit.Token);
-        Assert.Equal("{\"code\":3,\"message\":\"invalid character '}' looking for beginning of value\"}", await ReceiveAsync(socket, limit.Token));
+        Assert.Equal("{\"code\":3,\"message\":\"invalid JSON\"}", await ReceiveAsync(socket, limit.Token));
     }
 
     [Theory]

@@ -1,4 +1,3 @@
-using System.Globalization;
 using System.Text;
 using System.Text.Json;
 using EtcdNet.Api.Gateway;
@@ -8,7 +7,7 @@ using Google.Protobuf.Reflection;
 
 namespace EtcdNet.Fuzz.Targets;
 
-/// <summary>The JSON gateway's scanner, token reader and message parser, compared with System.Text.Json.</summary>
+/// <summary>The JSON gateway's framer, compared with System.Text.Json, and its message parser.</summary>
 internal sealed class JsonTarget : IFuzzTarget
 {
     private static readonly JsonReaderOptions s_options = new() { MaxDepth = 10_000, AllowMultipleValues = true };
@@ -29,44 +28,34 @@ internal sealed class JsonTarget : IFuzzTarget
         """{"create_request":{"key":"YQ\n==","filters":["NOPUT",1],"watch_id":"-9223372036854775808"}}""",
         """{"ID":"18446744073709551615","peerURLs":["a\"\\\/\b\f\n\r\t\u00e9","\ud83d\ude00 é"]}""",
         """{"name":"r","perm":{"permType":"READWRITE","key":"YWJj"},"unknown":{"a":[[{}],[]]}}""",
-        """ [1, -0.5e+7, 1200E-2, "a", null, true, false, {}, []] """,
-        "17 ",
+        """ {"a":[1, -0.5e+7, 1200E-2, "}", null, true, false, {}, []]} {} """,
     }.Select(Encoding.UTF8.GetBytes);
 
     public bool Run(byte[] input)
     {
-        (int length, string? error) = Scan(input, Math.Max(1, input.Length));
-        Check.That(Scan(input, 1) == (length, error), "the result does not depend on how the input is split");
-        Check.That(Scan(input, 7) == (length, error), "the result does not depend on how the input is split");
-        if (error is not null)
-        {
-            Check.That(ReferenceLength(input) < 0, "System.Text.Json rejects what the scanner rejects");
-            return false;
-        }
-        ReadOnlySpan<byte> value = input.AsSpan(0, length).Trim(" \t\r\n"u8);
-        Check.That(ReferenceLength(value) == value.Length, "System.Text.Json accepts what the scanner accepts");
-        CompareTokens(value);
+        int length = Scan(input, Math.Max(1, input.Length));
+        Check.That(Scan(input, 1) == length, "the result does not depend on how the input is split");
+        Check.That(Scan(input, 7) == length, "the result does not depend on how the input is split");
+        bool isObject = input.AsSpan().TrimStart(" \t\r\n"u8) is [(byte)'{', ..] && ReferenceLength(input) > 0;
+        Check.That(!isObject || ReferenceLength(input) == length, "an object ends where System.Text.Json says");
         foreach (MessageDescriptor type in s_types)
-            RoundTrip(value, type);
-        return true;
+            RoundTrip(length > 0 ? input.AsSpan(0, length) : input, type);
+        return isObject;
     }
 
-    private static (int Length, string? Error) Scan(byte[] input, int chunkBytes)
+    private static int Scan(byte[] input, int chunkBytes)
     {
-        var scanner = new JsonScanner();
+        var framer = new JsonObjectFramer();
         try
         {
-            for (int offset = 0; offset < input.Length; offset += chunkBytes)
-            {
-                int length = scanner.Scan(input.AsSpan(offset, Math.Min(chunkBytes, input.Length - offset)));
-                if (length >= 0)
-                    return (offset + length, null);
-            }
-            return scanner.EndsHere() ? (input.Length, null) : (0, "unexpected EOF");
+            int length = 0;
+            for (int offset = 0; length == 0 && offset < input.Length; offset += chunkBytes)
+                length = framer.Scan(input.AsSpan(0, Math.Min(offset + chunkBytes, input.Length)));
+            return length;
         }
-        catch (GatewayRequestException error)
+        catch (GatewayRequestException)
         {
-            return (0, error.Message);
+            return -1;
         }
     }
 
@@ -81,45 +70,6 @@ internal sealed class JsonTarget : IFuzzTarget
         catch (JsonException)
         {
             return -1;
-        }
-    }
-
-    private static void CompareTokens(ReadOnlySpan<byte> value)
-    {
-        var tokens = new JsonTokenReader(value);
-        for (var reference = new Utf8JsonReader(value, s_options); reference.Read();)
-        {
-            bool isString = reference.TokenType is JsonTokenType.String or JsonTokenType.PropertyName;
-            string? text = isString ? ReferenceString(reference) : null;
-            JsonToken token;
-            try
-            {
-                token = tokens.Read();
-            }
-            catch (GatewayRequestException)
-            {
-                Check.That(isString && text is null, "only strings that are not Unicode are rejected");
-                return;
-            }
-            Check.That(token.Position == reference.TokenStartIndex, "tokens start at the same offsets");
-            Check.That(token.Text == text, "strings have the same values");
-            if (token.Kind == JsonTokenKind.Number && JsonNumber.Normalize(tokens.Raw(token)) is { } digits)
-            {
-                double expected = double.Parse(tokens.Raw(token), CultureInfo.InvariantCulture);
-                Check.That(double.Parse(digits, CultureInfo.InvariantCulture) == expected, "integers keep their value");
-            }
-        }
-    }
-
-    private static string? ReferenceString(Utf8JsonReader reader)
-    {
-        try
-        {
-            return reader.GetString();
-        }
-        catch (InvalidOperationException)
-        {
-            return null;
         }
     }
 

@@ -80,6 +80,16 @@ public sealed class RequestBodyTests
     }
 
     [Fact]
+    public async Task A_wrong_literal_is_rejected_without_copies_of_the_rest()
+    {
+        await _pipe.Writer.WriteAsync(Encoding.ASCII.GetBytes($"{{\"a\":tx{Key(100_000)}}}"));
+        using var body = new RequestBody(_pipe.Reader, null, BytesMax, new(_budget.Internal));
+        await Assert.ThrowsAsync<GatewayRequestException>(
+            () => new JsonBodyReader(body).ReadMessageAsync(PutRequest.Descriptor, CancellationToken.None).AsTask());
+        Assert.InRange(body.Buffered.Length, 1, 4_096);
+    }
+
+    [Fact]
     public void An_error_does_not_repeat_a_large_value()
     {
         byte[] json = Encoding.ASCII.GetBytes(Key(100_000).Replace('A', '<'));

@@ -22,24 +22,52 @@ public sealed class JsonTests
     [
         """{"key":"YQ==","limit":"10","sort_order":"DESCEND","keys_only":true}""",
         """{"compare":[{"key":"YQ==","version":1,"result":"LESS"}],"success":[{"request_put":{"key":"YQ==","value":"Yg=="}}]}""",
-        """ [1, -0.5e+7, "a\"\\\u00e9\n", null, true, false, {}, []] """,
-        """{"a":{"b":{"c":[[[{"d":"\ud83d\ude00"}]]]}}}""",
+        """{"a":[1, -0.5e+7, "a\"\\\u00e9\n", null, true, {"b":{}}, []],"\ud83d\ude00":"}"}""",
     ];
 
-    [Fact]
-    public void What_is_json_is_what_the_platform_takes_for_json()
+    [Theory]
+    [InlineData("7587861231285799687", 7587861231285799687)]
+    [InlineData("\"7587861231285799687\"", 7587861231285799687)]
+    [InlineData("7.587861231285799687e+18", 7587861231285799687)]
+    [InlineData("-9223372036854775808", long.MinValue)]
+    [InlineData("30.0", 30L)]
+    [InlineData("\"\\u0031e2\"", 100L)]
+    [InlineData("9223372036854775808", null)]
+    [InlineData("15e-1", null)]
+    [InlineData("1.0000000000000000000000000000000001", null)]
+    [InlineData("1e-999999999999", null)]
+    [InlineData("1e999999999999", null)]
+    [InlineData("\"1,000\"", null)]
+    [InlineData("\"0x10\"", null)]
+    [InlineData("[]", null)]
+    public void An_integer_is_exact_or_rejected(string text, long? expected)
     {
-        int seed = TestSeed.Next();
-        var random = new Random(seed);
-        for (int round = 0; round < Rounds; round++)
-        {
-            byte[] text = Mutate(random, Encoding.UTF8.GetBytes(Seeds[random.Next(Seeds.Length)]));
-            string? error = Scan(text, out int length);
-            if (error is null && length > 0)
-                Assert.True(IsJson(text.AsSpan(0, length)), $"seed {seed}, round {round}: {Encoding.Latin1.GetString(text)}");
-            else
-                Assert.False(IsJson(text), $"seed {seed}, round {round}: {error} for {Encoding.Latin1.GetString(text)}");
-        }
+        long Parse() => ((LeaseGrantRequest)JsonMessageParser.Parse(
+            Encoding.UTF8.GetBytes($$"""{"ID":{{text}}}"""), LeaseGrantRequest.Descriptor)).ID;
+
+        if (expected is null)
+            Assert.Throws<GatewayRequestException>(() => Parse());
+        else
+            Assert.Equal(expected, Parse());
+    }
+
+    [Theory]
+    [InlineData("+/8=", "FBFF")]
+    [InlineData(@"+\/8=", "FBFF")]
+    [InlineData("+/8", "FBFF")]
+    [InlineData("-_8=", "FBFF")]
+    [InlineData("-_8", "FBFF")]
+    [InlineData("YR==", "61")]
+    [InlineData("YR", "61")]
+    [InlineData("Y-_=", "63EF")]
+    [InlineData(@"YWJj\nYWJj\n", "616263616263")]
+    [InlineData(@"YW\r\nJjYQ==\r\n", "61626361")]
+    [InlineData("", "")]
+    public void Bytes_may_be_in_any_form_of_base64(string text, string hex)
+    {
+        byte[] json = Encoding.UTF8.GetBytes($$"""{"key":"{{text}}"}""");
+        var request = (PutRequest)JsonMessageParser.Parse(json, PutRequest.Descriptor);
+        Assert.Equal(hex, Convert.ToHexString(request.Key.Span));
     }
 
     [Fact]
@@ -47,17 +75,21 @@ public sealed class JsonTests
     {
         int seed = TestSeed.Next();
         var random = new Random(seed);
-        byte[] body = Encoding.UTF8.GetBytes(string.Join("\n ", Seeds) + " 17 ");
         for (int round = 0; round < 200; round++)
         {
-            var pipe = new Pipe();
-            Task feed = FeedAsync(pipe.Writer, body, random.Next(1, 40));
+            AuthUserGetRequest[] requests = [.. Enumerable.Range(0, 5).Select(
+                _ => new AuthUserGetRequest { Name = new(random.GetItems(Hostile.AsSpan(), random.Next(12))) })];
+            string body = string.Join(round % 2 == 0 ? "" : "\n ", requests.Select(static request =>
+                Write(request, escapeHtml: false).Insert(1, request.Name is "" ? "" : "\"a\":[{},true,false,null],")));
+            var pipe = new Pipe(new PipeOptions(pauseWriterThreshold: 1, resumeWriterThreshold: 1));
+            Task feed = FeedAsync(pipe.Writer, Encoding.UTF8.GetBytes($" {body}\r\n"), random.Next(1, 40));
             using var buffer = new RequestBody(pipe.Reader, null, 1 << 20, new(MemoryBudget.Unlimited.Internal));
             var reader = new JsonBodyReader(buffer);
-            foreach (string expected in Seeds)
-                Assert.Equal(expected.Trim(), Encoding.UTF8.GetString((await reader.ReadAsync(CancellationToken.None)).Span));
-            Assert.Equal("17", Encoding.UTF8.GetString((await reader.ReadAsync(CancellationToken.None)).Span));
-            Assert.True((await reader.ReadAsync(CancellationToken.None)).IsEmpty, $"seed {seed}");
+            foreach (AuthUserGetRequest? expected in requests.Append(null))
+            {
+                IMessage? read = await reader.ReadMessageAsync(AuthUserGetRequest.Descriptor, CancellationToken.None);
+                Assert.True(Equals(expected, read), $"seed {seed}, round {round}: {body}");
+            }
             await feed;
         }
     }
@@ -66,10 +98,11 @@ public sealed class JsonTests
     public async Task A_value_beyond_the_limit_is_refused_before_it_is_kept()
     {
         var pipe = new Pipe();
-        await pipe.Writer.WriteAsync(Encoding.ASCII.GetBytes("\"" + new string('a', 5_000)));
+        await pipe.Writer.WriteAsync(Encoding.ASCII.GetBytes("{\"" + new string('a', 5_000)));
         using var buffer = new RequestBody(pipe.Reader, null, 4_096, new(MemoryBudget.Unlimited.Internal));
         var reader = new JsonBodyReader(buffer);
-        await Assert.ThrowsAsync<GatewayBodyTooLargeException>(async () => await reader.ReadAsync(CancellationToken.None));
+        await Assert.ThrowsAsync<GatewayBodyTooLargeException>(
+            async () => await reader.ReadMessageAsync(PutRequest.Descriptor, CancellationToken.None));
     }
 
     [Fact]
@@ -112,27 +145,30 @@ public sealed class JsonTests
     }
 
     [Fact]
-    public void Garbage_is_answered_and_never_more_than_that()
+    public void Garbage_is_rejected_and_what_is_accepted_ends_where_its_json_does()
     {
         int seed = TestSeed.Next();
         var random = new Random(seed);
-        int refused = 0;
+        int accepted = 0;
         for (int round = 0; round < Rounds; round++)
         {
-            byte[] text = Mutate(random, Encoding.UTF8.GetBytes(Seeds[random.Next(2)]));
+            byte[] text = Mutate(random, Encoding.UTF8.GetBytes(Seeds[random.Next(Seeds.Length)]));
             try
             {
-                if (Scan(text, out int length) is null && length > 0)
-                    JsonMessageParser.Parse(text.AsSpan(0, length).TrimStart(" \t\r\n"u8), random.Next(2) == 0 ? RangeRequest.Descriptor : TxnRequest.Descriptor);
+                int length = new JsonObjectFramer().Scan(text);
+                MessageDescriptor type = random.Next(2) == 0 ? RangeRequest.Descriptor : TxnRequest.Descriptor;
+                JsonMessageParser.Parse(length == 0 ? text : text.AsSpan(0, length), type);
+                var reader = new Utf8JsonReader(text);
+                Assert.True(reader.Read() && reader.TrySkip() && reader.BytesConsumed == length, $"seed {seed}");
+                accepted++;
             }
             catch (GatewayRequestException error)
             {
-                refused++;
-                Assert.StartsWith("proto: ", error.Message, StringComparison.Ordinal);
+                Assert.StartsWith("invalid JSON request: ", error.Message, StringComparison.Ordinal);
             }
         }
 
-        Assert.True(refused > 100, $"seed {seed}: {refused}");
+        Assert.True(accepted is > 100 and < Rounds - 100, $"seed {seed}: {accepted}");
     }
 
     private static string Write(IMessage message, bool escapeHtml)
@@ -141,42 +177,6 @@ public sealed class JsonTests
         new JsonMessageWriter(buffer, escapeHtml).Write(
             message.ToByteArray(), JsonMessageSchema.Of(message.Descriptor));
         return Encoding.UTF8.GetString(buffer.Written.Span);
-    }
-
-    private static string? Scan(byte[] text, out int length)
-    {
-        var scanner = new JsonScanner();
-        length = -1;
-        try
-        {
-            length = scanner.Scan(text);
-            if (length < 0 && scanner.EndsHere())
-                length = text.Length;
-            return length < 0 ? "unexpected EOF" : null;
-        }
-        catch (GatewayRequestException error)
-        {
-            return error.Message;
-        }
-    }
-
-    /// <summary>
-    /// Validates JSON with System.Text.Json, which checks the bytes of a string only when its value is read.
-    /// </summary>
-    private static bool IsJson(ReadOnlySpan<byte> text)
-    {
-        var reader = new Utf8JsonReader(text, new JsonReaderOptions { MaxDepth = 1000 });
-        try
-        {
-            while (reader.Read())
-            {
-            }
-            return true;
-        }
-        catch (JsonException)
-        {
-            return false;
-        }
     }
 
     private static byte[] Mutate(Random random, byte[] text)
