@@ -6,7 +6,6 @@ using EtcdNet.Api.WebConsole;
 using EtcdNet.Configuration;
 using EtcdNet.Core.Consensus.Peers;
 using EtcdNet.Core.Metrics;
-using EtcdNet.Peer.Wire;
 using EtcdNet.Tls;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
@@ -137,7 +136,8 @@ public sealed class HttpEndpoints
     }
 
     /// <summary>Returns the body of /version for the peer port, which also reports the state of the v2 store.</summary>
-    public string PeerVersionJson(V2Support support) => JsonObject([.. VersionFields(), V2SupportJson.Format(support)]);
+    public string PeerVersionJson(V2Support support) =>
+        JsonObject([.. VersionFields(), $"\"etcdnetV2\":{(int)support}"]);
 
     private static string JsonObject(string[] fields) => "{" + string.Join(',', fields) + "}";
 

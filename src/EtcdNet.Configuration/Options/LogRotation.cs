@@ -1,9 +1,10 @@
 using System.Text.Json;
+using System.Text.Json.Serialization;
 
 namespace EtcdNet.Configuration.Options;
 
 /// <summary>How a log file is rotated: <c>--log-rotation-config-json</c>, with the names and meanings of Go's lumberjack.</summary>
-public sealed record LogRotation
+public sealed partial record LogRotation
 {
     private const long MegabyteBytes = 1024 * 1024;
     private const int MaxSizeDefault = 100;
@@ -35,55 +36,39 @@ public sealed record LogRotation
     /// <exception cref="ConfigurationException">The JSON is malformed, or a value is invalid.</exception>
     public static LogRotation Parse(string json)
     {
-        JsonElement root;
+        Settings settings;
         try
         {
-            using var document = JsonDocument.Parse(json);
-            root = document.RootElement.Clone();
+            settings = JsonSerializer.Deserialize(json, Json.Default.Settings);
         }
-        catch (JsonException error)
+        catch (JsonException)
         {
-            throw new ConfigurationException($"improperly formatted log rotation config: {error.Message}");
+            throw new ConfigurationException(
+                "invalid log rotation config: it must be a JSON object in which maxsize, maxage and maxbackups are "
+                + $"whole numbers, and localtime and compress are true or false (set to {json})");
         }
-        if (root.ValueKind != JsonValueKind.Object)
-            throw new ConfigurationException($"invalid log rotation config: it must be a JSON object (set to {json})");
         bool wasClamped = false;
-        var size = Number(root, "maxsize", MaxSizeMax, ref wasClamped);
+        long size = Clamp(settings.MaxSize, MaxSizeMax);
         return new LogRotation
         {
             MaxBytes = (size == 0 ? MaxSizeDefault : size) * MegabyteBytes,
-            MaxAge = TimeSpan.FromDays(Number(root, "maxage", MaxAgeMax, ref wasClamped)),
-            MaxBackups = (int)Number(root, "maxbackups", int.MaxValue, ref wasClamped),
-            LocalTime = ReadBoolean(root, "localtime"),
-            Compress = ReadBoolean(root, "compress"),
+            MaxAge = TimeSpan.FromDays(Clamp(settings.MaxAge, MaxAgeMax)),
+            MaxBackups = (int)Clamp(settings.MaxBackups, int.MaxValue),
+            LocalTime = settings.LocalTime == true,
+            Compress = settings.Compress == true,
             WasClamped = wasClamped,
         };
-    }
 
-    private static long Number(JsonElement root, string name, long max, ref bool wasClamped)
-    {
-        if (Find(root, name) is not { } value) return 0;
-        if (value.ValueKind == JsonValueKind.Number && value.TryGetInt64(out var number))
+        long Clamp(long? number, long max)
         {
             wasClamped |= number < 0 || number > max;
-            return Math.Clamp(number, 0, max);
+            return Math.Clamp(number ?? 0, 0, max);
         }
-        throw new ConfigurationException($"invalid log rotation config: {name} must be a whole number from 0 to {max} (set to {value.GetRawText()})");
     }
 
-    private static bool ReadBoolean(JsonElement root, string name) => Find(root, name) switch
-    {
-        null or { ValueKind: JsonValueKind.False } => false,
-        { ValueKind: JsonValueKind.True } => true,
-        { } value => throw new ConfigurationException($"invalid log rotation config: {name} must be true or false (set to {value.GetRawText()})"),
-    };
+    private record struct Settings(long? MaxSize, long? MaxAge, long? MaxBackups, bool? LocalTime, bool? Compress);
 
-    private static JsonElement? Find(JsonElement root, string name)
-    {
-        foreach (var property in root.EnumerateObject())
-        {
-            if (property.Name.Equals(name, StringComparison.OrdinalIgnoreCase) && property.Value.ValueKind != JsonValueKind.Null) return property.Value;
-        }
-        return null;
-    }
+    [JsonSourceGenerationOptions(PropertyNameCaseInsensitive = true)]
+    [JsonSerializable(typeof(Settings))]
+    private sealed partial class Json : JsonSerializerContext;
 }

@@ -1,5 +1,6 @@
 using System.Text.Json;
 using EtcdNet.Peer.Transport;
+using EtcdNet.Peer.Wire;
 using EtcdNet.StateMachine.Cluster;
 
 namespace EtcdNet.Peer.Bootstrap;
@@ -57,7 +58,7 @@ public sealed class ClusterInfoClient : IDisposable
         string url, Action<string, string> refused, CancellationToken cancellation)
     {
         RunningCluster? members = await GetAsync("/members", (response, body) =>
-            new(response.RequiredClusterId(), PeerResponses.ReadMembers(body), null, null)
+            new(response.RequiredClusterId(), MemberJson.ReadList(body), null, null)
             {
                 Url = url,
                 BeganEmptyAt = response.BeganEmptyAt(),
@@ -92,9 +93,7 @@ public sealed class ClusterInfoClient : IDisposable
 
     private static RunningCluster WithVersions(RunningCluster cluster, byte[] body)
     {
-        using var json = JsonDocument.Parse(body);
-        return cluster with { ServerVersion = Text("etcdserver"), ClusterVersion = Text("etcdcluster") };
-
-        string? Text(string name) => json.RootElement.TryGetProperty(name, out var value) ? value.GetString() : null;
+        PeerVersion? version = JsonSerializer.Deserialize(body, PeerJson.Default.PeerVersion);
+        return cluster with { ServerVersion = version?.Etcdserver, ClusterVersion = version?.Etcdcluster };
     }
 }

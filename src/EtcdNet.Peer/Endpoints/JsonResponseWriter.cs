@@ -1,5 +1,6 @@
 using System.Buffers;
 using System.Text.Json;
+using System.Text.Json.Serialization.Metadata;
 using Microsoft.AspNetCore.Http;
 
 namespace EtcdNet.Peer.Endpoints;
@@ -8,6 +9,9 @@ namespace EtcdNet.Peer.Endpoints;
 internal static class JsonResponseWriter
 {
     public const string ContentType = "application/json";
+
+    public static Task WriteAsync<T>(HttpContext context, T value, JsonTypeInfo<T> type) =>
+        WriteAsync(context, json => JsonSerializer.Serialize(json, value, type));
 
     public static Task WriteAsync(HttpContext context, Action<Utf8JsonWriter> write, string contentType = ContentType)
     {

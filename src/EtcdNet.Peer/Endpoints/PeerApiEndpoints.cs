@@ -28,7 +28,7 @@ internal sealed class PeerApiEndpoints(IPeerReceiver receiver, ulong memberId, P
         RenewalCodec.Path => IfAllowed(context, "POST", RenewBatchAsync),
         "/leases/internal" => IfAllowed(context, "POST", TimeToLiveAsync),
         "/members/hashkv" => IfAllowed(context, "GET", HashKvAsync),
-        SummariesJson.Path => IfAllowed(context, "GET", SummariesAsync),
+        SummaryList.Path => IfAllowed(context, "GET", SummariesAsync),
         "/downgrade/enabled" => IfAllowed(context, "GET", DowngradeAsync),
         { } path when path.StartsWith(PromotePath, StringComparison.Ordinal) => IfAllowed(context, "POST", PromoteAsync),
         _ => null,
@@ -103,13 +103,7 @@ internal sealed class PeerApiEndpoints(IPeerReceiver receiver, ulong memberId, P
         }
 
         var members = await promotions.PromoteAsync(context, id).ConfigureAwait(false);
-        await JsonResponseWriter.WriteAsync(context, json =>
-        {
-            json.WriteStartArray();
-            foreach (var member in members)
-                MemberJson.Write(json, member);
-            json.WriteEndArray();
-        }).ConfigureAwait(false);
+        await JsonResponseWriter.WriteAsync(context, json => MemberJson.WriteList(json, members)).ConfigureAwait(false);
     }
 
     // Members compare these hashes to detect diverged state.
@@ -122,9 +116,11 @@ internal sealed class PeerApiEndpoints(IPeerReceiver receiver, ulong memberId, P
             return;
         }
 
-        var revision = HashKvJson.ReadRevision(await ReadAsync(context).ConfigureAwait(false));
+        byte[] body = await ReadAsync(context).ConfigureAwait(false);
+        long revision = JsonSerializer.Deserialize(body, PeerJson.Default.HashQuestion)?.Revision ?? 0;
         var answer = await receiver.HashKvAsync(revision, context.RequestAborted).ConfigureAwait(false);
-        await JsonResponseWriter.WriteAsync(context, json => HashKvJson.Write(json, answer)).ConfigureAwait(false);
+        await JsonResponseWriter.WriteAsync(context, HashAnswer.Of(answer), PeerJson.Default.HashAnswer)
+            .ConfigureAwait(false);
     }
 
     private async Task SummariesAsync(HttpContext context)
@@ -137,7 +133,7 @@ internal sealed class PeerApiEndpoints(IPeerReceiver receiver, ulong memberId, P
         }
 
         var summaries = await receiver.SummarizeAsync(context.RequestAborted).ConfigureAwait(false);
-        await JsonResponseWriter.WriteAsync(context, json => SummariesJson.Write(json, memberId, summaries))
+        await JsonResponseWriter.WriteAsync(context, SummaryList.Of(memberId, summaries), PeerJson.Default.SummaryList)
             .ConfigureAwait(false);
     }
 

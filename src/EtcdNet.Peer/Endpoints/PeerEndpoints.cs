@@ -46,7 +46,7 @@ public sealed class PeerEndpoints(
     private Task RouteAsync(HttpContext context) =>
         context.Request.Path.Value switch
         {
-            PeerGate.MembersPath => IfGet(context, WriteMembers),
+            PeerGate.MembersPath => IfGet(context, json => MemberJson.WriteList(json, members.Members)),
             "/version" => IfGet(context, buffer => buffer.WriteRawValue(versionJson())),
             // etcd sets no content type for this route, so Go's HTTP server infers text/plain from the body.
             "/raft/probing" => IfGet(context, WriteProbe, "text/plain; charset=utf-8"),
@@ -62,14 +62,6 @@ public sealed class PeerEndpoints(
             return PlainText.WriteAsync(context, StatusCodes.Status405MethodNotAllowed, "Method Not Allowed");
         }
         return JsonResponseWriter.WriteAsync(context, write, contentType);
-    }
-
-    private void WriteMembers(Utf8JsonWriter json)
-    {
-        json.WriteStartArray();
-        foreach (Member member in members.Members)
-            MemberJson.Write(json, member);
-        json.WriteEndArray();
     }
 
     private void WriteProbe(Utf8JsonWriter json)

@@ -1,6 +1,7 @@
 using System.Net;
 using EtcdNet.Core.History;
 using EtcdNet.Protocol.Etcdnetpb;
+using EtcdNet.StateMachine.Cluster;
 using Google.Protobuf;
 
 namespace EtcdNet.Peer.Transport;
@@ -90,7 +91,7 @@ public sealed class HistoryClient(PeerTransport transport) : IHistoryChannel
             string advice = PeerRefusedException.Advice(PeerHeaders.ClusterMismatch)!;
             Report(link, url, began, own, new PeerRefusedException($"{PeerHeaders.ClusterMismatch}: {advice}"));
         }
-        var members = PeerResponses.ReadMembers(
+        var members = MemberJson.ReadList(
             await response.Content.ReadAsByteArrayAsync(cancellation).ConfigureAwait(false));
         // An empty list comes from a peer that has not applied its log yet, and proves nothing.
         if (cluster == own.Record.ClusterId && members.Length == 0)

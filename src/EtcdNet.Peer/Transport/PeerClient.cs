@@ -3,6 +3,7 @@ using System.Globalization;
 using System.Net;
 using System.Net.Http.Headers;
 using System.Text;
+using System.Text.Json;
 using EtcdNet.Core.Consensus.Entries;
 using EtcdNet.Core.Consensus.Peers;
 using EtcdNet.Core.Leases;
@@ -14,6 +15,7 @@ using EtcdNet.StateMachine;
 using EtcdNet.StateMachine.Errors;
 using Google.Protobuf;
 using Member = EtcdNet.StateMachine.Cluster.Member;
+using MemberJson = EtcdNet.StateMachine.Cluster.MemberJson;
 
 namespace EtcdNet.Peer.Transport;
 
@@ -47,45 +49,41 @@ public sealed class PeerClient(PeerTransport transport, long? heapLimit = null) 
     public long AppendActivity(ulong member) => LinkTo(member)?.AppendActivity ?? 0;
 
     /// <inheritdoc/>
-    public ValueTask<string?> AskServerVersionAsync(ulong member, CancellationToken cancellation) =>
-        PeerJsonRequest.AskAsync(
-            LinkTo(member), "/version",
-            static json => json.TryGetProperty("etcdserver", out var version) ? version.GetString() : null,
-            cancellation);
+    public async ValueTask<string?> AskServerVersionAsync(ulong member, CancellationToken cancellation) =>
+        (await AskVersionAsync(member, cancellation).ConfigureAwait(false))?.Etcdserver;
 
     /// <inheritdoc/>
-    public ValueTask<string?> AskEtcdNetVersionAsync(ulong member, CancellationToken cancellation) =>
-        PeerJsonRequest.AskAsync(
-            LinkTo(member), "/version",
-            static json => json.TryGetProperty("etcdnet", out var version) ? version.GetString() : "",
-            cancellation);
+    public async ValueTask<string?> AskEtcdNetVersionAsync(ulong member, CancellationToken cancellation) =>
+        await AskVersionAsync(member, cancellation).ConfigureAwait(false) is { } version ? version.Etcdnet ?? "" : null;
 
     /// <inheritdoc/>
-    public ValueTask<bool?> AskIsEtcdAsync(ulong member, CancellationToken cancellation) =>
-        PeerJsonRequest.AskAsync<bool?>(
-            LinkTo(member), "/version",
-            static json => json.TryGetProperty("etcdserver", out _) ? !json.TryGetProperty("etcdnet", out _) : null,
-            cancellation);
+    public async ValueTask<bool?> AskIsEtcdAsync(ulong member, CancellationToken cancellation) =>
+        await AskVersionAsync(member, cancellation).ConfigureAwait(false) is { Etcdserver: not null } version
+            ? version.Etcdnet is null
+            : null;
 
     /// <inheritdoc/>
     /// <remarks>This is the only route of etcd's peer port that responds after a linearizable read.</remarks>
-    public ValueTask<bool> WaitForEtcdAsync(ulong member, CancellationToken cancellation) =>
-        PeerJsonRequest.AskAsync(LinkTo(member), "/downgrade/enabled", static _ => true, cancellation);
+    public async ValueTask<bool> WaitForEtcdAsync(ulong member, CancellationToken cancellation) =>
+        await PeerJsonRequest.AskAsync(
+            LinkTo(member), "/downgrade/enabled", PeerJson.Default.NullableBoolean, cancellation)
+            .ConfigureAwait(false) is not null;
 
     /// <inheritdoc/>
-    public ValueTask<V2Support> AskV2SupportAsync(ulong member, CancellationToken cancellation) =>
-        PeerJsonRequest.AskAsync(LinkTo(member), "/version", V2SupportJson.Read, cancellation);
+    public async ValueTask<V2Support> AskV2SupportAsync(ulong member, CancellationToken cancellation) =>
+        (await AskVersionAsync(member, cancellation).ConfigureAwait(false))?.SupportOfV2() ?? V2Support.Unreachable;
 
     /// <inheritdoc/>
-    public ValueTask<MemberHash?> AskHashAsync(ulong member, long revision, CancellationToken cancellation) =>
-        PeerJsonRequest.AskAsync(
-            LinkTo(member), "/members/hashkv", json => HashKvJson.ReadAnswer(json, revision), cancellation,
-            transport.Options.HashTimeout, HashKvJson.Question(revision));
+    public async ValueTask<MemberHash?> AskHashAsync(ulong member, long revision, CancellationToken cancellation) =>
+        (await PeerJsonRequest.AskAsync(
+            LinkTo(member), "/members/hashkv", PeerJson.Default.HashAnswer, cancellation, transport.Options.HashTimeout,
+            JsonSerializer.SerializeToUtf8Bytes(new(revision), PeerJson.Default.HashQuestion))
+            .ConfigureAwait(false))?.For(revision);
 
     /// <inheritdoc/>
-    public ValueTask<StateSummary[]?> AskSummariesAsync(ulong member, CancellationToken cancellation) =>
-        PeerJsonRequest.AskAsync(
-            LinkTo(member), SummariesJson.Path, json => SummariesJson.Read(json, member), cancellation);
+    public async ValueTask<StateSummary[]?> AskSummariesAsync(ulong member, CancellationToken cancellation) =>
+        (await PeerJsonRequest.AskAsync(LinkTo(member), SummaryList.Path, PeerJson.Default.SummaryList, cancellation)
+            .ConfigureAwait(false))?.From(member);
 
     /// <inheritdoc/>
     public async Task<MemberCondition> AskConditionAsync(ulong member, CancellationToken cancellation)
@@ -156,6 +154,9 @@ public sealed class PeerClient(PeerTransport transport, long? heapLimit = null) 
 
     private PeerLink? LinkTo(ulong member) => transport.FindMember(member)?.Link;
 
+    private ValueTask<PeerVersion?> AskVersionAsync(ulong member, CancellationToken cancellation) =>
+        PeerJsonRequest.AskVersionAsync(LinkTo(member), cancellation);
+
     private async Task<long> RenewLeaseAsync(ulong leader, long id, CancellationToken cancellation)
     {
         var (status, body) = await PostAsync(leader, "/leases", new LeaseKeepAliveRequest { ID = id }, cancellation)
@@ -174,9 +175,9 @@ public sealed class PeerClient(PeerTransport transport, long? heapLimit = null) 
     {
         try
         {
-            return PeerResponses.ReadMembers(body);
+            return MemberJson.ReadList(body);
         }
-        catch (Exception e) when (PeerResponses.IsMalformed(e))
+        catch (JsonException)
         {
             throw EtcdError.Timeout.ToException();
         }

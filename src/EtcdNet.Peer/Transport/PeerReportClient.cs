@@ -1,7 +1,5 @@
-using System.Globalization;
 using System.Net;
 using System.Text;
-using System.Text.Json;
 using EtcdNet.Peer.Wire;
 using EtcdNet.Runtime;
 
@@ -29,11 +27,9 @@ public sealed class PeerReportClient(PeerTransport transport)
         {
             PeerObservation? reported = await AskReportAsync(link, url, watch.Token).ConfigureAwait(false);
             result = reported ?? WithoutReport("it");
-            if (reported is null)
-            {
-                result = await PeerJsonRequest.AskAsync(link, "/version", ReadVersion, watch.Token)
-                    .ConfigureAwait(false) ?? result;
-            }
+            if (reported is null
+                && await PeerJsonRequest.AskVersionAsync(link, watch.Token).ConfigureAwait(false) is { } version)
+                result = WithVersion(version);
             return await AddClockAsync(link, result, timeout, watch.Token).ConfigureAwait(false);
         }
         catch (Exception error) when (error is HttpRequestException or IOException)
@@ -74,10 +70,9 @@ public sealed class PeerReportClient(PeerTransport transport)
             : new PeerObservation(false, $"{PeerUri.Text(url)} belongs to another member") { IsOtherServer = true };
     }
 
-    private static PeerObservation ReadVersion(JsonElement json)
+    private static PeerObservation WithVersion(PeerVersion version)
     {
-        string? etcd = json.TryGetProperty("etcdserver", out JsonElement server) ? server.GetString() : null;
-        string? etcdNet = json.TryGetProperty("etcdnet", out JsonElement own) ? own.GetString() : null;
+        (string? etcd, string? etcdNet) = (version.Etcdserver, version.Etcdnet);
         string subject = etcdNet is not null ? $"EtcdNet {etcdNet}" : etcd is not null ? $"etcd {etcd}" : "it";
         return WithoutReport(subject) with { EtcdVersion = etcd, EtcdNetVersion = etcdNet };
     }
@@ -95,12 +90,10 @@ public sealed class PeerReportClient(PeerTransport transport)
         TimeProvider time = link.Options.Time;
         DateTimeOffset sent = WallClock.Now(time);
         long started = time.GetTimestamp();
-        string? text = await PeerJsonRequest.AskAsync(
-            link, "/raft/probing",
-            static json => json.TryGetProperty("Now", out JsonElement now) ? now.GetString() : null,
-            cancellation, timeout).ConfigureAwait(false);
+        ProbeAnswer? answer = await PeerJsonRequest.AskAsync(
+            link, "/raft/probing", PeerJson.Default.ProbeAnswer, cancellation, timeout).ConfigureAwait(false);
         TimeSpan half = time.GetElapsedTime(started) / 2;
-        return DateTimeOffset.TryParse(text, CultureInfo.InvariantCulture, DateTimeStyles.None, out var remote)
+        return answer?.Now is { } remote
             ? result with { ClockOffset = WallClock.Between(sent, remote) - half, ClockUncertainty = half }
             : result;
     }

@@ -1,6 +1,5 @@
 using System.Globalization;
 using System.Text.Json;
-using EtcdNet.StateMachine.Cluster;
 
 namespace EtcdNet.Peer.Transport;
 
@@ -22,13 +21,6 @@ internal static class PeerResponses
     /// <summary>Returns the value of <see cref="PeerHeaders.BeganEmptyAt"/>, or null.</summary>
     public static long? BeganEmptyAt(this HttpResponseMessage response) =>
         long.TryParse(response.Header(PeerHeaders.BeganEmptyAt), CultureInfo.InvariantCulture, out long at) ? at : null;
-
-    /// <summary>Parses a JSON member list.</summary>
-    public static Member[] ReadMembers(byte[] body)
-    {
-        using var json = JsonDocument.Parse(body);
-        return [.. json.RootElement.EnumerateArray().Select(MemberJson.Read)];
-    }
 
     /// <summary>Whether an exception means that a JSON body is invalid or has an unexpected shape.</summary>
     public static bool IsMalformed(Exception error) =>

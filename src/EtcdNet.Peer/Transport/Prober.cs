@@ -2,6 +2,7 @@ using System.Net.Sockets;
 using System.Security.Authentication;
 using System.Text.Json;
 using EtcdNet.Core.Metrics;
+using EtcdNet.Peer.Wire;
 using EtcdNet.Runtime;
 using Prometheus;
 
@@ -123,8 +124,8 @@ internal sealed class Prober(PeerLink link, PeerMetrics metrics, HttpClient unpo
 
     private async Task CompareClocksAsync(HttpResponseMessage answer, TimeSpan took, CancellationToken cancellation)
     {
-        using var json = JsonDocument.Parse(await answer.Content.ReadAsByteArrayAsync(cancellation).ConfigureAwait(false));
-        if (!json.RootElement.TryGetProperty("Now", out var value) || !value.TryGetDateTimeOffset(out var now))
+        byte[] body = await answer.Content.ReadAsByteArrayAsync(cancellation).ConfigureAwait(false);
+        if (JsonSerializer.Deserialize(body, PeerJson.Default.ProbeAnswer)?.Now is not { } now)
             return;
         var difference = WallClock.Between(now, WallClock.Now(link.Options.Time)) - took / 2;
         if (difference.Duration() > ClockDifferenceMax)

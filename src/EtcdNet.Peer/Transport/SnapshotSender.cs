@@ -89,10 +89,9 @@ internal sealed class SnapshotSender(PeerLink link, PeerMetrics metrics)
     /// </summary>
     private async Task SendInItsFormAsync(Message message, IOutgoingSnapshot state, CancellationToken cancellation)
     {
-        var isEtcdNet = await PeerJsonRequest.AskAsync<bool?>(
-            link, "/version", static json => json.TryGetProperty("etcdnet", out _), cancellation).ConfigureAwait(false)
+        PeerVersion version = await PeerJsonRequest.AskVersionAsync(link, cancellation).ConfigureAwait(false)
             ?? throw new IOException("cannot determine whether the peer runs etcd or EtcdNet");
-        if (isEtcdNet)
+        if (version.Etcdnet is not null)
         {
             await PostAsync(message, state.WriteTo, cancellation).ConfigureAwait(false);
             return;

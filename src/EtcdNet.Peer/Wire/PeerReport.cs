@@ -18,8 +18,6 @@ public sealed record PeerReport(StatusResponse Status, string Metrics, string Ve
     /// <summary>The route on the peer port.</summary>
     internal const string Path = "/etcdnet/report";
 
-    private const string ReplicaIndexName = "replicaAppliedIndex";
-
     /// <inheritdoc cref="Core.Consensus.Peers.MemberCondition.SpaceShortage"/>
     public string? SpaceShortage { get; init; }
 
@@ -40,47 +38,32 @@ public sealed record PeerReport(StatusResponse Status, string Metrics, string Ve
     {
         try
         {
-            using var document = JsonDocument.Parse(body);
-            JsonElement json = document.RootElement;
-            StatusResponse status = StatusResponse.Parser.ParseFrom(json.GetProperty("status").GetBytesFromBase64());
-            bool isReplica = json.TryGetProperty(ReplicaIndexName, out JsonElement applied);
-            if (isReplica)
-                status.RaftAppliedIndex = applied.GetUInt64();
+            if (JsonSerializer.Deserialize(body, PeerJson.Default.Body) is not { } json)
+                return null;
+            StatusResponse status = StatusResponse.Parser.ParseFrom(json.Status);
+            status.RaftAppliedIndex = json.ReplicaAppliedIndex ?? status.RaftAppliedIndex;
             return status.Header is null ? null : new PeerReport(
-                status, json.GetProperty("metrics").GetString() ?? "", json.GetProperty("etcdnet").GetString() ?? "",
-                json.GetProperty("requiresClientCertificate").GetBoolean())
+                status, json.Metrics, json.Etcdnet, json.RequiresClientCertificate)
             {
-                IsReplica = isReplica,
-                SpaceShortage = json.TryGetProperty("spaceShortage", out JsonElement space) ? space.GetString() : null,
-                ServesV2 = json.TryGetProperty("servesV2", out JsonElement v2) ? v2.GetBoolean() : null,
-                IsAuthEnabled = json.TryGetProperty("authEnabled", out JsonElement auth) && auth.GetBoolean(),
-                Settings = json.TryGetProperty("settings", out JsonElement settings)
-                    ? SettingsResponse.Parser.ParseFrom(settings.GetBytesFromBase64())
-                    : null,
+                IsReplica = json.ReplicaAppliedIndex is not null,
+                SpaceShortage = json.SpaceShortage,
+                ServesV2 = json.ServesV2,
+                IsAuthEnabled = json.AuthEnabled,
+                Settings = json.Settings is null ? null : SettingsResponse.Parser.ParseFrom(json.Settings),
             };
         }
-        catch (Exception error) when (error is JsonException or KeyNotFoundException or InvalidOperationException
-            or FormatException or InvalidProtocolBufferException)
+        catch (Exception error) when (error is JsonException or InvalidProtocolBufferException)
         {
             return null;
         }
     }
 
-    internal void WriteTo(Utf8JsonWriter json)
-    {
-        json.WriteStartObject();
-        if (IsReplica)
-            json.WriteNumber(ReplicaIndexName, Status.RaftAppliedIndex);
-        json.WriteBase64String("status", Status.ToByteArray());
-        json.WriteString("metrics", Metrics);
-        json.WriteString("etcdnet", Version);
-        json.WriteBoolean("requiresClientCertificate", RequiresClientCertificate);
-        json.WriteString("spaceShortage", SpaceShortage);
-        if (ServesV2 is { } servesV2)
-            json.WriteBoolean("servesV2", servesV2);
-        json.WriteBoolean("authEnabled", IsAuthEnabled);
-        if (Settings is not null)
-            json.WriteBase64String("settings", Settings.ToByteArray());
-        json.WriteEndObject();
-    }
+    internal void WriteTo(Utf8JsonWriter json) => JsonSerializer.Serialize(json, new Body(
+        Status.ToByteArray(), Metrics, Version, RequiresClientCertificate, IsReplica ? Status.RaftAppliedIndex : null,
+        SpaceShortage, ServesV2, IsAuthEnabled, Settings?.ToByteArray()), PeerJson.Default.Body);
+
+    internal sealed record Body(
+        byte[] Status, string Metrics, string Etcdnet, bool RequiresClientCertificate,
+        ulong? ReplicaAppliedIndex = null, string? SpaceShortage = null, bool? ServesV2 = null,
+        bool AuthEnabled = false, byte[]? Settings = null);
 }

@@ -1,52 +1,38 @@
-using System.Buffers;
 using System.Globalization;
-using System.Text;
+using System.Runtime.InteropServices;
 using System.Text.Encodings.Web;
 using System.Text.Json;
+using System.Text.Json.Serialization;
 
 namespace EtcdNet.StateMachine.Cluster;
 
 /// <summary>
 /// Reads and writes members in etcd's JSON format, which configuration changes and the peer protocol use.
 /// </summary>
-public static class MemberJson
+public static partial class MemberJson
 {
     private const string MembersPath = "/0/members/";
     private const string AttributesSuffix = "/attributes";
-    private const string LearnerLimitName = "etcdnetMaxLearners";
 
-    private static readonly JsonWriterOptions s_options =
-        new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping };
+    private static readonly Json s_json =
+        new(new(Json.Default.Options) { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping });
 
     /// <summary>Parses the context field of a Raft configuration change. See <see cref="WriteContext"/>.</summary>
-    /// <exception cref="JsonException">The context is not valid JSON.</exception>
+    /// <exception cref="JsonException">The context is not a member.</exception>
     public static (Member Member, bool IsPromote, int? LearnerLimit) ReadContext(ReadOnlyMemory<byte> json)
     {
-        using JsonDocument document = JsonDocument.Parse(json);
-        JsonElement root = document.RootElement;
-        return (Read(root),
-            root.TryGetProperty("isPromote", out JsonElement promote) && promote.ValueKind == JsonValueKind.True,
-            root.TryGetProperty(LearnerLimitName, out JsonElement limit) ? limit.GetInt32() : null);
+        Body? body = JsonSerializer.Deserialize(json.Span, s_json.Body);
+        return (MemberOf(body), body?.IsPromote == true, body?.EtcdnetMaxLearners);
     }
 
-    /// <summary>Parses a member from a JSON string.</summary>
-    /// <exception cref="JsonException">The string is not valid JSON.</exception>
-    public static Member Read(string json)
-    {
-        using JsonDocument document = JsonDocument.Parse(json);
-        return Read(document.RootElement);
-    }
+    /// <summary>Parses a member, or its attributes in the v2 store.</summary>
+    /// <exception cref="JsonException">The string is not a member.</exception>
+    public static Member Read(string json) => MemberOf(JsonSerializer.Deserialize(json, s_json.Body));
 
-    /// <summary>Reads a member from a JSON object.</summary>
-    public static Member Read(JsonElement json) => new()
-    {
-        Id = json.TryGetProperty("id", out JsonElement id) ? id.GetUInt64() : 0,
-        PeerUrls = Strings(json, "peerURLs"),
-        IsLearner = json.TryGetProperty("isLearner", out JsonElement learner)
-            && learner.ValueKind == JsonValueKind.True,
-        Name = json.TryGetProperty("name", out JsonElement name) ? name.GetString() ?? "" : "",
-        ClientUrls = Strings(json, "clientURLs"),
-    };
+    /// <summary>Parses an array of members.</summary>
+    /// <exception cref="JsonException">The bytes are not such an array.</exception>
+    public static Member[] ReadList(ReadOnlySpan<byte> json) =>
+        [.. JsonSerializer.Deserialize(json, s_json.BodyArray)?.Select(MemberOf) ?? throw new JsonException("no list")];
 
     /// <summary>Serializes the context field of a Raft configuration change.</summary>
     /// <param name="member">The member that the change is about.</param>
@@ -55,20 +41,9 @@ public static class MemberJson
     /// The limit that decides whether a learner is added, so that the outcome does not depend on the flags of the
     /// member that applies the entry. etcd ignores it, and uses its own limit.
     /// </param>
-    public static byte[] WriteContext(Member member, bool isPromote = false, int? learnerLimit = null)
-    {
-        var bytes = new ArrayBufferWriter<byte>();
-        using (var json = new Utf8JsonWriter(bytes, s_options))
-        {
-            json.WriteStartObject();
-            WriteFields(json, member);
-            json.WriteBoolean("isPromote", isPromote);
-            if (learnerLimit is { } limit)
-                json.WriteNumber(LearnerLimitName, limit);
-            json.WriteEndObject();
-        }
-        return bytes.WrittenSpan.ToArray();
-    }
+    public static byte[] WriteContext(Member member, bool isPromote = false, int? learnerLimit = null) =>
+        JsonSerializer.SerializeToUtf8Bytes(
+            BodyOf(member) with { IsPromote = isPromote, EtcdnetMaxLearners = learnerLimit }, s_json.Body);
 
     /// <summary>
     /// Parses the context of a multi-member change: an array with one context per change, in order. This format is
@@ -80,16 +55,15 @@ public static class MemberJson
         using JsonDocument document = JsonDocument.Parse(json);
         if (document.RootElement.ValueKind != JsonValueKind.Array)
             throw new JsonException("the context of several changes must be an array");
-        return [.. document.RootElement.EnumerateArray().Select(Bytes)];
+        return [.. document.RootElement.EnumerateArray().Select(static e => JsonMarshal.GetRawUtf8Value(e).ToArray())];
     }
 
-    /// <summary>Writes a member as a JSON object.</summary>
-    public static void Write(Utf8JsonWriter json, Member member)
-    {
-        json.WriteStartObject();
-        WriteFields(json, member);
-        json.WriteEndObject();
-    }
+    /// <summary>Serializes a member.</summary>
+    public static byte[] Write(Member member) => JsonSerializer.SerializeToUtf8Bytes(BodyOf(member), s_json.Body);
+
+    /// <summary>Writes an array of members.</summary>
+    public static void WriteList(Utf8JsonWriter json, IEnumerable<Member> members) =>
+        JsonSerializer.Serialize(json, [.. members.Select(BodyOf)], s_json.BodyArray);
 
     /// <summary>Returns the v2 store path that holds a member's name and client URLs.</summary>
     public static string AttributesPath(ulong id) =>
@@ -106,64 +80,36 @@ public static class MemberJson
             : null;
 
     /// <summary>Serializes a member's name and client URLs in the v2 store format.</summary>
-    public static string WriteAttributes(string name, IReadOnlyList<string> clientUrls) => WriteText(json =>
-    {
-        if (name.Length > 0)
-            json.WriteString("name", name);
-        if (clientUrls.Count > 0)
-            WriteStrings(json, "clientURLs", clientUrls);
-    });
+    public static string WriteAttributes(string name, IReadOnlyList<string> clientUrls) => JsonSerializer.Serialize(
+        BodyOf(new() { Name = name, ClientUrls = clientUrls }) with { Id = null, PeerURLs = null }, s_json.Body);
 
     /// <summary>Serializes a member's peer URLs and learner flag in the v2 store format.</summary>
-    public static string WriteRaftAttributes(Member member) => WriteText(json =>
-    {
-        WriteStrings(json, "peerURLs", member.PeerUrls);
-        if (member.IsLearner)
-            json.WriteBoolean("isLearner", true);
-    });
+    public static string WriteRaftAttributes(Member member) =>
+        JsonSerializer.Serialize(BodyOf(member) with { Id = null, Name = null, ClientURLs = null }, s_json.Body);
 
-    private static byte[] Bytes(JsonElement item)
-    {
-        var bytes = new ArrayBufferWriter<byte>();
-        using (var json = new Utf8JsonWriter(bytes))
-            item.WriteTo(json);
-        return bytes.WrittenSpan.ToArray();
-    }
+    private static Body BodyOf(Member member) => new(
+        member.Id, member.PeerUrls, member.IsLearner ? true : null, member.Name is "" ? null : member.Name,
+        member.ClientUrls is [] ? null : member.ClientUrls);
 
-    private static string WriteText(Action<Utf8JsonWriter> write)
+    private static Member MemberOf(Body? body) => body is null ? throw new JsonException("a member is null") : new()
     {
-        var bytes = new ArrayBufferWriter<byte>();
-        using (var json = new Utf8JsonWriter(bytes, s_options))
-        {
-            json.WriteStartObject();
-            write(json);
-            json.WriteEndObject();
-        }
-        return Encoding.UTF8.GetString(bytes.WrittenSpan);
-    }
+        Id = body.Id ?? 0,
+        PeerUrls = Urls(body.PeerURLs),
+        IsLearner = body.IsLearner == true,
+        Name = body.Name ?? "",
+        ClientUrls = Urls(body.ClientURLs),
+    };
 
-    private static void WriteFields(Utf8JsonWriter json, Member member)
-    {
-        json.WriteNumber("id", member.Id);
-        WriteStrings(json, "peerURLs", member.PeerUrls);
-        if (member.IsLearner)
-            json.WriteBoolean("isLearner", true);
-        if (member.Name.Length > 0)
-            json.WriteString("name", member.Name);
-        if (member.ClientUrls.Count > 0)
-            WriteStrings(json, "clientURLs", member.ClientUrls);
-    }
+    private static string[] Urls(IReadOnlyList<string?>? urls) => [.. urls?.Select(static url => url ?? "") ?? []];
 
-    private static void WriteStrings(Utf8JsonWriter json, string name, IReadOnlyList<string> values)
-    {
-        json.WriteStartArray(name);
-        foreach (string value in values)
-            json.WriteStringValue(value);
-        json.WriteEndArray();
-    }
+    // The names and the order of these parameters are part of the log's format. Null values are omitted.
+    private sealed record Body(
+        ulong? Id, IReadOnlyList<string?>? PeerURLs, bool? IsLearner, string? Name, IReadOnlyList<string?>? ClientURLs,
+        bool? IsPromote = null, int? EtcdnetMaxLearners = null);
 
-    private static string[] Strings(JsonElement json, string name) =>
-        json.TryGetProperty(name, out JsonElement array) && array.ValueKind == JsonValueKind.Array
-            ? [.. array.EnumerateArray().Select(static item => item.GetString() ?? "")]
-            : [];
+    [JsonSourceGenerationOptions(
+        PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase,
+        DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull)]
+    [JsonSerializable(typeof(Body[]))]
+    private sealed partial class Json : JsonSerializerContext;
 }

@@ -166,7 +166,7 @@ public sealed class MembershipStore(int maxLearners = MembershipStore.DefaultMax
         {
             return MemberJson.ReadContext(change.Context.Memory);
         }
-        catch (Exception error) when (error is JsonException or InvalidOperationException or FormatException)
+        catch (JsonException)
         {
             return null;
         }

@@ -3,6 +3,7 @@ using System.Text;
 using EtcdNet.Protocol.Leasepb;
 using EtcdNet.StateMachine;
 using EtcdNet.StateMachine.Auth;
+using EtcdNet.StateMachine.Cluster;
 using Google.Protobuf;
 
 namespace EtcdNet.Storage.Bolt;
@@ -53,7 +54,7 @@ public static class EtcdDatabase
         new BoltBucket("cluster", Cluster(state)),
         new BoltBucket("key", KeyRows.Of(state.History)),
         new BoltBucket("lease", Leases(state.Leases)),
-        new BoltBucket("members", Sorted(state.Members.Select(static member => (IdName(member.Id), EtcdJson.Member(member))))),
+        new BoltBucket("members", Sorted(state.Members.Select(static m => (IdName(m.Id), MemberJson.Write(m))))),
         new BoltBucket("members_removed", Sorted(state.Removed.Select(static id => (IdName(id), "removed"u8.ToArray())))),
         new BoltBucket("meta", Meta(state)),
     ];

@@ -1,14 +1,14 @@
 using System.Buffers;
 using System.Text.Encodings.Web;
 using System.Text.Json;
+using System.Text.Json.Serialization;
 using EtcdNet.Protocol.Raftpb;
-using EtcdNet.StateMachine.Cluster;
 using Google.Protobuf.Collections;
 
 namespace EtcdNet.Storage.Bolt;
 
 /// <summary>Encodes and decodes the JSON values in etcd's database.</summary>
-internal static class EtcdJson
+internal static partial class EtcdJson
 {
     private static readonly JsonWriterOptions s_options = new()
     {
@@ -17,65 +17,34 @@ internal static class EtcdJson
         MaxDepth = int.MaxValue,
     };
 
-    /// <summary>Encodes a cluster member.</summary>
-    public static byte[] Member(Member member) => Write(json => MemberJson.Write(json, member));
-
     /// <summary>Encodes a Raft configuration.</summary>
-    public static byte[] ConfState(ConfState state) => Write(json =>
-    {
-        json.WriteStartObject();
-        WriteIds(json, "voters", state.Voters);
-        WriteIds(json, "learners", state.Learners);
-        WriteIds(json, "voters_outgoing", state.VotersOutgoing);
-        WriteIds(json, "learners_next", state.LearnersNext);
-        json.WriteBoolean("auto_leave", state.AutoLeave);
-        json.WriteEndObject();
-    });
+    public static byte[] ConfState(ConfState state) => JsonSerializer.SerializeToUtf8Bytes(
+        new(Ids(state.Voters), Ids(state.Learners), Ids(state.VotersOutgoing), Ids(state.LearnersNext),
+            state.AutoLeave), Json.Default.ConfStateBody);
 
     /// <summary>Decodes a Raft configuration.</summary>
     /// <exception cref="JsonException">The JSON is malformed.</exception>
     public static ConfState ReadConfState(ReadOnlyMemory<byte> json)
     {
-        using JsonDocument document = JsonDocument.Parse(json);
-        JsonElement root = document.RootElement;
-        var state = new ConfState { AutoLeave = root.TryGetProperty("auto_leave", out JsonElement leave) && leave.ValueKind == JsonValueKind.True };
-        state.Voters.AddRange(Ids(root, "voters"));
-        state.Learners.AddRange(Ids(root, "learners"));
-        state.VotersOutgoing.AddRange(Ids(root, "voters_outgoing"));
-        state.LearnersNext.AddRange(Ids(root, "learners_next"));
-        return state;
+        ConfStateBody body = JsonSerializer.Deserialize(json.Span, Json.Default.ConfStateBody);
+        return new ConfState
+        {
+            Voters = { body.Voters ?? [] },
+            Learners = { body.Learners ?? [] },
+            VotersOutgoing = { body.VotersOutgoing ?? [] },
+            LearnersNext = { body.LearnersNext ?? [] },
+            AutoLeave = body.AutoLeave,
+        };
     }
 
     /// <summary>Returns the target version of a downgrade, or null if no downgrade is in progress.</summary>
     /// <exception cref="JsonException">The JSON is malformed.</exception>
-    public static string? ReadDowngrade(ReadOnlyMemory<byte> json)
-    {
-        using JsonDocument document = JsonDocument.Parse(json);
-        bool enabled = document.RootElement.TryGetProperty("enabled", out JsonElement value) && value.ValueKind == JsonValueKind.True;
-        return enabled && document.RootElement.TryGetProperty("target-version", out JsonElement target) ? target.GetString() : null;
-    }
+    public static string? ReadDowngrade(ReadOnlyMemory<byte> json) =>
+        JsonSerializer.Deserialize(json.Span, Json.Default.DowngradeBody) is (var target, true) ? target : null;
 
     /// <summary>Encodes a downgrade that is in progress.</summary>
-    public static byte[] Downgrade(string target) => Write(json =>
-    {
-        json.WriteStartObject();
-        json.WriteString("target-version", target);
-        json.WriteBoolean("enabled", true);
-        json.WriteEndObject();
-    });
-
-    private static IEnumerable<ulong> Ids(JsonElement json, string name) =>
-        json.TryGetProperty(name, out JsonElement ids) && ids.ValueKind == JsonValueKind.Array ? ids.EnumerateArray().Select(static id => id.GetUInt64()) : [];
-
-    private static void WriteIds(Utf8JsonWriter json, string name, RepeatedField<ulong> ids)
-    {
-        if (ids.Count == 0)
-            return;
-        json.WriteStartArray(name);
-        foreach (ulong id in ids)
-            json.WriteNumberValue(id);
-        json.WriteEndArray();
-    }
+    public static byte[] Downgrade(string target) =>
+        JsonSerializer.SerializeToUtf8Bytes(new(target, Enabled: true), Json.Default.DowngradeBody);
 
     /// <summary>Runs a callback that writes one JSON document, and returns the document's bytes.</summary>
     public static byte[] Write(Action<Utf8JsonWriter> write)
@@ -85,4 +54,18 @@ internal static class EtcdJson
             write(json);
         return bytes.WrittenSpan.ToArray();
     }
+
+    private static ulong[]? Ids(RepeatedField<ulong> ids) => ids.Count == 0 ? null : [.. ids];
+
+    private record struct ConfStateBody(
+        ulong[]? Voters, ulong[]? Learners, ulong[]? VotersOutgoing, ulong[]? LearnersNext, bool AutoLeave);
+
+    private record struct DowngradeBody([property: JsonPropertyName("target-version")] string? Target, bool Enabled);
+
+    [JsonSourceGenerationOptions(
+        PropertyNamingPolicy = JsonKnownNamingPolicy.SnakeCaseLower,
+        DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull)]
+    [JsonSerializable(typeof(ConfStateBody))]
+    [JsonSerializable(typeof(DowngradeBody))]
+    private sealed partial class Json : JsonSerializerContext;
 }

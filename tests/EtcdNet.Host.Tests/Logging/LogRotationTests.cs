@@ -28,12 +28,16 @@ public sealed class LogRotationTests : IDisposable
     }
 
     [Theory]
-    [InlineData("{", "improperly formatted log rotation config: ")]
-    [InlineData("[]", "invalid log rotation config: it must be a JSON object (set to [])")]
-    [InlineData("{\"maxage\":\"7\"}", "invalid log rotation config: maxage must be a whole number from 0 to 365000 (set to \"7\")")]
-    [InlineData("{\"compress\":1}", "invalid log rotation config: compress must be true or false (set to 1)")]
-    public void Wrong_settings_are_named(string json, string message) =>
-        Assert.StartsWith(message, Assert.Throws<ConfigurationException>(() => LogRotation.Parse(json)).Message, StringComparison.Ordinal);
+    [InlineData("{")]
+    [InlineData("[]")]
+    [InlineData("null")]
+    [InlineData("{\"maxage\":\"7\"}")]
+    [InlineData("{\"maxage\":1.5}")]
+    [InlineData("{\"compress\":1}")]
+    public void Wrong_settings_are_named(string json) => Assert.Equal(
+        "invalid log rotation config: it must be a JSON object in which maxsize, maxage and maxbackups are whole "
+        + $"numbers, and localtime and compress are true or false (set to {json})",
+        Assert.Throws<ConfigurationException>(() => LogRotation.Parse(json)).Message);
 
     [Fact]
     public async Task A_full_file_is_renamed_and_no_line_is_lost_or_cut()

@@ -1,3 +1,4 @@
+using System.Text;
 using EtcdNet.Cli.Migration;
 using EtcdNet.Testing;
 
@@ -6,6 +7,23 @@ namespace EtcdNet.Host.Tests.Migration;
 /// <summary>Tests the encoding of the journal.</summary>
 public sealed class MigrationJournalTests
 {
+    [Fact]
+    public void The_field_names_are_stable_and_the_later_fields_are_optional()
+    {
+        const string Required =
+            """{"member_id":1,"cluster_id":2,"target":"t","step":"s","backup":"b","etcd_version":"v","endpoints":[]""";
+        const string Optional = ""","own_urls":["u"],"ports":[3],"left_cluster":true,"ran_on_other_data":true}""";
+
+        MigrationJournal old = MigrationJournal.Decode(Encoding.UTF8.GetBytes(Required + "}"));
+
+        Assert.Empty(old.OwnUrls);
+        Assert.Empty(old.Ports);
+        Assert.Equal(
+            Required + Optional,
+            Encoding.UTF8.GetString(MigrationJournal.Decode(Encoding.UTF8.GetBytes(Required + Optional)).Encode()));
+        Assert.Throws<InvalidDataException>(() => MigrationJournal.Decode("{}"u8.ToArray()));
+    }
+
     [Fact]
     public void A_journal_survives_encoding_and_a_truncated_one_is_rejected()
     {

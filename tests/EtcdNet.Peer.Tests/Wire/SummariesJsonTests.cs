@@ -1,5 +1,3 @@
-using System.Buffers;
-using System.Text;
 using System.Text.Json;
 using EtcdNet.Peer.Wire;
 using EtcdNet.StateMachine;
@@ -36,23 +34,32 @@ public sealed class SummariesJsonTests(ITestOutputHelper output)
     [InlineData("\"keys\":4", "\"keys\":\"4\"")]
     [InlineData("\"index\":1", "\"index\":-1")]
     [InlineData("\"summaries\"", "\"other\"")]
+    [InlineData("\"summaries\"", "\"summaries\":null,\"other\"")]
+    [InlineData("[", "[null,")]
     public void An_unexpected_response_is_ignored(string old, string replacement)
     {
         string json = Write(7, [new StateSummary(1, 2, 3, 4, 5, 6, true, 7)]);
         Assert.Null(Read(json.Replace(old, replacement, StringComparison.Ordinal), 7));
     }
 
-    private static string Write(ulong member, StateSummary[] summaries)
-    {
-        var bytes = new ArrayBufferWriter<byte>();
-        using (var json = new Utf8JsonWriter(bytes))
-            SummariesJson.Write(json, member, summaries);
-        return Encoding.UTF8.GetString(bytes.WrittenSpan);
-    }
+    [Fact]
+    public void The_field_names_are_stable() => Assert.Equal(
+        """{"version":1,"member":7,"summaries":[{"index":1,"revision":2,"compactRevision":3,"keys":4,"leases":5,"""
+        + "\"authRevision\":6,\"authEnabled\":true,\"checksum\":7}]}",
+        Write(7, [new StateSummary(1, 2, 3, 4, 5, 6, true, 7)]));
+
+    private static string Write(ulong member, StateSummary[] summaries) =>
+        JsonSerializer.Serialize(SummaryList.Of(member, summaries), PeerJson.Default.SummaryList);
 
     private static StateSummary[]? Read(string text, ulong member)
     {
-        using var json = JsonDocument.Parse(text);
-        return SummariesJson.Read(json.RootElement, member);
+        try
+        {
+            return JsonSerializer.Deserialize(text, PeerJson.Default.SummaryList)?.From(member);
+        }
+        catch (JsonException)
+        {
+            return null;
+        }
     }
 }

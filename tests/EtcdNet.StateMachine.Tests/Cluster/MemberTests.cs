@@ -157,6 +157,28 @@ public sealed class MemberTests
     }
 
     [Fact]
+    public void Stored_members_keep_their_bytes()
+    {
+        var member = new Member { Id = 7, Name = "<é+", PeerUrls = ["p"], ClientUrls = ["c"] };
+        Assert.Equal(
+            """{"id":7,"peerURLs":["p"],"name":"<é+","clientURLs":["c"],"isPromote":true,"etcdnetMaxLearners":0}""",
+            Encoding.UTF8.GetString(MemberJson.WriteContext(member, isPromote: true, learnerLimit: 0)));
+        Assert.Equal("""{"id":0,"peerURLs":[]}""", Encoding.UTF8.GetString(MemberJson.Write(new Member())));
+        Assert.Equal("""{"name":"<é+","clientURLs":["c"]}""", MemberJson.WriteAttributes(member.Name, ["c"]));
+        Assert.Equal("{}", MemberJson.WriteAttributes("", []));
+        Assert.Equal("""{"peerURLs":["p"]}""", MemberJson.WriteRaftAttributes(member));
+    }
+
+    [Fact]
+    public void The_promotion_that_etcd_proposes_is_read()
+    {
+        (Member member, bool isPromote, int? limit) =
+            MemberJson.ReadContext("""{"id":7,"peerURLs":null,"isPromote":true,"later":{}}"""u8.ToArray());
+        Assert.Equal((7UL, "", false, true, null), (member.Id, member.Name, member.IsLearner, isPromote, limit));
+        Assert.Empty(member.PeerUrls);
+    }
+
+    [Fact]
     public void An_entry_is_applied_once()
     {
         var put = new InternalRaftRequest { Put = new PutRequest { Key = Machine.Bytes("a") } };

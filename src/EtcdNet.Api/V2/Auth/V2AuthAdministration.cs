@@ -31,7 +31,7 @@ internal sealed class V2AuthAdministration(V2AuthRecords records, V2Passwords pa
             throw Error(BadRequest, $"Cannot create user {request.Name} with an empty password");
         string hash = await passwords.HashAsync(request.Password, cancellation).ConfigureAwait(false);
         V2User user = new V2User(request.Name, hash, request.Roles).WithImpliedRole();
-        string json = V2AuthJsonWriter.StoredUser(user);
+        string json = V2AuthJson.StoredUser(user);
         if (!await records.CreateAsync(V2AuthRecords.Users + user.Name, json, cancellation).ConfigureAwait(false))
             throw Error(Conflict, $"User {user.Name} already exists.");
         log.Information("created v2 user {UserName}", user.Name);
@@ -48,7 +48,7 @@ internal sealed class V2AuthAdministration(V2AuthRecords records, V2Passwords pa
             old.ChangeRoles(request.Grant, request.Revoke) with { Password = hash ?? old.Password };
         var kind = new RecordKind<V2User>(
             "User", V2AuthRecords.Users, "grant/revoke/password to update the user",
-            V2AuthRecords.UserOf, V2AuthJsonWriter.StoredUser);
+            V2AuthRecords.UserOf, V2AuthJson.StoredUser);
         V2User user = await UpdateAsync(kind, request.Name, Change, cancellation).ConfigureAwait(false);
         log.Information("updated v2 user {UserName}", user.Name);
         return user;
@@ -68,7 +68,7 @@ internal sealed class V2AuthAdministration(V2AuthRecords records, V2Passwords pa
     public async Task CreateRoleAsync(V2Role role, CancellationToken cancellation)
     {
         RejectRootRole(role.Name);
-        string json = V2AuthJsonWriter.Role(role);
+        string json = V2AuthJson.Role(role);
         if (!await records.CreateAsync(V2AuthRecords.Roles + role.Name, json, cancellation).ConfigureAwait(false))
             throw Error(Conflict, $"Role {role.Name} already exists.");
         log.Information("created v2 role {RoleName}", role.Name);
@@ -81,7 +81,7 @@ internal sealed class V2AuthAdministration(V2AuthRecords records, V2Passwords pa
         V2Role Change(V2Role old) => new(old.Name, old.Permissions.Grant(request.Grant).Revoke(request.Revoke));
         var kind = new RecordKind<V2Role>(
             "Role", V2AuthRecords.Roles, "grant/revoke to update the role",
-            V2AuthRecords.RoleOf, V2AuthJsonWriter.Role);
+            V2AuthRecords.RoleOf, V2AuthJson.Role);
         V2Role role = await UpdateAsync(kind, request.Name, Change, cancellation).ConfigureAwait(false);
         log.Information("updated v2 role {RoleName}", role.Name);
         return role;

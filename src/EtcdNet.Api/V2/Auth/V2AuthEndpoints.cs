@@ -56,23 +56,23 @@ internal sealed class V2AuthEndpoints
         }
         catch (V2AuthException error)
         {
-            reply = new Reply(error.Status, V2AuthJsonWriter.Error(error.Message));
+            reply = new Reply(error.Status, V2AuthJson.Error(error.Message));
         }
         catch (V2RejectedException error)
         {
             Limits?.Report(error.Limit);
-            reply = new Reply(error.HttpStatus, V2AuthJsonWriter.Error(error.Message));
+            reply = new Reply(error.HttpStatus, V2AuthJson.Error(error.Message));
         }
         catch (EtcdException error) when (V2Rejections.IsOverload(error))
         {
             Limits?.Report(error.Limit);
-            reply = new Reply(StatusCodes.Status429TooManyRequests, V2AuthJsonWriter.Error(error.Message));
+            reply = new Reply(StatusCodes.Status429TooManyRequests, V2AuthJson.Error(error.Message));
         }
         catch (EtcdException error)
         {
             _failures.Admit(_authorizer.Log)?.Warning("v2 auth request failed: {Reason}", error.Message);
             reply = new Reply(
-                StatusCodes.Status500InternalServerError, V2AuthJsonWriter.Error("Internal Server Error"));
+                StatusCodes.Status500InternalServerError, V2AuthJson.Error("Internal Server Error"));
         }
         byte[] body = Encoding.UTF8.GetBytes(reply.Body);
         HttpResponse response = context.Response;
@@ -151,7 +151,7 @@ internal sealed class V2AuthEndpoints
         var users = new List<string>();
         foreach (V2User user in nodes.Select(V2AuthRecords.UserOf).OrderBy(static each => each.Name, V2Names.Order))
             users.Add(await DescribeAsync(user, skipsMissingRoles: true, context.RequestAborted).ConfigureAwait(false));
-        return Json(Ok, V2AuthJsonWriter.Collection("users", users));
+        return Json(Ok, V2AuthJson.Collection("users", users));
     }
 
     private async Task<Reply> ListRolesAsync(HttpContext context)
@@ -159,8 +159,8 @@ internal sealed class V2AuthEndpoints
         V2Node[] nodes = await _records.ListAsync(V2AuthRecords.Roles, context.RequestAborted).ConfigureAwait(false);
         await ReserveAsync(context, nodes, areUsers: false).ConfigureAwait(false);
         string[] roles = nodes.Select(V2AuthRecords.RoleOf).Append(V2Role.Root)
-            .OrderBy(static role => role.Name, V2Names.Order).Select(V2AuthJsonWriter.Role).ToArray();
-        return Json(Ok, V2AuthJsonWriter.Collection("roles", roles));
+            .OrderBy(static role => role.Name, V2Names.Order).Select(V2AuthJson.Role).ToArray();
+        return Json(Ok, V2AuthJson.Collection("roles", roles));
     }
 
     private async Task<string> DescribeAsync(V2User user, bool skipsMissingRoles, CancellationToken cancellation)
@@ -173,7 +173,7 @@ internal sealed class V2AuthEndpoints
             else if (!skipsMissingRoles)
                 throw V2AuthAdministration.Missing("Role", name);
         }
-        return V2AuthJsonWriter.UserWithRoles(user.Name, roles);
+        return V2AuthJson.UserWithRoles(user.Name, roles);
     }
 
     private async Task<Reply> UserAsync(HttpContext context, string name)
@@ -193,7 +193,7 @@ internal sealed class V2AuthEndpoints
             return new Reply(Ok, "");
         }
         byte[] body = await ReadBodyAsync(context).ConfigureAwait(false);
-        V2User request = V2AuthJsonReader.User(body) ?? throw BadRequest(InvalidJson);
+        V2User request = V2AuthJson.ReadUser(body) ?? throw BadRequest(InvalidJson);
         if (request.Name != name)
             throw BadRequest("User JSON name does not match the name in the URL");
         bool hasRoles = request.Roles is { Length: > 0 };
@@ -203,11 +203,11 @@ internal sealed class V2AuthEndpoints
         if (changesRoles || (!hasRoles && await _administration.HasUserAsync(name, cancellation).ConfigureAwait(false)))
         {
             V2User updated = await _administration.UpdateUserAsync(request, cancellation).ConfigureAwait(false);
-            return Json(Ok, V2AuthJsonWriter.User(updated));
+            return Json(Ok, V2AuthJson.User(updated));
         }
         V2User created = await _administration.CreateUserAsync(request, cancellation).ConfigureAwait(false);
         // As in etcd, creating a user with roles returns 200 instead of 201.
-        return Json(hasRoles ? Ok : Created, V2AuthJsonWriter.User(created));
+        return Json(hasRoles ? Ok : Created, V2AuthJson.User(created));
     }
 
     private async Task<Reply> RoleAsync(HttpContext context, string name)
@@ -217,7 +217,7 @@ internal sealed class V2AuthEndpoints
         {
             V2Role stored = await _records.RoleAsync(name, cancellation).ConfigureAwait(false)
                 ?? throw V2AuthAdministration.Missing("Role", name);
-            return Json(Ok, V2AuthJsonWriter.Role(stored));
+            return Json(Ok, V2AuthJson.Role(stored));
         }
         if (context.Request.Method == "DELETE")
         {
@@ -225,18 +225,18 @@ internal sealed class V2AuthEndpoints
             return new Reply(Ok, "");
         }
         byte[] body = await ReadBodyAsync(context).ConfigureAwait(false);
-        V2Role request = V2AuthJsonReader.Role(body) ?? throw BadRequest(InvalidJson);
+        V2Role request = V2AuthJson.ReadRole(body) ?? throw BadRequest(InvalidJson);
         if (request.Name != name)
             throw BadRequest("Role JSON name does not match the name in the URL");
         if (request.Grant is not { IsEmpty: false } && request.Revoke is not { IsEmpty: false })
         {
             await _administration.CreateRoleAsync(request, cancellation).ConfigureAwait(false);
-            return Json(Created, V2AuthJsonWriter.Role(request));
+            return Json(Created, V2AuthJson.Role(request));
         }
         if (!request.Permissions.IsEmpty)
             throw BadRequest("Role JSON contains both permissions and grant/revoke");
         V2Role updated = await _administration.UpdateRoleAsync(request, cancellation).ConfigureAwait(false);
-        return Json(Ok, V2AuthJsonWriter.Role(updated));
+        return Json(Ok, V2AuthJson.Role(updated));
     }
 
     private async Task<byte[]> ReadBodyAsync(HttpContext context)

@@ -76,11 +76,11 @@ internal sealed class V2AuthRecords(V2Service service)
 
     /// <summary>Parses the record of a user.</summary>
     public static V2User UserOf(V2Node node) =>
-        V2AuthJsonReader.User(Encoding.UTF8.GetBytes(node.Value))?.WithImpliedRole() ?? throw Invalid(node.Key);
+        V2AuthJson.ReadUser(Encoding.UTF8.GetBytes(node.Value))?.WithImpliedRole() ?? throw Invalid(node.Key);
 
     /// <summary>Parses the record of a role.</summary>
     public static V2Role RoleOf(V2Node node) =>
-        V2AuthJsonReader.Role(Encoding.UTF8.GetBytes(node.Value)) ?? throw Invalid(node.Key);
+        V2AuthJson.ReadRole(Encoding.UTF8.GetBytes(node.Value)) ?? throw Invalid(node.Key);
 
     private async ValueTask<V2Node?> GetAsync(string path, bool quorum, CancellationToken cancellation)
     {

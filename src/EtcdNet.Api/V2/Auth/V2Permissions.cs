@@ -1,3 +1,4 @@
+using System.Text.Json.Serialization;
 using Microsoft.AspNetCore.Http;
 
 namespace EtcdNet.Api.V2.Auth;
@@ -6,7 +7,9 @@ namespace EtcdNet.Api.V2.Auth;
 /// The key patterns that a role may read and write. A pattern is an exact key, or a prefix followed by <c>*</c>.
 /// Null and empty lists grant the same access, but etcd stores and returns them differently.
 /// </summary>
-internal sealed record V2Permissions(string[]? Read, string[]? Write)
+internal sealed record V2Permissions(
+    [property: JsonIgnore(Condition = JsonIgnoreCondition.Never)] string[]? Read,
+    [property: JsonIgnore(Condition = JsonIgnoreCondition.Never)] string[]? Write)
 {
     /// <summary>No access.</summary>
     public static V2Permissions None { get; } = new(null, null);
@@ -15,6 +18,7 @@ internal sealed record V2Permissions(string[]? Read, string[]? Write)
     public static V2Permissions All { get; } = new(["/*"], ["/*"]);
 
     /// <summary>Whether there are no patterns.</summary>
+    [JsonIgnore]
     public bool IsEmpty => Read is null or [] && Write is null or [];
 
     /// <summary>Returns whether a pattern covers the key. Recursive access requires a prefix pattern.</summary>

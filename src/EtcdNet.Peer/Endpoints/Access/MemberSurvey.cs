@@ -47,7 +47,7 @@ internal sealed class MemberSurvey(PeerTransport transport)
             byte[] body = await response.Content.ReadAsByteArrayAsync(limit.Token).ConfigureAwait(false);
             if (response.ClusterId() != _options.ClusterId)
                 return null;
-            Member[] members = response.IsSuccessStatusCode ? PeerResponses.ReadMembers(body) : [];
+            Member[] members = response.IsSuccessStatusCode ? MemberJson.ReadList(body) : [];
             return new SurveyResponse(response.Header(PeerHeaders.Key), members, response.BeganEmptyAt() ?? 0);
         }
         catch (Exception error) when (error is HttpRequestException or IOException or OperationCanceledException

@@ -39,16 +39,44 @@ public sealed class V2PermissionTests(ITestOutputHelper output)
         for (int i = 0; i < 300; i++)
         {
             string[] list = [Text(random, Alphabet, 6), Text(random, Alphabet, 6)];
-            byte[] user = Encoding.UTF8.GetBytes(V2AuthJsonWriter.StoredUser(new V2User(list[0], list[1], list)));
-            byte[] role = Encoding.UTF8.GetBytes(V2AuthJsonWriter.Role(new V2Role(list[0], new(list, null))));
+            byte[] user = Encoding.UTF8.GetBytes(V2AuthJson.StoredUser(new V2User(list[0], list[1], list)));
+            byte[] role = Encoding.UTF8.GetBytes(V2AuthJson.Role(new V2Role(list[0], new(list, null))));
 
-            Assert.Equal(list[1], V2AuthJsonReader.User(user)!.Password);
-            Assert.Equal(list, V2AuthJsonReader.User(user)!.Roles);
-            Assert.Equal(list, V2AuthJsonReader.Role(role)!.Permissions.Read);
-            Assert.Null(V2AuthJsonReader.Role(role)!.Permissions.Write);
-            Assert.Null(V2AuthJsonReader.User(user.AsSpan(0, random.Next(user.Length))));
-            Assert.Null(V2AuthJsonReader.Role(role.AsSpan(0, random.Next(role.Length))));
+            Assert.Equal(list[1], V2AuthJson.ReadUser(user)!.Password);
+            Assert.Equal(list, V2AuthJson.ReadUser(user)!.Roles);
+            Assert.Equal(list, V2AuthJson.ReadRole(role)!.Permissions.Read);
+            Assert.Null(V2AuthJson.ReadRole(role)!.Permissions.Write);
+            Assert.Null(V2AuthJson.ReadUser(user.AsSpan(0, random.Next(user.Length))));
+            Assert.Null(V2AuthJson.ReadRole(role.AsSpan(0, random.Next(role.Length))));
         }
+    }
+
+    [Fact]
+    public void Records_have_the_bytes_of_etcd()
+    {
+        Assert.Equal(
+            """{"user":"\u003cé😀\u2028","password":"$2a$10$+/","roles":null}""",
+            V2AuthJson.StoredUser(new V2User("<é😀\u2028", "$2a$10$+/", null)));
+        Assert.Equal(
+            """{"role":"r","permissions":{"kv":{"read":["/\u0026*"],"write":null}}}""",
+            V2AuthJson.Role(new V2Role("r", new(["/&*"], null))));
+        Assert.Equal("""{"user":"u","roles":[]}""", V2AuthJson.User(new V2User("u", "secret", [])));
+        Assert.Equal("""{"user":"u"}""", V2AuthJson.UserWithRoles("u", []));
+    }
+
+    [Fact]
+    public void Records_are_read_as_etcd_reads_them()
+    {
+        V2User user = V2AuthJson.ReadUser("""{"user":"a","USER":"b","password":null,"Roles":[null],"x":{}} x"""u8)!;
+        Assert.Equal(("b", ""), (user.Name, user.Password));
+        Assert.Equal([""], user.Roles!);
+        Assert.Equal(new V2User("", "", null), V2AuthJson.ReadUser("null"u8));
+        Assert.Equal(
+            new V2Role("", V2Permissions.None, Grant: V2Permissions.None),
+            V2AuthJson.ReadRole("""{"role":null,"grant":{"kv":null},"revoke":null}"""u8));
+        Assert.Null(V2AuthJson.ReadUser("""{"user":1}"""u8));
+        Assert.Null(V2AuthJson.ReadUser("""{"user":"\ud800"}"""u8));
+        Assert.Null(V2AuthJson.ReadRole("""{"grant":{"kv":{"read":"/*"}}}"""u8));
     }
 
     [Theory]
