@@ -155,6 +155,14 @@ public sealed class V2EndpointTests(V2ServerFixture fixture) : IClassFixture<V2S
     }
 
     [Fact]
+    public async Task A_number_sign_belongs_to_the_key_or_the_value()
+    {
+        using var v2 = new V2Connection(fixture.Server);
+        JsonNode node = (await v2.PutAsync("/v2/keys/a#b?value=c#d", "")).Json["node"]!;
+        Assert.Equal(("/a#b", "c#d"), ((string?)node["key"], (string?)node["value"]));
+    }
+
+    [Fact]
     public async Task A_redirect_escapes_its_link()
     {
         using var v2 = new V2Connection(fixture.Server);
