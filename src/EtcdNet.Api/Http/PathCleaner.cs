@@ -1,4 +1,3 @@
-using System.Text;
 using Microsoft.AspNetCore.Http;
 
 namespace EtcdNet.Api.Http;
@@ -48,9 +47,6 @@ internal static class PathCleaner
             else if (segment is not ("" or "." or ".."))
                 kept.Add(segment);
         }
-        var shortest = new StringBuilder();
-        foreach (string segment in kept)
-            shortest.Append('/').Append(segment);
-        return segments[^1].Length == 0 || kept.Count == 0 ? shortest.Append('/').ToString() : shortest.ToString();
+        return "/" + string.Join('/', kept) + (segments[^1].Length == 0 && kept.Count > 0 ? "/" : "");
     }
 }

@@ -1,4 +1,3 @@
-using System.Buffers;
 using System.Collections.Frozen;
 using System.Text;
 using EtcdNet.Api.Http;
@@ -7,6 +6,7 @@ using EtcdNet.Core.V2;
 using EtcdNet.Memory;
 using EtcdNet.StateMachine.V2;
 using Microsoft.AspNetCore.Http;
+using Microsoft.Net.Http.Headers;
 
 namespace EtcdNet.Api.V2;
 
@@ -24,9 +24,6 @@ internal sealed class V2Form
     private static readonly FrozenSet<string> s_names = FrozenSet.Create(
         StringComparer.Ordinal, "value", "ttl", "dir", "prevValue", "prevIndex", "prevExist", "refresh", "recursive",
         "sorted", "quorum", "wait", "waitIndex", "stream", "noValueOnSuccess");
-
-    private static readonly SearchValues<char> s_token =
-        SearchValues.Create("!#$%&'*+-.^_`{|}~0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz");
 
     private readonly Dictionary<string, string> _values = new(StringComparer.Ordinal);
 
@@ -78,20 +75,14 @@ internal sealed class V2Form
     {
         if (string.IsNullOrEmpty(contentType))
             return false;
-        int parameters = contentType.IndexOf(';', StringComparison.Ordinal);
-        ReadOnlySpan<char> type = contentType.AsSpan(0, parameters < 0 ? contentType.Length : parameters).Trim();
-        int end = type.IndexOfAnyExcept(s_token);
-        if (type.IsEmpty || end == 0)
-            throw Invalid("mime: no media type");
-        if (end < 0)
-            return false;
-        if (type[end] != '/')
-            throw Invalid("mime: expected slash after first token");
-        ReadOnlySpan<char> subtype = type[(end + 1)..];
-        if (subtype.IsEmpty || !s_token.Contains(subtype[0]))
-            throw Invalid("mime: expected token after slash");
-        if (subtype.ContainsAnyExcept(s_token))
-            throw Invalid("mime: unexpected content after media subtype");
+        string type = contentType.Split(';', 2)[0].Trim();
+        // A malformed type may be meant as a form, and ignoring its body would store an empty value. Go also accepts a
+        // type without a subtype.
+        bool isValid = MediaTypeHeaderValue.TryParse(type, out MediaTypeHeaderValue? parsed)
+            ? parsed.MediaType == type
+            : MediaTypeHeaderValue.TryParse(type + "/*", out _);
+        if (!isValid)
+            throw Invalid("invalid Content-Type");
         return type.Equals(FormType, StringComparison.OrdinalIgnoreCase);
     }
 

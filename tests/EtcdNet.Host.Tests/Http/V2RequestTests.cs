@@ -1,6 +1,7 @@
 using System.Text;
 using System.Text.Json;
 using EtcdNet.Api.V2;
+using Microsoft.AspNetCore.Http;
 
 namespace EtcdNet.Host.Tests.Http;
 
@@ -40,6 +41,37 @@ public sealed class V2RequestTests
             V2Form form = Form($"value={Uri.EscapeDataString(value)}&value=second");
             using var json = JsonDocument.Parse(new StringBuilder().AppendQuoted(form["value"]).ToString());
             Assert.Equal(value, json.RootElement.GetString());
+        }
+    }
+
+    [Theory]
+    [InlineData("value=%FF", "\uFFFD")]
+    [InlineData("value=%E2%82", "\uFFFD\uFFFD")]
+    [InlineData("value=a%00b", "a\0b")]
+    [InlineData("Value=x&value=y", "y")]
+    public void Unusual_bytes_keep_their_stored_form(string query, string stored) =>
+        Assert.Equal(stored, Form(query)["value"]);
+
+    [Theory]
+    [InlineData("Application/X-WWW-Form-URLEncoded ; charset=", "v")]
+    [InlineData(null, "ignored")]
+    [InlineData("text", "ignored")]
+    [InlineData("multipart/form-data; boundary=b", "ignored")]
+    [InlineData("; charset=utf-8", "error 210")]
+    [InlineData("application/", "error 210")]
+    [InlineData("application / x-www-form-urlencoded", "error 210")]
+    [InlineData("application/x-www-form-urlencoded, text/plain", "error 210")]
+    public async Task The_content_type_decides_whether_the_body_is_read(string? type, string outcome)
+    {
+        using var body = new MemoryStream("value=v"u8.ToArray());
+        DefaultHttpContext context = new() { Request = { Method = "PUT", ContentType = type, Body = body } };
+        try
+        {
+            Assert.Equal(outcome, (await V2Form.ReadAsync(context, bodyBytesMax: 100))["value"] ?? "ignored");
+        }
+        catch (V2FormException error)
+        {
+            Assert.Equal(outcome, $"error {error.Code}");
         }
     }
 
