@@ -13,7 +13,7 @@ namespace EtcdNet.Api.Gateway;
 
 /// <summary>
 /// Sends the response to one gateway request: one JSON object for a unary call, or one line per message for a stream.
-/// Large messages are sent in parts while they are produced.
+/// A message that does not fit in memory is sent in parts while it is produced.
 /// </summary>
 /// <remarks>
 /// A failure is reported as JSON unless part of a message has been sent. In that case the exchange is aborted, so
@@ -25,7 +25,7 @@ namespace EtcdNet.Api.Gateway;
 internal sealed class GatewayResponse(
     GatewayExchange exchange, MemoryReservation memory, LogThrottle aborts, ILogger log)
 {
-    /// <summary>How much JSON is buffered before a part is sent. Smaller responses have a Content-Length.</summary>
+    /// <summary>How much JSON is buffered for each part of a message that is split.</summary>
     private const int PartBytes = 200 << 10;
 
     // The size of a part if the budget has no room for more.
@@ -143,23 +143,28 @@ internal sealed class GatewayResponse(
     /// <summary>Makes room for a larger first part and returns its size, or null if it must be sent now.</summary>
     private async ValueTask<long?> EnlargeAsync(PooledBuffer json, long messageBytes)
     {
-        bool canSplit = exchange.Framing != BodyFraming.None;
-        // Some clients, such as python-etcd3gw, parse each HTTP/1.1 chunk of a stream as one message.
-        bool avoidsSplit = !canSplit || (_isStream && exchange.Framing == BodyFraming.Chunks);
         long unsplitMax =
             Math.Clamp(MemoryShares.Data.JsonResponse.Of(memory.Account.Budget.DataBytes), PartBytes, 1 << 30);
-        long bytes = Math.Min(
-            Math.Max(messageBytes, json.Written.Length) * 3 / 2,
-            avoidsSplit && messageBytes < unsplitMax ? unsplitMax : PartBytes);
-        if (bytes <= json.Written.Length)
-            return canSplit ? null : throw new GatewayResponseTooLargeException(unsplitMax);
+        long expected = Math.Max(messageBytes, json.Written.Length) * 3 / 2;
+        long part = Math.Min(expected, PartBytes);
+        // Some clients parse each piece as a message: python-etcd3gw an HTTP/1.1 chunk, and Vitastor a WebSocket frame.
+        long whole = messageBytes < unsplitMax && !StreamsFrames ? Math.Min(expected, unsplitMax) : part;
         // Avoid waiting, because the handler keeps its own reservation until its message has been read.
-        if (!canSplit)
-            await GrowUnsplitAsync(bytes + SlackBytes, json.Written.Length).ConfigureAwait(false);
-        else if (!memory.TryGrowTo(bytes + SlackBytes, needsSpare: StreamsFrames))
-            return null;
-        json.GrowTo(bytes + SlackBytes);
-        return bytes;
+        if (exchange.Framing != BodyFraming.None)
+            return TryGrow(whole) ?? TryGrow(part);
+        if (whole <= json.Written.Length)
+            throw new GatewayResponseTooLargeException(unsplitMax);
+        await GrowUnsplitAsync(whole + SlackBytes, json.Written.Length).ConfigureAwait(false);
+        json.GrowTo(whole + SlackBytes);
+        return whole;
+
+        long? TryGrow(long bytes)
+        {
+            if (bytes <= json.Written.Length || !memory.TryGrowTo(bytes + SlackBytes, needsSpare: StreamsFrames))
+                return null;
+            json.GrowTo(bytes + SlackBytes);
+            return bytes;
+        }
     }
 
     private async ValueTask GrowUnsplitAsync(long total, long written)

@@ -4,7 +4,6 @@ using System.Net.WebSockets;
 using System.Security.Cryptography;
 using System.Text;
 using System.Text.Unicode;
-using EtcdNet.Api.Http;
 using EtcdNet.Protocol;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
@@ -28,23 +27,21 @@ internal sealed class WebSocketExchange : GatewayExchange
     private static readonly PipeOptions s_bodyOptions = new(
         pauseWriterThreshold: ReceiveBytes, resumeWriterThreshold: ReceiveBytes / 2, useSynchronizationContext: false);
 
+    private readonly WebSocketConnection _connection;
     private readonly WebSocket _socket;
     private readonly CancellationToken _aborted;
     private readonly Pipe _body = new(s_bodyOptions);
 
-    // WebSocket checks its state before it waits for a send in progress, so a frame could follow the close frame.
-    private readonly SemaphoreSlim _sending;
-
-    private WebSocketExchange(WebSocket socket, SemaphoreSlim sending, CancellationToken aborted)
+    private WebSocketExchange(WebSocketConnection connection, WebSocket socket, CancellationToken aborted)
     {
+        _connection = connection;
         _socket = socket;
-        _sending = sending;
         _aborted = aborted;
     }
 
     public override PipeReader Body => _body.Reader;
 
-    public override BodyFraming Framing => BodyFraming.Frames;
+    public override BodyFraming Framing => BodyFraming.Chunks;
 
     public override CancellationToken Aborted => _aborted;
 
@@ -64,11 +61,10 @@ internal sealed class WebSocketExchange : GatewayExchange
         string? protocol = TakeToken(context.Request);
         if (protocol is not null)
             context.Response.Headers.SecWebSocketProtocol = protocol;
-        Stream stream = await AcceptAsync(context).ConfigureAwait(false);
+        var stream = new WebSocketConnection(await AcceptAsync(context).ConfigureAwait(false));
         using var socket = WebSocket.CreateFromStream(stream, new() { IsServer = true, SubProtocol = protocol });
         using var gone = CancellationTokenSource.CreateLinkedTokenSource(context.RequestAborted);
-        using var sending = new SemaphoreSlim(1);
-        var exchange = new WebSocketExchange(socket, sending, gone.Token);
+        var exchange = new WebSocketExchange(stream, socket, gone.Token);
         Task receive = exchange.ReceiveAsync(gone, closeTimeout);
         try
         {
@@ -92,31 +88,9 @@ internal sealed class WebSocketExchange : GatewayExchange
         // The HTTP status and headers were sent with the upgrade. Errors are reported in a WebSocket message.
     }
 
-    public override async ValueTask<bool> SendAsync(ReadOnlyMemory<byte> json, bool endsMessage)
-    {
-        if (endsMessage && json.Span is [.., (byte)'\n'])
-            json = json[..^1];
-        await _sending.WaitAsync(_aborted).ConfigureAwait(false);
-        try
-        {
-            // WebSocket copies each frame to a buffer of its own.
-            for (; json.Length > HttpResponseWriter.PieceBytes; json = json[HttpResponseWriter.PieceBytes..])
-            {
-                ReadOnlyMemory<byte> piece = json[..HttpResponseWriter.PieceBytes];
-                await _socket.SendAsync(piece, WebSocketMessageType.Text, false, _aborted).ConfigureAwait(false);
-            }
-            await _socket.SendAsync(json, WebSocketMessageType.Text, endsMessage, _aborted).ConfigureAwait(false);
-            return true;
-        }
-        catch (WebSocketException)
-        {
-            return false;
-        }
-        finally
-        {
-            _sending.Release();
-        }
-    }
+    public override ValueTask<bool> SendAsync(ReadOnlyMemory<byte> json, bool endsMessage) =>
+        _connection.SendTextAsync(
+            endsMessage && json.Span is [.., (byte)'\n'] ? json[..^1] : json, endsMessage, _aborted);
 
     /// <summary>Closes the socket with status 1011 and leaves the current message without its final frame.</summary>
     public override ValueTask AbortAsync(string reason)
@@ -209,8 +183,6 @@ internal sealed class WebSocketExchange : GatewayExchange
 
     private async ValueTask CloseAsync(WebSocketCloseStatus status, string? reason)
     {
-        // This wait ends too if the request is aborted, because that cancels the send in progress.
-        await _sending.WaitAsync(CancellationToken.None).ConfigureAwait(false);
         try
         {
             if (_socket.State is WebSocketState.Open or WebSocketState.CloseReceived)
@@ -219,10 +191,6 @@ internal sealed class WebSocketExchange : GatewayExchange
         catch (Exception error) when (error is OperationCanceledException or WebSocketException or IOException)
         {
             // The client has disconnected.
-        }
-        finally
-        {
-            _sending.Release();
         }
     }
 }

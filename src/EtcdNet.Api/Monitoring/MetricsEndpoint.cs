@@ -67,8 +67,9 @@ internal sealed class MetricsEndpoint
             bool compresses = AcceptsGzip(context.Request);
             if (compresses)
                 response.Headers.ContentEncoding = "gzip";
-            await HttpResponseWriter.SendAsync(
-                context, compresses ? rendering.Gzip.Value : rendering.Text.WrittenMemory);
+            ReadOnlyMemory<byte> body = compresses ? rendering.Gzip.Value : rendering.Text.WrittenMemory;
+            response.ContentLength = body.Length;
+            await HttpResponseWriter.SendAsync(context, body);
             _ok.Inc();
         }
         finally

@@ -1,3 +1,4 @@
+using System.Buffers;
 using System.Text;
 using EtcdNet.Api.V2.Auth;
 using EtcdNet.Core.V2;
@@ -8,8 +9,8 @@ using Microsoft.AspNetCore.Http;
 namespace EtcdNet.Api.V2;
 
 /// <summary>
-/// Writes events as lines of JSON. Large events are sent in chunks and wait for the client, so the buffer stays small
-/// whatever the size of a value or a directory.
+/// Writes events as lines of JSON. A large event is formatted twice: once to learn its length, and then in pieces that
+/// wait for the client. The buffer therefore stays small whatever the size of a value or a directory.
 /// </summary>
 internal sealed class EventWriter(HttpContext context, TimeProvider time, CancellationToken cancellation)
 {
@@ -18,14 +19,21 @@ internal sealed class EventWriter(HttpContext context, TimeProvider time, Cancel
     // Strings are escaped in steps, because a character can become six.
     private const int StepChars = 1 << 10;
     private const int NodeBytes = 128;
+    private const int MeasuresPerTurn = 512;
     private const long NanosecondsPerSecond = 1_000_000_000;
 
     private readonly StringBuilder _json = new(256);
     private long _now;
     private WriteDeadline _deadline;
+    private bool _isMeasuring;
+    private int _measures;
+    private long _length;
 
     /// <summary>Charges the bytes of the response to the client's budget.</summary>
     public V2Admission Admission { get; init; }
+
+    /// <summary>Whether to frame the event as one HTTP/1.1 chunk. The caller has set Transfer-Encoding.</summary>
+    public bool WritesChunk { get; init; }
 
     /// <summary>Removes the store's internal /1 prefix from a key or from the "cause" field of an error.</summary>
     public static string WithoutPrefix(string path) =>
@@ -56,22 +64,38 @@ internal sealed class EventWriter(HttpContext context, TimeProvider time, Cancel
     }
 
     /// <summary>Sends an error with a long cause, such as a failed comparison with a large value.</summary>
-    public async ValueTask WriteErrorAsync(V2Error error, ulong index)
+    public ValueTask WriteErrorAsync(V2Error error, ulong index) => SendAsync(async () =>
     {
-        _deadline = new WriteDeadline(time);
         V2Responses.BeginKeyError(context, _json, error.Code, index);
         await WriteStringAsync("cause", WithoutPrefix(error.Cause).AsMemory()).ConfigureAwait(false);
         Field("index").Append(index).Append("}\n");
-        await FlushAsync(isLast: true).ConfigureAwait(false);
+    });
+
+    /// <summary>Sends an event. If the response has not started, it also sets Content-Length.</summary>
+    public ValueTask WriteAsync(V2Event change) => SendAsync(() => WriteEventAsync(change));
+
+    private async ValueTask SendAsync(Func<ValueTask> write)
+    {
+        (_now, _isMeasuring, _measures, _length) = (WallClock.Now(time).UnixNanoseconds(), true, 0, 0);
+        await write().ConfigureAwait(false);
+        string end = TakeText();
+        _length += Encoding.UTF8.GetByteCount(end);
+        (_isMeasuring, _deadline) = (false, new WriteDeadline(time));
+        HttpResponse response = context.Response;
+        if (WritesChunk)
+            Encoding.ASCII.GetBytes($"{_length:x}\r\n", response.BodyWriter);
+        else if (!response.HasStarted)
+            response.ContentLength = _length;
+        if (_measures > 0)
+        {
+            await write().ConfigureAwait(false);
+            end = TakeText();
+        }
+        await SendAsync(end, endsChunk: WritesChunk).ConfigureAwait(false);
     }
 
-    /// <summary>
-    /// Sends an event. If the response has not started and the event is small, it also sets Content-Length.
-    /// </summary>
-    public async ValueTask WriteAsync(V2Event change)
+    private async ValueTask WriteEventAsync(V2Event change)
     {
-        _now = WallClock.Now(time).UnixNanoseconds();
-        _deadline = new WriteDeadline(time);
         _json.Append("{\"action\":").AppendQuoted(change.Action);
         if (change.Node is { } node)
         {
@@ -84,7 +108,6 @@ internal sealed class EventWriter(HttpContext context, TimeProvider time, Cancel
             await WriteTreeAsync(previous).ConfigureAwait(false);
         }
         _json.Append("}\n");
-        await FlushAsync(isLast: true).ConfigureAwait(false);
     }
 
     // Not recursive, because a tree imported from etcd can be deeper than the stack allows.
@@ -97,7 +120,7 @@ internal sealed class EventWriter(HttpContext context, TimeProvider time, Cancel
             if (next == 0)
                 await OpenAsync(node).ConfigureAwait(false);
             if (_json.Length >= ChunkChars)
-                await FlushAsync(isLast: false).ConfigureAwait(false);
+                await FlushAsync().ConfigureAwait(false);
             if (next < node.Nodes.Count)
             {
                 (next == 0 ? Field("nodes") : _json).Append(next == 0 ? '[' : ',');
@@ -140,7 +163,7 @@ internal sealed class EventWriter(HttpContext context, TimeProvider time, Cancel
             _json.AppendEscaped(rest.Span[..length]);
             rest = rest[length..];
             if (_json.Length >= ChunkChars)
-                await FlushAsync(isLast: false).ConfigureAwait(false);
+                await FlushAsync().ConfigureAwait(false);
         }
         _json.AppendEscaped(rest.Span).Append('"');
     }
@@ -159,15 +182,32 @@ internal sealed class EventWriter(HttpContext context, TimeProvider time, Cancel
     private StringBuilder Field(string name) =>
         _json.Append(_json.Length > 0 && _json[^1] == '{' ? "\"" : ",\"").Append(name).Append("\":");
 
-    private async ValueTask FlushAsync(bool isLast)
+    private string TakeText()
     {
         string text = _json.ToString();
         _json.Clear();
+        return text;
+    }
+
+    private async ValueTask FlushAsync()
+    {
+        if (!_isMeasuring)
+        {
+            await SendAsync(TakeText(), endsChunk: false).ConfigureAwait(false);
+            return;
+        }
+        _length += Encoding.UTF8.GetByteCount(TakeText());
+        if (++_measures % MeasuresPerTurn == 0)
+            await LongWork.Medium.YieldAsync(cancellation);
+    }
+
+    private ValueTask SendAsync(string text, bool endsChunk)
+    {
         HttpResponse response = context.Response;
-        if (isLast && !response.HasStarted)
-            response.ContentLength = Encoding.UTF8.GetByteCount(text);
         if (!HttpMethods.IsHead(context.Request.Method))
             Admission.Charge(Encoding.UTF8.GetBytes(text.AsSpan(), response.BodyWriter));
-        await _deadline.FlushAsync(context, cancellation).ConfigureAwait(false);
+        if (endsChunk)
+            response.BodyWriter.Write("\r\n"u8);
+        return _deadline.FlushAsync(context, cancellation);
     }
 }

@@ -1,3 +1,4 @@
+using System.Buffers;
 using System.Diagnostics;
 using EtcdNet.Api.Http;
 using EtcdNet.Api.V2.Auth;
@@ -225,20 +226,32 @@ internal sealed class KeysEndpoint(
         using var ended = CancellationTokenSource.CreateLinkedTokenSource(context.RequestAborted, stopping);
         memory.PinConnection();
         SetHeaders(context.Response, watch.StartIndex);
+        // Kestrel would make a chunk of each piece of an event, and some clients parse each chunk alone.
+        bool writesChunks = HttpProtocol.IsHttp11(context.Request.Protocol);
+        if (writesChunks)
+            context.Response.Headers.TransferEncoding = "chunked";
         // Clients take the headers as the sign that the watch is registered.
         await new WriteDeadline(time).FlushAsync(context, context.RequestAborted).ConfigureAwait(false);
         while (await NextAsync(watch, admission, memory, backlog, ended.Token).ConfigureAwait(false) is { } change)
         {
             if (!await MayReceiveAsync(context, key, request, user, change).ConfigureAwait(false))
-                return;
+                break;
             // One writer per event, so that an idle stream holds no buffer.
-            var writer = new EventWriter(context, time, ended.Token) { Admission = admission };
+            var writer = new EventWriter(context, time, ended.Token)
+            {
+                Admission = admission,
+                WritesChunk = writesChunks,
+            };
             await writer.WriteAsync(change).ConfigureAwait(false);
             if (!request.Stream)
-                return;
+                break;
             memory.Resize(0);
             backlog?.SetBusy(watch.Events.Count > 0);
         }
+        if (!writesChunks)
+            return;
+        context.Response.BodyWriter.Write("0\r\n\r\n"u8);
+        await new WriteDeadline(time).FlushAsync(context, context.RequestAborted).ConfigureAwait(false);
     }
 
     /// <summary>

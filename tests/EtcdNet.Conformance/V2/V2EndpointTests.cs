@@ -1,3 +1,5 @@
+using System.Net.Sockets;
+using System.Text;
 using System.Text.Json.Nodes;
 using EtcdNet.Testing.Processes;
 
@@ -160,6 +162,22 @@ public sealed class V2EndpointTests(V2ServerFixture fixture) : IClassFixture<V2S
         using var v2 = new V2Connection(fixture.Server);
         JsonNode node = (await v2.PutAsync("/v2/keys/a#b?value=c#d", "")).Json["node"]!;
         Assert.Equal(("/a#b", "c#d"), ((string?)node["key"], (string?)node["value"]));
+    }
+
+    [Fact]
+    public async Task A_large_value_has_a_length_and_its_event_is_one_chunk()
+    {
+        using var v2 = new V2Connection(fixture.Server);
+        var put = await v2.PutAsync("/v2/keys/whole", $"value={new string('v', 300_000)}");
+        using var client = new TcpClient(fixture.Server.ClientUrl.Host, fixture.Server.ClientUrl.Port);
+        await client.GetStream().WriteAsync(Encoding.ASCII.GetBytes(
+            $"GET /v2/keys/whole?wait=true&waitIndex={put.Index} HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n"));
+        using var reader = new StreamReader(client.GetStream());
+        string received = await reader.ReadToEndAsync().WaitAsync(V2Connection.Limit);
+
+        Assert.EndsWith($"\r\n\r\n{put.Body.Length:x}\r\n{put.Body}\r\n0\r\n\r\n", received, StringComparison.Ordinal);
+        ServerTarget.RequireEtcdNet(); // etcd sends one chunk.
+        Assert.Equal($"{put.Body.Length}", put.Header("Content-Length"));
     }
 
     [Fact]

@@ -136,6 +136,7 @@ public sealed class HttpEndpointsTests : IDisposable
         var (status, headers, body) = await GetAsync("/metrics");
         Assert.Equal(200, status);
         Assert.Equal("text/plain; version=0.0.4; charset=utf-8", headers.ContentType);
+        Assert.Equal(Encoding.UTF8.GetByteCount(body), headers.ContentLength);
         var samples = Exposition.Parse(body).Samples;
         Assert.Equal(1, samples["promhttp_metric_handler_requests_in_flight"]);
         Assert.Equal(1, samples["promhttp_metric_handler_requests_total{code=\"200\"}"]);

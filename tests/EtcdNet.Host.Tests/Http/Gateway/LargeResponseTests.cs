@@ -154,6 +154,39 @@ public sealed class LargeResponseTests
         Assert.Contains("too large for HTTP/1.0", await large.Content.ReadAsStringAsync(), StringComparison.Ordinal);
     }
 
+    [Theory]
+    [InlineData("1.1")]
+    [InlineData("2.0")]
+    public async Task A_response_below_the_limit_has_a_content_length(string version)
+    {
+        IMessage message = Message(Range, count: 50);
+        await using GatewayServer server = await GatewayServer.StartAsync(call => WriteAsync(call, message));
+        using HttpResponseMessage response = await server.PostAsync(Range, version).WaitAsync(s_limit);
+        Assert.Equal(Json(message).Length, response.Content.Headers.ContentLength);
+        Assert.Equal(Json(message), await response.Content.ReadAsStringAsync());
+    }
+
+    [Theory]
+    [InlineData(Range, 3)]
+    [InlineData(Range, 50)]
+    [InlineData(Watch, 3)]
+    [InlineData(Watch, 50)]
+    public async Task A_websocket_message_below_the_limit_is_one_frame(string path, int count)
+    {
+        IMessage message = Message(path, count);
+        await using GatewayServer server = await GatewayServer.StartAsync(
+            call => WriteAsync(call, message), closeTimeout: TimeSpan.FromMilliseconds(1));
+        using var client = new TcpClient();
+        await client.ConnectAsync(server.Cleartext);
+        string upgrade = $"GET {path} HTTP/1.1\r\nHost: localhost\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n"
+            + $"Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: {Convert.ToBase64String(new byte[16])}\r\n\r\n";
+        await client.GetStream().WriteAsync(Encoding.Latin1.GetBytes(upgrade + "\u0081\u0082\0\0\0\0{}"));
+        using var reader = new StreamReader(client.GetStream(), Encoding.Latin1);
+        string frames = (await reader.ReadToEndAsync().WaitAsync(s_limit)).Split("\r\n\r\n", 2)[1];
+        Assert.Equal('\u0081', frames[0]);
+        Assert.StartsWith(Json(message).TrimEnd('\n'), frames[(frames[1] == 126 ? 4 : 10)..], StringComparison.Ordinal);
+    }
+
     [Fact]
     public async Task A_line_below_the_limit_is_one_http_1_1_chunk()
     {

@@ -1,3 +1,5 @@
+using System.Text;
+using System.Text.Json.Nodes;
 using EtcdNet.Api.V2;
 using EtcdNet.Api.V2.Auth;
 using EtcdNet.Protocol;
@@ -86,5 +88,32 @@ public sealed class V2OverloadTests
 
         Assert.Equal(412, second.Response.StatusCode);
         Assert.Equal(whole.ToArray(), chunked.ToArray());
+        Assert.Equal(whole.Length, second.Response.ContentLength);
+    }
+
+    [Fact]
+    public async Task An_event_of_any_size_is_one_chunk()
+    {
+        string[] alphabet = ["a", "\"", "\0", "<", "\u00e9", "\u2028", "\U0001F600"];
+        var random = new Random(98);
+        foreach (int count in Enumerable.Range(0, 50).Append(4000))
+        {
+            var directory = new V2Node { Key = "/1/d", Dir = true };
+            for (int i = 0; i < count; i++)
+            {
+                string value = string.Concat(random.GetItems(alphabet, random.Next(1 << random.Next(14))));
+                directory.Nodes.Add(new V2Node { Key = $"/1/d/{i}", Value = value });
+            }
+            using var body = new MemoryStream();
+            DefaultHttpContext context = new() { Response = { Body = body } };
+            var writer = new EventWriter(context, TimeProvider.System, CancellationToken.None) { WritesChunk = true };
+
+            await writer.WriteAsync(new V2Event { Action = "get", Node = directory });
+
+            string[] parts = Encoding.UTF8.GetString(body.ToArray()).Split("\r\n");
+            Assert.Equal([$"{Encoding.UTF8.GetByteCount(parts[1]):x}", parts[1], ""], parts);
+            JsonArray nodes = JsonNode.Parse(parts[1])!["node"]!["nodes"]?.AsArray() ?? [];
+            Assert.Equal(directory.Nodes.Select(node => node.Value), nodes.Select(node => (string?)node!["value"]));
+        }
     }
 }
