@@ -8,8 +8,8 @@ using Microsoft.AspNetCore.Routing;
 namespace EtcdNet.Transport.Dispatch;
 
 /// <summary>
-/// Maps a path to its method and Grpc.AspNetCore endpoint. All paths are literals, and the routing middleware would
-/// cost as much as the rest of a small call.
+/// Maps a path to its method and Grpc.AspNetCore endpoint. Paths must match exactly, whereas the routing middleware
+/// ignores letter case and a trailing slash.
 /// </summary>
 internal sealed class MethodTable
 {
