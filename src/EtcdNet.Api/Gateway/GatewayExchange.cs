@@ -18,6 +18,9 @@ internal abstract class GatewayExchange
     /// <summary>Cancelled when the client disconnects.</summary>
     public abstract CancellationToken Aborted { get; }
 
+    /// <summary>Whether the client has asked to close the connection, and waits for the acknowledgement.</summary>
+    public virtual bool IsClosedByClient => false;
+
     /// <summary>Sets the status and headers. Must be called once, before anything is written.</summary>
     /// <param name="code">The status of the call so far.</param>
     /// <param name="message">The status message.</param>

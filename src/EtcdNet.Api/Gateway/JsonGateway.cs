@@ -88,7 +88,9 @@ internal sealed class JsonGateway(FrozenDictionary<string, GrpcMethod> routes, I
         }
         catch (Exception error) when (IsClientGone(error))
         {
-            context.Abort();
+            // An abort could discard the acknowledgement.
+            if (!exchange.IsClosedByClient)
+                context.Abort();
         }
     }
 

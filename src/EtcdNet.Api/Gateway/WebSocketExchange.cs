@@ -45,6 +45,8 @@ internal sealed class WebSocketExchange : GatewayExchange
 
     public override CancellationToken Aborted => _aborted;
 
+    public override bool IsClosedByClient => _socket.CloseStatus is not null;
+
     public static bool IsUpgrade(HttpRequest request) =>
         ExtendedConnect(request.HttpContext) is not null
         || (HttpMethods.IsGet(request.Method)

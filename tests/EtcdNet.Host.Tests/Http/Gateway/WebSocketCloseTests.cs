@@ -7,6 +7,10 @@ namespace EtcdNet.Host.Tests.Http.Gateway;
 /// <summary>The closing handshake keeps a TCP reset from discarding the end of a response.</summary>
 public sealed class WebSocketCloseTests : IDisposable
 {
+    private static readonly byte[] s_upgrade = Encoding.ASCII.GetBytes(
+        "GET /v3/watch HTTP/1.1\r\nHost: localhost\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n"
+        + $"Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: {Convert.ToBase64String(new byte[16])}\r\n\r\n");
+
     private readonly CancellationTokenSource _limit = new(TimeSpan.FromSeconds(60));
 
     public void Dispose() => _limit.Dispose();
@@ -51,15 +55,29 @@ public sealed class WebSocketCloseTests : IDisposable
     }
 
     [Fact]
+    public async Task The_acknowledgement_is_not_followed_by_a_reset()
+    {
+        await using GatewayServer server = await GatewayServer.StartAsync(
+            static call => new TaskCompletionSource().Task.WaitAsync(call.Cancellation));
+        using var client = new TcpClient();
+        await client.ConnectAsync(server.Cleartext, _limit.Token);
+        byte[] closeFrame = [0x88, 0x82, 0, 0, 0, 0, 0x03, 0xE8];
+        await client.GetStream().WriteAsync((byte[])[.. s_upgrade, .. closeFrame], _limit.Token);
+
+        using var received = new MemoryStream();
+        await client.GetStream().CopyToAsync(received, _limit.Token);
+
+        Assert.Equal([0x88, 2, 0x03, 0xE8], received.ToArray()[^4..]);
+    }
+
+    [Fact]
     public async Task A_client_that_ignores_the_close_frame_is_disconnected()
     {
         await using GatewayServer server = await GatewayServer.StartAsync(
             static _ => Task.CompletedTask, closeTimeout: TimeSpan.FromMilliseconds(1));
         using var client = new TcpClient();
         await client.ConnectAsync(server.Cleartext, _limit.Token);
-        string upgrade = "GET /v3/watch HTTP/1.1\r\nHost: localhost\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n"
-            + $"Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: {Convert.ToBase64String(new byte[16])}\r\n\r\n";
-        await client.GetStream().WriteAsync(Encoding.ASCII.GetBytes(upgrade), _limit.Token);
+        await client.GetStream().WriteAsync(s_upgrade, _limit.Token);
 
         using var received = new MemoryStream();
         await client.GetStream().CopyToAsync(received, _limit.Token);
