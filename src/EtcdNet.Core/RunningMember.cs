@@ -13,7 +13,7 @@ using EtcdNet.Core.Serving;
 using EtcdNet.Core.V2;
 using EtcdNet.Core.Wiring;
 using EtcdNet.Memory;
-using EtcdNet.Raft;
+using EtcdNet.Protocol.Raftpb;
 using EtcdNet.StateMachine.Errors;
 using EtcdNet.Storage.Disk;
 using EtcdNet.Storage.WriteAhead;

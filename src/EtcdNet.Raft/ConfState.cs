@@ -1,3 +1,5 @@
+using Raftpb = EtcdNet.Protocol.Raftpb;
+
 namespace EtcdNet.Raft;
 
 /// <summary>
@@ -20,6 +22,23 @@ public sealed record ConfState
 
     /// <summary>True if the leader automatically proposes leaving the joint configuration.</summary>
     public bool AutoLeave { get; init; }
+
+    /// <summary>Parses a raftpb.ConfState. Empty input yields the empty initial configuration.</summary>
+    public static ConfState Parse(ReadOnlyMemory<byte> bytes) => From(Raftpb.ConfState.Parser.ParseFrom(bytes.Span));
+
+    /// <summary>Copies a raftpb.ConfState.</summary>
+    public static ConfState From(Raftpb.ConfState message) => new()
+    {
+        Voters = [.. message.Voters], Learners = [.. message.Learners], VotersOutgoing = [.. message.VotersOutgoing],
+        LearnersNext = [.. message.LearnersNext], AutoLeave = message.AutoLeave,
+    };
+
+    /// <summary>Converts this configuration to a raftpb.ConfState.</summary>
+    public Raftpb.ConfState ToProtobuf() => new()
+    {
+        Voters = { Voters }, Learners = { Learners }, VotersOutgoing = { VotersOutgoing },
+        LearnersNext = { LearnersNext }, AutoLeave = AutoLeave,
+    };
 
     /// <inheritdoc/>
     public bool Equals(ConfState? other) =>

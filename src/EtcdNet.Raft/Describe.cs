@@ -1,4 +1,5 @@
 using System.Text;
+using EtcdNet.Protocol.Raftpb;
 using EtcdNet.Raft.Tracking;
 
 namespace EtcdNet.Raft;
@@ -70,9 +71,9 @@ public static class Describe
     {
         try
         {
-            return ConfChangeCodec.DecodeEntry(entry) is { } change ? Changes(change.Changes) : Quoted(entry.Data);
+            return entry.ReadChange() is { } change ? Changes(change.Changes) : Quoted(entry.Data);
         }
-        catch (FormatException)
+        catch (InvalidDataException)
         {
             return Quoted(entry.Data);
         }
@@ -83,15 +84,15 @@ public static class Describe
     {
         if (entry.Type == EntryType.ConfChange)
         {
-            var single = ConfChangeCodec.Decode(entry.Data);
-            return $"id:{single.Id} type:ConfChange{single.Type} node_id:{single.NodeId}{Context(single.Context)}";
+            var single = entry.ReadSingleChange();
+            return $"id:{single.Id} type:{single.Type} node_id:{single.NodeId}{Context(single.Context.Memory)}";
         }
 
-        var change = ConfChangeCodec.DecodeV2(entry.Data);
+        var change = entry.ReadChange()!;
         var text = new StringBuilder($"transition:ConfChangeTransition{change.Transition}");
         foreach (var single in change.Changes)
-            text.Append($" changes:{{type:ConfChange{single.Type} node_id:{single.NodeId}}}");
-        return text.Append(Context(change.Context)).ToString();
+            text.Append($" changes:{{type:{single.Type} node_id:{single.NodeId}}}");
+        return text.Append(Context(change.Context.Memory)).ToString();
     }
 
     /// <summary>Formats a message, followed by its attached responses, indented.</summary>
@@ -161,10 +162,10 @@ public static class Describe
 
     private static char Letter(ConfChangeType type) => type switch
     {
-        ConfChangeType.AddNode => 'v',
-        ConfChangeType.AddLearnerNode => 'l',
-        ConfChangeType.RemoveNode => 'r',
-        ConfChangeType.UpdateNode => 'u',
+        ConfChangeType.ConfChangeAddNode => 'v',
+        ConfChangeType.ConfChangeAddLearnerNode => 'l',
+        ConfChangeType.ConfChangeRemoveNode => 'r',
+        ConfChangeType.ConfChangeUpdateNode => 'u',
         _ => '?',
     };
 

@@ -1,3 +1,4 @@
+using EtcdNet.Protocol.Raftpb;
 using EtcdNet.Raft.Tracking;
 
 namespace EtcdNet.Raft;
@@ -32,11 +33,11 @@ public sealed partial class RaftNode
 
     /// <summary>Proposes a single-member configuration change, in the format that all etcd versions support.</summary>
     public ProposeResult ProposeConfChange(ConfChange change) =>
-        ProposeConfChange(EntryType.ConfChange, ConfChangeCodec.Encode(change));
+        ProposeConfChange(EntryType.ConfChange, change.ToPayload());
 
     /// <summary>Proposes a configuration change that may use joint consensus.</summary>
     public ProposeResult ProposeConfChange(ConfChangeV2 change) =>
-        ProposeConfChange(EntryType.ConfChangeV2, ConfChangeCodec.Encode(change));
+        ProposeConfChange(EntryType.ConfChangeV2, change.ToPayload());
 
     /// <summary>
     /// Proposes an encoded configuration change. If another change is pending or the joint state does not allow it, it

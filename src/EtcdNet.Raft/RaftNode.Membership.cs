@@ -1,4 +1,5 @@
 using System.Diagnostics.CodeAnalysis;
+using EtcdNet.Protocol.Raftpb;
 using EtcdNet.Raft.Membership;
 using EtcdNet.Raft.Tracking;
 
@@ -113,9 +114,9 @@ public sealed partial class RaftNode
     {
         try
         {
-            change = ConfChangeCodec.DecodeEntry(entry);
+            change = entry.ReadChange();
         }
-        catch (FormatException)
+        catch (InvalidDataException)
         {
             change = null;
         }

@@ -8,7 +8,7 @@ public sealed class ProjectDependencyTests
     public static TheoryData<string, string[], string[]> Projects => new()
     {
         { "EtcdNet.Protocol", [], ["Google.Protobuf", "Grpc.Tools"] },
-        { "EtcdNet.Raft", [], [] },
+        { "EtcdNet.Raft", ["EtcdNet.Protocol"], [] },
         { "EtcdNet.StateMachine", ["EtcdNet.Memory", "EtcdNet.Protocol"], [] },
         { "EtcdNet.Storage", ["EtcdNet.Raft", "EtcdNet.StateMachine"], ["Microsoft.FASTER.Core"] },
         { "EtcdNet.Runtime", [], [] },

@@ -1,6 +1,5 @@
 using EtcdNet.Core.Consensus;
 using EtcdNet.Core.Consensus.Apply;
-using EtcdNet.Core.Consensus.Entries;
 using EtcdNet.Core.Consensus.Loop;
 using EtcdNet.Core.Consensus.Proposals;
 using EtcdNet.Core.Corruption;
@@ -223,7 +222,8 @@ internal sealed class SimMember : ICoreOwner
             CatchUpStallLimit = TimeSpan.FromMicroseconds(50 * SimSettings.TickTime),
             RunInBackground = PlanWalRead,
         };
-        var parts = new RecoveredState(Store.Wal, Store.Entries, Store.Machine, ConfStateCodec.Decode(Store.Machine.ConfState), Store);
+        var parts = new RecoveredState(
+            Store.Wal, Store.Entries, Store.Machine, ConfState.Parse(Store.Machine.ConfState), Store);
         Core = new MemberCore(parts, core, made => new SimRouter(made, this, _world), Clock, Logger.None);
         Housekeeping = new SimHousekeeping(this, Core, _world);
         Core.Connect(new SimTransport(_world, this), settings.Arbiter == 0 ? null : new SimLinks(_world, this));

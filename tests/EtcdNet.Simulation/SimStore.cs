@@ -1,4 +1,3 @@
-using EtcdNet.Core.Consensus.Entries;
 using EtcdNet.Core.Consensus.Snapshots;
 using EtcdNet.Core.Persistence;
 using EtcdNet.Raft;
@@ -214,7 +213,7 @@ internal sealed class SimStore : IStateStore
         else if (contents.FirstIndex > 1)
             (before, entries) = (entries[0].Id, [.. entries.Skip(1)]);
         HardState state = contents.HardState with { Commit = Math.Max(contents.HardState.Commit, Machine.ConsistentIndex) };
-        return new RaftEntryLog(state, ConfStateCodec.Decode(Machine.ConfState), before, entries);
+        return new RaftEntryLog(state, ConfState.Parse(Machine.ConfState), before, entries);
     }
 
     private sealed class Received(SimStore store, StateImage image, StateMachine.StateMachine machine) : IReceivedState
@@ -223,7 +222,7 @@ internal sealed class SimStore : IStateStore
 
         public EntryId Id { get; } = new(image.AppliedTerm, image.AppliedIndex);
 
-        public ConfState Configuration { get; } = ConfStateCodec.Decode(machine.ConfState);
+        public ConfState Configuration { get; } = ConfState.Parse(machine.ConfState);
 
         public void MakeDurable()
         {

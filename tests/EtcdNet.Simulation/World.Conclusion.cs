@@ -1,10 +1,14 @@
 using EtcdNet.Core.Consensus.Apply;
-using EtcdNet.Core.Consensus.Entries;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Raft;
 using EtcdNet.Raft.Membership;
 using EtcdNet.StateMachine.Mvcc;
 using EtcdNet.Testing.Simulated;
+using Google.Protobuf;
+using ConfChange = EtcdNet.Protocol.Raftpb.ConfChange;
+using ConfChangeSingle = EtcdNet.Protocol.Raftpb.ConfChangeSingle;
+using ConfChangeType = EtcdNet.Protocol.Raftpb.ConfChangeType;
+using ConfChangeV2 = EtcdNet.Protocol.Raftpb.ConfChangeV2;
 
 namespace EtcdNet.Simulation;
 
@@ -232,13 +236,12 @@ internal sealed partial class World
             return;
         }
 
-        ConfChangeV2 change = ConfChangeCodec.DecodeEntry(entry)!;
-        IReadOnlyList<Protocol.Raftpb.ConfChange> changes = entry.Type == EntryType.ConfChangeV2
-            ? ConfChangeSplitter.Of(change) : [Protocol.Raftpb.ConfChange.Parser.ParseFrom(entry.Data.Span)];
+        ConfChangeV2 change = entry.ReadChange()!;
+        IReadOnlyList<ConfChange> changes = ConfChangeSplitter.Of(entry);
         if (machine.Members.Validate(changes) is not null)
-            change = new ConfChangeV2 { Changes = [new ConfChangeSingle(ConfChangeType.UpdateNode, 0)] };
+            change = new ConfChangeV2 { Changes = { new ConfChangeSingle(ConfChangeType.ConfChangeUpdateNode, 0) } };
         configuration = ConfStateChange.After(configuration, change);
-        machine.ApplyConfChange(entry.Index, entry.Term, changes, ConfStateCodec.Encode(configuration));
+        machine.ApplyConfChange(entry.Index, entry.Term, changes, configuration.ToProtobuf().ToByteArray());
     }
 
     private string Picture() => string.Concat(_members.Select(member => member.IsUp

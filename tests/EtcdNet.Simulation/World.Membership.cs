@@ -1,5 +1,11 @@
 using System.Text;
 using EtcdNet.Raft;
+using Google.Protobuf;
+using ConfChange = EtcdNet.Protocol.Raftpb.ConfChange;
+using ConfChangeSingle = EtcdNet.Protocol.Raftpb.ConfChangeSingle;
+using ConfChangeTransition = EtcdNet.Protocol.Raftpb.ConfChangeTransition;
+using ConfChangeType = EtcdNet.Protocol.Raftpb.ConfChangeType;
+using ConfChangeV2 = EtcdNet.Protocol.Raftpb.ConfChangeV2;
 
 namespace EtcdNet.Simulation;
 
@@ -76,8 +82,8 @@ internal sealed partial class World
         var change = new ConfChangeV2
         {
             Transition = (ConfChangeTransition)Random.Next(3),
-            Changes = [.. changes.Select(static single => new ConfChangeSingle(single.Type, single.NodeId))],
-            Context = Encoding.UTF8.GetBytes("[" + string.Join(',', changes.Select(static single =>
+            Changes = { changes.Select(static single => new ConfChangeSingle(single.Type, single.NodeId)) },
+            Context = ByteString.CopyFromUtf8("[" + string.Join(',', changes.Select(static single =>
                 single.Context.IsEmpty ? "null" : Encoding.UTF8.GetString(single.Context.Span))) + "]"),
         };
         Propose(asked, change, $"change several members ({string.Join(", ", changes.Select(single => $"{single.Type} {NameOf(single.NodeId)}"))}; {change.Transition})");
@@ -94,7 +100,7 @@ internal sealed partial class World
     private void Propose(SimMember asked, ConfChangeV2 change, string what)
     {
         Say(asked, $"is asked to {what}");
-        asked.Core!.Loop.ProposeConfChange(0, EntryType.ConfChangeV2, ConfChangeCodec.Encode(change));
+        asked.Core!.Loop.ProposeConfChange(0, EntryType.ConfChangeV2, change.ToPayload());
         asked.PlanLoop(0);
     }
 
@@ -111,7 +117,7 @@ internal sealed partial class World
         return made;
     }
 
-    private static ConfChange Removing(ulong id) => new() { Type = ConfChangeType.RemoveNode, NodeId = id };
+    private static ConfChange Removing(ulong id) => new() { Type = ConfChangeType.ConfChangeRemoveNode, NodeId = id };
 
     private ulong AnyOf(IReadOnlyList<ulong> ids) => ids[Random.Next(ids.Count)];
 }

@@ -4,6 +4,9 @@ using EtcdNet.Raft;
 using EtcdNet.Simulation.Mutations;
 using EtcdNet.StateMachine.Cluster;
 using EtcdNet.Testing.Simulated;
+using Google.Protobuf;
+using ConfChange = EtcdNet.Protocol.Raftpb.ConfChange;
+using ConfChangeType = EtcdNet.Protocol.Raftpb.ConfChangeType;
 
 namespace EtcdNet.Simulation;
 
@@ -198,13 +201,14 @@ internal sealed partial class World
     private static ulong IdOf(int number) => (ulong)number;
 
     private Entry[] Founding(ulong[] ids) => [.. ids.Select((id, i) =>
-        new Entry(EntryType.ConfChange, 1, (ulong)i + 1, ConfChangeCodec.Encode(Adding(id, IsReplica(id)))))];
+        new Entry(EntryType.ConfChange, 1, (ulong)i + 1, Adding(id, IsReplica(id)).ToPayload()))];
 
     private static ConfChange Adding(ulong id, bool learner, bool promote = false) => new()
     {
-        Type = learner ? ConfChangeType.AddLearnerNode : ConfChangeType.AddNode,
+        Type = learner ? ConfChangeType.ConfChangeAddLearnerNode : ConfChangeType.ConfChangeAddNode,
         NodeId = id,
-        Context = MemberJson.WriteContext(new Member { Id = id, PeerUrls = [$"http://{id:x}:2380"], IsLearner = learner }, promote),
+        Context = ByteString.CopyFrom(MemberJson.WriteContext(
+            new Member { Id = id, PeerUrls = [$"http://{id:x}:2380"], IsLearner = learner }, promote)),
     };
 
     private void PlanClient(SimClient client) => Schedule.After(Random.Next(2 * Settings.ThinkTime), () =>

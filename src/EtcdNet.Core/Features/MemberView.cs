@@ -7,6 +7,7 @@ using EtcdNet.Core.Services;
 using EtcdNet.Core.Wiring;
 using EtcdNet.Memory;
 using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Protocol.Raftpb;
 using EtcdNet.Raft;
 using EtcdNet.Storage.Disk;
 using EtcdNet.Storage.WriteAhead;

@@ -4,10 +4,12 @@ using EtcdNet.Core.Consensus.Entries;
 using EtcdNet.Core.Consensus.Peers;
 using EtcdNet.Core.Consensus.Proposals;
 using EtcdNet.Protocol;
+using EtcdNet.Protocol.Raftpb;
 using EtcdNet.Raft;
 using EtcdNet.Runtime;
 using EtcdNet.StateMachine.Cluster;
 using EtcdNet.StateMachine.Errors;
+using Google.Protobuf;
 
 namespace EtcdNet.Core.Membership;
 
@@ -68,7 +70,7 @@ internal sealed class MembershipChanges(
             if (members.ValidateLearner(member, limit.Value) is { } error)
                 throw error.ToException();
         }
-        ConfChangeType type = asLearner ? ConfChangeType.AddLearnerNode : ConfChangeType.AddNode;
+        ConfChangeType type = asLearner ? ConfChangeType.ConfChangeAddLearnerNode : ConfChangeType.ConfChangeAddNode;
         byte[] context = MemberJson.WriteContext(member, learnerLimit: limit);
         await ProposeAsync(type, member.Id, context, cancellation).ConfigureAwait(false);
         return member;
@@ -81,7 +83,7 @@ internal sealed class MembershipChanges(
     public ValueTask RemoveAsync(ulong id, CancellationToken cancellation)
     {
         check?.ThrowUnlessRemovable(id);
-        return ProposeAsync(ConfChangeType.RemoveNode, id, default, cancellation);
+        return ProposeAsync(ConfChangeType.ConfChangeRemoveNode, id, default, cancellation);
     }
 
     /// <summary>Changes the peer URLs of a member.</summary>
@@ -95,7 +97,7 @@ internal sealed class MembershipChanges(
         if (members.Find(id) is null && EtcdUrl.TryParseList(peerUrls, out _) is not null)
             throw EtcdError.MemberNotFound.ToException();
         var member = new Member { Id = id, PeerUrls = Parse(peerUrls) };
-        return ProposeAsync(ConfChangeType.UpdateNode, id, MemberJson.WriteContext(member), cancellation);
+        return ProposeAsync(ConfChangeType.ConfChangeUpdateNode, id, MemberJson.WriteContext(member), cancellation);
     }
 
     /// <summary>
@@ -158,9 +160,9 @@ internal sealed class MembershipChanges(
         check?.ThrowUnlessPromotable(id);
         var change = new ConfChange
         {
-            Type = ConfChangeType.AddNode,
+            Type = ConfChangeType.ConfChangeAddNode,
             NodeId = id,
-            Context = MemberJson.WriteContext(new Member { Id = id }, isPromote: true),
+            Context = ByteString.CopyFrom(MemberJson.WriteContext(new Member { Id = id }, isPromote: true)),
         };
         await core.Proposer.ProposeConfChangeAsync(change, term, cancellation).ConfigureAwait(false);
         return members.Members;
@@ -196,7 +198,7 @@ internal sealed class MembershipChanges(
 
     private async ValueTask ProposeAsync(ConfChangeType type, ulong id, ReadOnlyMemory<byte> context, CancellationToken cancellation)
     {
-        var change = new ConfChange { Type = type, NodeId = id, Context = context };
+        var change = new ConfChange { Type = type, NodeId = id, Context = ByteString.CopyFrom(context.Span) };
         await core.Proposer.ProposeConfChangeAsync(change, cancellation).ConfigureAwait(false);
     }
 }

@@ -1,6 +1,9 @@
 using EtcdNet.Raft;
 using EtcdNet.StateMachine.Cluster;
 using EtcdNet.Storage.WriteAhead;
+using Google.Protobuf;
+using ConfChange = EtcdNet.Protocol.Raftpb.ConfChange;
+using ConfChangeType = EtcdNet.Protocol.Raftpb.ConfChangeType;
 
 namespace EtcdNet.Core.Options;
 
@@ -38,7 +41,8 @@ internal static class MemberIdentity
 
     private static Entry ToEntry(Member member, int position)
     {
-        var change = new ConfChange { Type = ConfChangeType.AddNode, NodeId = member.Id, Context = MemberJson.WriteContext(member) };
-        return new Entry(EntryType.ConfChange, Term: 1, Index: (ulong)position + 1, ConfChangeCodec.Encode(change));
+        ByteString context = ByteString.CopyFrom(MemberJson.WriteContext(member));
+        var change = new ConfChange { Type = ConfChangeType.ConfChangeAddNode, NodeId = member.Id, Context = context };
+        return new Entry(EntryType.ConfChange, Term: 1, Index: (ulong)position + 1, change.ToPayload());
     }
 }

@@ -1,7 +1,6 @@
 using System.Diagnostics;
 using EtcdNet.Core.Auth;
 using EtcdNet.Core.Consensus.Apply;
-using EtcdNet.Core.Consensus.Entries;
 using EtcdNet.Core.Consensus.Loop;
 using EtcdNet.Core.Consensus.Snapshots;
 using EtcdNet.Core.History;
@@ -49,7 +48,7 @@ internal sealed class MemberStorage : IStateStore, IDisposable
         Entries = entries;
         Machine = machine;
         Space = space;
-        Configuration = ConfStateCodec.Decode(machine.ConfState);
+        Configuration = ConfState.Parse(machine.ConfState);
         ulong committed = CommittedIndex(store, machine, Configuration);
         if (options.Progress is { } progress)
             WalReplayProgress.Begin(progress, store.Contents.Entries, committed, () => machine.AppliedIndex);
@@ -355,7 +354,7 @@ internal sealed class MemberStorage : IStateStore, IDisposable
                 + "(etcdnet member add)";
             throw new DataDirectoryException(text) { IsRemovedMember = true };
         }
-        ConfState configuration = ConfStateCodec.Decode(machine.ConfState);
+        ConfState configuration = ConfState.Parse(machine.ConfState);
         if (NeedsBootstrap(store, machine, options))
             return Bootstrap(store.Wal, options);
         bool force = options.ForceNewCluster && options.Joins is null && store.Wal.LastIndex > 0;

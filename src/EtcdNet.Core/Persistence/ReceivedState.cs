@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using EtcdNet.Core.Consensus.Entries;
 using EtcdNet.Core.Consensus.Snapshots;
 using EtcdNet.Raft;
 using EtcdNet.StateMachine;
@@ -15,7 +14,7 @@ internal sealed class ReceivedState(MemberStorage storage, IncomingStore incomin
     public EntryId Id { get; } = new(image.AppliedTerm, image.AppliedIndex);
 
     /// <inheritdoc/>
-    public ConfState Configuration { get; } = ConfStateCodec.Decode(machine.ConfState);
+    public ConfState Configuration { get; } = ConfState.Parse(machine.ConfState);
 
     /// <inheritdoc/>
     public void MakeDurable()
@@ -38,7 +37,7 @@ internal sealed class ReceivedState(MemberStorage storage, IncomingStore incomin
     public static void ThrowUnlessExpected(StateMachine.StateMachine machine, SnapshotMetadata expected)
     {
         if (machine.ConsistentIndex != expected.Index || machine.ConsistentTerm != expected.Term
-            || !ConfStateCodec.Decode(machine.ConfState).Equals(expected.ConfState))
+            || !ConfState.Parse(machine.ConfState).Equals(expected.ConfState))
             throw new InvalidDataException(
                 $"the state is at entry {machine.ConsistentTerm}/{machine.ConsistentIndex}, but the message "
                 + $"announces {expected.Term}/{expected.Index}");

@@ -5,7 +5,10 @@ using EtcdNet.StateMachine;
 using EtcdNet.StateMachine.Cluster;
 using EtcdNet.Storage;
 using EtcdNet.Storage.WriteAhead;
+using Google.Protobuf;
 using Serilog;
+using ConfChange = EtcdNet.Protocol.Raftpb.ConfChange;
+using ConfChangeType = EtcdNet.Protocol.Raftpb.ConfChangeType;
 
 namespace EtcdNet.Core.Persistence;
 
@@ -56,16 +59,20 @@ internal sealed class SingleMemberReset
         ulong term = Math.Max(before.Term, machine.ConsistentTerm);
         var entries = new List<Entry>();
         if (learners.Contains(self))
-            Add(new ConfChange { Type = ConfChangeType.AddNode, NodeId = self, Context = MemberJson.WriteContext(new Member { Id = self, PeerUrls = options.PeerUrls }, isPromote: true) });
+        {
+            var member = new Member { Id = self, PeerUrls = options.PeerUrls };
+            ByteString context = ByteString.CopyFrom(MemberJson.WriteContext(member, isPromote: true));
+            Add(new ConfChange { Type = ConfChangeType.ConfChangeAddNode, NodeId = self, Context = context });
+        }
         foreach (ulong other in voters.Concat(learners).Where(id => id != self))
-            Add(new ConfChange { Type = ConfChangeType.RemoveNode, NodeId = other });
+            Add(new ConfChange { Type = ConfChangeType.ConfChangeRemoveNode, NodeId = other });
         // An installed state must be ahead of the WAL, also on a member that is already alone.
         if (needsEntry && entries.Count == 0)
             entries.Add(new Entry(EntryType.Normal, term, ++index, default));
         return new(store, before with { Term = term, Commit = index }, entries, voters.Count + learners.Count - 1);
 
         void Add(ConfChange change) =>
-            entries.Add(new Entry(EntryType.ConfChange, term, ++index, ConfChangeCodec.Encode(change)));
+            entries.Add(new Entry(EntryType.ConfChange, term, ++index, change.ToPayload()));
     }
 
     /// <summary>Appends the entries to the WAL.</summary>
@@ -107,14 +114,14 @@ internal sealed class SingleMemberReset
         var (voters, learners) = (new SortedSet<ulong>(configuration.Voters), new SortedSet<ulong>(configuration.Learners));
         foreach (Entry entry in store.Contents.Entries.Where(entry => entry.Type == EntryType.ConfChange && entry.Index > machine.ConsistentIndex))
         {
-            ConfChange change = ConfChangeCodec.Decode(entry.Data);
-            if (change.Type is ConfChangeType.UpdateNode)
+            ConfChange change = entry.ReadSingleChange();
+            if (change.Type is ConfChangeType.ConfChangeUpdateNode)
                 continue;
             voters.Remove(change.NodeId);
             learners.Remove(change.NodeId);
-            if (change.Type is ConfChangeType.AddNode)
+            if (change.Type is ConfChangeType.ConfChangeAddNode)
                 voters.Add(change.NodeId);
-            if (change.Type is ConfChangeType.AddLearnerNode)
+            if (change.Type is ConfChangeType.ConfChangeAddLearnerNode)
                 learners.Add(change.NodeId);
         }
         return (voters, learners);

@@ -5,9 +5,10 @@ using EtcdNet.Core.Metrics;
 using EtcdNet.Operations.Joining;
 using EtcdNet.Peer.Bootstrap;
 using EtcdNet.Protocol.Etcdnetpb;
-using EtcdNet.Raft;
+using EtcdNet.Protocol.Raftpb;
 using EtcdNet.StateMachine.Cluster;
 using EtcdNet.StateMachine.Errors;
+using Google.Protobuf;
 using Microsoft.AspNetCore.Http;
 using Prometheus;
 
@@ -122,8 +123,8 @@ internal sealed class JoinedMember : IAsyncDisposable
     private async Task MoveAsync(string[] urls, CancellationToken cancellation)
     {
         var self = new Member { Id = _member.History.Record.MemberId, PeerUrls = urls };
-        ConfChange change =
-            new() { Type = ConfChangeType.UpdateNode, NodeId = self.Id, Context = MemberJson.WriteContext(self) };
+        ByteString context = ByteString.CopyFrom(MemberJson.WriteContext(self));
+        ConfChange change = new() { Type = ConfChangeType.ConfChangeUpdateNode, NodeId = self.Id, Context = context };
         try
         {
             await _member.ChangeMemberAsync(change, cancellation).ConfigureAwait(false);

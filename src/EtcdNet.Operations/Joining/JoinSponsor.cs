@@ -2,9 +2,10 @@ using EtcdNet.Core.Consensus.Proposals;
 using EtcdNet.Core.Features;
 using EtcdNet.Operations.AutoRecovery;
 using EtcdNet.Protocol.Etcdnetpb;
-using EtcdNet.Raft;
+using EtcdNet.Protocol.Raftpb;
 using EtcdNet.StateMachine.Cluster;
 using EtcdNet.StateMachine.Errors;
+using Google.Protobuf;
 using Serilog;
 
 namespace EtcdNet.Operations.Joining;
@@ -74,10 +75,10 @@ public sealed class JoinSponsor(MemberView view, AutoRecoveryOptions? recovery)
         JoinStep step, JoinCard candidate, int limit, ulong term, CancellationToken cancellation)
     {
         var learner = new Member { Id = candidate.CandidateId, PeerUrls = [.. candidate.PeerUrls], IsLearner = true };
-        ReadOnlyMemory<byte> context = MemberJson.WriteContext(learner, learnerLimit: limit);
+        ByteString context = ByteString.CopyFrom(MemberJson.WriteContext(learner, learnerLimit: limit));
         ConfChange change = step is JoinStep.Remove(var old)
-            ? new() { Type = ConfChangeType.RemoveNode, NodeId = old }
-            : new() { Type = ConfChangeType.AddLearnerNode, NodeId = learner.Id, Context = context };
+            ? new() { Type = ConfChangeType.ConfChangeRemoveNode, NodeId = old }
+            : new() { Type = ConfChangeType.ConfChangeAddLearnerNode, NodeId = learner.Id, Context = context };
         bool isReplica = view.Status.IsReplica(change.NodeId);
         await view.ChangeMemberAsync(change, term, cancellation).ConfigureAwait(false);
         _absences.Clear();

@@ -1,6 +1,6 @@
 using EtcdNet.Core.Consensus.Entries;
 using EtcdNet.Protocol.Etcdnetpb;
-using EtcdNet.Protocol.Raftpb;
+using EtcdNet.Raft;
 using EtcdNet.Raft.Membership;
 using EtcdNet.StateMachine;
 using EtcdNet.StateMachine.Cluster;
@@ -10,10 +10,7 @@ using EtcdNet.Storage.Bolt;
 using EtcdNet.Storage.Etcd;
 using EtcdNet.Storage.Records;
 using Google.Protobuf;
-using ConfChangeCodec = EtcdNet.Raft.ConfChangeCodec;
-using ConfState = EtcdNet.Raft.ConfState;
-using Entry = EtcdNet.Raft.Entry;
-using EntryType = EtcdNet.Raft.EntryType;
+using ConfChange = EtcdNet.Protocol.Raftpb.ConfChange;
 
 namespace EtcdNet.Operations.Migration;
 
@@ -38,7 +35,7 @@ internal sealed class EtcdMembers
     {
         _machine = Begin(snapshot, learnersMax);
         V2.UpdatesDirectories = database.Term == 0;
-        _configuration = ConfStateCodec.Decode(_machine.ConfState);
+        _configuration = ConfState.Parse(_machine.ConfState);
     }
 
     /// <summary>Whether the cluster has a single voter, which commits every entry that it has stored.</summary>
@@ -90,11 +87,11 @@ internal sealed class EtcdMembers
 
     private void ApplyConfChange(in Entry entry)
     {
-        var change = ConfChange.Parser.ParseFrom(entry.Data.Span);
+        ConfChange change = entry.ReadSingleChange();
         bool isAccepted = _machine.Members.Validate(change) is null;
-        var effective = ConfChangeCodec.Decode(entry.Data) with { NodeId = isAccepted ? change.NodeId : 0 };
+        var effective = new ConfChange(change) { NodeId = isAccepted ? change.NodeId : 0 };
         _configuration = ConfStateChange.After(_configuration, effective.AsV2());
-        _machine.ApplyConfChange(entry.Index, entry.Term, change, ConfStateCodec.Encode(_configuration));
+        _machine.ApplyConfChange(entry.Index, entry.Term, change, _configuration.ToProtobuf().ToByteArray());
     }
 
     private static StateMachine.StateMachine Begin(EtcdSnapFile? snapshot, int learnersMax)

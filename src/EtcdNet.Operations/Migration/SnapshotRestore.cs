@@ -141,7 +141,8 @@ public static class SnapshotRestore
         state.RemovedMembers.Clear();
         state.ClusterVersion = "";
         state.Downgrade = null;
-        state.ConfState = ByteString.CopyFrom(ConfStateCodec.Encode(new ConfState { Voters = [.. members.Select(static member => member.Id)] }));
+        state.ConfState = new ConfState { Voters = [.. members.Select(static member => member.Id)] }
+            .ToProtobuf().ToByteString();
     }
 
     private static Member New(string name, IReadOnlyList<string> peerUrls, string token) =>

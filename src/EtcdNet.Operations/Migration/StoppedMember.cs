@@ -24,7 +24,7 @@ internal sealed class StoppedMember : IDisposable
     public StateMachine.StateMachine Machine { get; }
 
     /// <summary>The Raft configuration of that state.</summary>
-    public ConfState Configuration => ConfStateCodec.Decode(Machine.ConfState);
+    public ConfState Configuration => ConfState.Parse(Machine.ConfState);
 
     /// <summary>The member ID.</summary>
     public ulong Id => Files.Wal.Metadata.MemberId;

@@ -18,38 +18,22 @@ internal sealed class AppendEncoder(WireEncoding form) : StreamEncoder
 
     public override long Write(IBufferWriter<byte> output, Message message)
     {
-        var writer = new WireWriter(output);
         if (LinkHeartbeat.Is(message))
-            writer.Byte(AppendForm.LinkHeartbeat);
-        else if (AppendForm.Follows(message, _last))
-            WriteEntries(ref writer, message);
-        else
-            WriteWhole(ref writer, message);
-        writer.Commit();
-        return writer.Written;
+            return output.WriteByte(AppendForm.LinkHeartbeat);
+        if (AppendForm.Follows(message, _last))
+            return WriteEntries(output, message);
+        _last = AppendForm.LastOf(message);
+        return output.WriteByte(AppendForm.Whole) + output.WriteBlock(MessageCodec.ToProtobuf(message, form));
     }
 
-    private void WriteEntries(ref WireWriter writer, Message message)
+    private long WriteEntries(IBufferWriter<byte> output, Message message)
     {
         var entries = EntrySlice.From(message.Entries);
-        writer.Byte(AppendForm.Entries);
-        writer.UInt64BigEndian((ulong)entries.Count);
+        var written = output.WriteByte(AppendForm.Entries) + output.WriteUInt64((ulong)entries.Count);
         foreach (ref readonly var entry in entries.Span)
-        {
-            writer.UInt64BigEndian((ulong)MessageCodec.Size(entry));
-            MessageCodec.Write(ref writer, entry);
-        }
-
-        writer.UInt64BigEndian(message.Commit);
+            written += output.WriteBlock(MessageCodec.ToProtobuf(entry));
         _last = _last with { Index = _last.Index + (ulong)entries.Count };
-    }
-
-    private void WriteWhole(ref WireWriter writer, Message message)
-    {
-        writer.Byte(AppendForm.Whole);
-        writer.UInt64BigEndian((ulong)MessageCodec.Size(message, form));
-        MessageCodec.Write(ref writer, message, form);
-        _last = AppendForm.LastOf(message);
+        return written + output.WriteUInt64(message.Commit);
     }
 }
 

@@ -14,13 +14,8 @@ internal static class SnapshotFrame
     /// <summary>etcd's limit for the message, which holds the configuration and the old v2 store, not the keys: 64 MiB.</summary>
     public const ulong MaxMessage = 64ul << 20;
 
-    public static void Write(IBufferWriter<byte> output, Message message, WireEncoding form)
-    {
-        var writer = new WireWriter(output);
-        writer.UInt64BigEndian((ulong)MessageCodec.Size(message, form));
-        MessageCodec.Write(ref writer, message, form);
-        writer.Commit();
-    }
+    public static void Write(IBufferWriter<byte> output, Message message, WireEncoding form) =>
+        output.WriteBlock(MessageCodec.ToProtobuf(message, form));
 
     /// <summary>Reads the message without consuming any of the data after it.</summary>
     /// <param name="body">The request body.</param>

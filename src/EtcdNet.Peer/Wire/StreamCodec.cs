@@ -42,14 +42,8 @@ internal abstract class StreamDecoder(PeerFrameReader reader)
 /// <summary>etcd's "message" encoding: length (8 bytes, big-endian), raftpb.Message.</summary>
 internal sealed class MessageEncoder(WireEncoding form) : StreamEncoder
 {
-    public override long Write(IBufferWriter<byte> output, Message message)
-    {
-        var writer = new WireWriter(output);
-        writer.UInt64BigEndian((ulong)MessageCodec.Size(message, form));
-        MessageCodec.Write(ref writer, message, form);
-        writer.Commit();
-        return writer.Written;
-    }
+    public override long Write(IBufferWriter<byte> output, Message message) =>
+        output.WriteBlock(MessageCodec.ToProtobuf(message, form));
 }
 
 /// <summary>See <see cref="MessageEncoder"/>.</summary>

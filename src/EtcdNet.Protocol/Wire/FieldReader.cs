@@ -88,6 +88,10 @@ public ref struct FieldReader(ReadOnlySpan<byte> bytes)
         }
     }
 
+    /// <summary>Like <see cref="TrySkip"/>, but returns false for a group.</summary>
+    public bool TrySkipPlain(ulong tag) =>
+        WireFormat.GetTagWireType((uint)tag) != WireFormat.WireType.StartGroup && TrySkip((uint)tag);
+
     private bool TryReadLongVarint(out ulong value)
     {
         ulong number = 0;

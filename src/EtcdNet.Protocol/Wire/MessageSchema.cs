@@ -39,6 +39,9 @@ public sealed class MessageSchema
         return number < _fields.Length && _fields[number] is { } field && field.IsWrittenAs(WireFormat.GetTagWireType(tag)) ? field : null;
     }
 
+    /// <summary>Returns whether a field has the number in a tag, regardless of the wire type.</summary>
+    internal bool HasNumberOf(uint tag) => _fields.ElementAtOrDefault(WireFormat.GetTagFieldNumber(tag)) is not null;
+
     /// <summary>A field of a message.</summary>
     internal sealed class Field(FieldDescriptor descriptor)
     {

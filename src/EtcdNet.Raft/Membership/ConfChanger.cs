@@ -1,3 +1,4 @@
+using EtcdNet.Protocol.Raftpb;
 using EtcdNet.Raft.Quorum;
 using EtcdNet.Raft.Tracking;
 
@@ -44,10 +45,12 @@ internal sealed class ConfChanger
     /// <exception cref="ConfChangeException">The change is invalid for the current configuration.</exception>
     public static (Configuration Configuration, Progress[] Members) Apply(ProgressTracker tracker, ulong lastIndex, ConfChangeV2 change)
     {
-        if (change.LeavesJoint)
+        var isAuto = change.Transition == ConfChangeTransition.Auto;
+        if (isAuto && change.Changes.Count == 0)
             return LeaveJoint(tracker, lastIndex);
-        return change.EntersJoint
-            ? EnterJoint(tracker, lastIndex, change.AutoLeave, change.Changes)
+        var autoLeave = change.Transition != ConfChangeTransition.JointExplicit;
+        return !isAuto || change.Changes.Count > 1
+            ? EnterJoint(tracker, lastIndex, autoLeave, change.Changes)
             : Simple(tracker, lastIndex, change.Changes);
     }
 
@@ -128,16 +131,16 @@ internal sealed class ConfChanger
     {
         switch (change.Type)
         {
-            case ConfChangeType.AddNode:
+            case ConfChangeType.ConfChangeAddNode:
                 MakeVoter(change.NodeId);
                 break;
-            case ConfChangeType.AddLearnerNode:
+            case ConfChangeType.ConfChangeAddLearnerNode:
                 MakeLearner(change.NodeId);
                 break;
-            case ConfChangeType.RemoveNode:
+            case ConfChangeType.ConfChangeRemoveNode:
                 Remove(change.NodeId);
                 break;
-            case ConfChangeType.UpdateNode:
+            case ConfChangeType.ConfChangeUpdateNode:
                 break;
             default:
                 throw new ConfChangeException($"unexpected conf type {(int)change.Type}");

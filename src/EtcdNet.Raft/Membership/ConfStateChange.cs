@@ -1,3 +1,4 @@
+using EtcdNet.Protocol.Raftpb;
 using EtcdNet.Raft.Tracking;
 
 namespace EtcdNet.Raft.Membership;

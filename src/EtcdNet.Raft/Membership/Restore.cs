@@ -1,3 +1,4 @@
+using EtcdNet.Protocol.Raftpb;
 using EtcdNet.Raft.Tracking;
 
 namespace EtcdNet.Raft.Membership;
@@ -13,17 +14,17 @@ internal static class Restore
     public static (Configuration Configuration, Progress[] Members) From(ProgressTracker empty, ulong lastIndex, ConfState state)
     {
         foreach (var id in state.VotersOutgoing)
-            Step(empty, lastIndex, new ConfChangeSingle(ConfChangeType.AddNode, id));
+            Step(empty, lastIndex, new ConfChangeSingle(ConfChangeType.ConfChangeAddNode, id));
 
         List<ConfChangeSingle> incoming = [];
         foreach (var id in state.VotersOutgoing)
-            incoming.Add(new ConfChangeSingle(ConfChangeType.RemoveNode, id));
+            incoming.Add(new ConfChangeSingle(ConfChangeType.ConfChangeRemoveNode, id));
         foreach (var id in state.Voters)
-            incoming.Add(new ConfChangeSingle(ConfChangeType.AddNode, id));
+            incoming.Add(new ConfChangeSingle(ConfChangeType.ConfChangeAddNode, id));
         foreach (var id in state.Learners)
-            incoming.Add(new ConfChangeSingle(ConfChangeType.AddLearnerNode, id));
+            incoming.Add(new ConfChangeSingle(ConfChangeType.ConfChangeAddLearnerNode, id));
         foreach (var id in state.LearnersNext)
-            incoming.Add(new ConfChangeSingle(ConfChangeType.AddLearnerNode, id));
+            incoming.Add(new ConfChangeSingle(ConfChangeType.ConfChangeAddLearnerNode, id));
 
         if (state.VotersOutgoing.Count > 0)
             return ConfChanger.EnterJoint(empty, lastIndex, state.AutoLeave, incoming);

@@ -1,13 +1,12 @@
 using System.Buffers;
 using System.Globalization;
+using EtcdNet.Memory;
 using EtcdNet.Protocol.Etcdserverpb;
-using EtcdNet.Protocol.Wire;
 using EtcdNet.Raft;
 using EtcdNet.Storage.Disk;
 using EtcdNet.Storage.Progress;
 using EtcdNet.Storage.WriteAhead;
 using Google.Protobuf;
-using RaftEntry = EtcdNet.Protocol.Raftpb.Entry;
 
 namespace EtcdNet.Storage.Etcd;
 
@@ -118,7 +117,7 @@ public sealed class EtcdWalReader
             }
             if (type != EtcdWalRecordType.Entry)
                 return;
-            Fields entry = ReadEntry(data, records);
+            Entry entry = ReadEntry(data, records);
             if (entry.Index <= after.Index)
             {
                 termThere = entry.Index == after.Index ? entry.Term : 0;
@@ -129,8 +128,7 @@ public sealed class EtcdWalReader
             if (place > (ulong)entries.Count)
                 throw records.Damaged($"entry {entry.Index} follows entry {after.Index + (ulong)entries.Count}");
             entries.RemoveRange((int)place, entries.Count - (int)place);
-            byte[] kept = isNeeded(entry.Type, entry.Index, entry.Data) ? entry.Data.ToArray() : [];
-            entries.Add(new Entry(entry.Type, entry.Term, entry.Index, kept));
+            entries.Add(isNeeded(entry.Type, entry.Index, entry.Data.Span) ? entry : entry with { Data = default });
         });
         ulong last = after.Index + (ulong)entries.Count;
         if (last < _commitAfterSnapshot)
@@ -170,7 +168,7 @@ public sealed class EtcdWalReader
     {
         try
         {
-            return parser.ParseFrom(data);
+            return LargeObjects.Create(data.Length, data, all => parser.ParseFrom(all));
         }
         catch (InvalidProtocolBufferException error)
         {
@@ -179,41 +177,14 @@ public sealed class EtcdWalReader
         }
     }
 
-    /// <summary>Reads a raftpb.Entry without copying its data.</summary>
-    private static Fields ReadEntry(ReadOnlySpan<byte> bytes, EtcdWalRecords records)
+    private static Entry ReadEntry(ReadOnlySpan<byte> bytes, EtcdWalRecords records)
     {
-        var entry = default(Fields);
-        var reader = new FieldReader(bytes);
-        while (!reader.AtEnd)
-        {
-            ulong number = 0;
-            bool read = reader.TryReadTag(out uint tag) && tag switch
-            {
-                RaftEntry.TypeFieldNumber << 3 or RaftEntry.TermFieldNumber << 3 or RaftEntry.IndexFieldNumber << 3 => reader.TryReadVarint(out number),
-                (RaftEntry.DataFieldNumber << 3) | 2 => reader.TryReadBytes(out entry.Data),
-                _ => reader.TrySkip(tag),
-            };
-            if (!read)
-                throw records.Damaged("a record is not a valid entry");
-            switch (tag)
-            {
-                case RaftEntry.TypeFieldNumber << 3: entry.Type = (EntryType)number; break;
-                case RaftEntry.TermFieldNumber << 3: entry.Term = number; break;
-                case RaftEntry.IndexFieldNumber << 3: entry.Index = number; break;
-            }
-        }
+        Protocol.Raftpb.Entry read = Parse(Protocol.Raftpb.Entry.Parser, bytes, records);
+        var entry = new Entry((EntryType)read.Type, read.Term, read.Index, read.Data.Memory);
         if (entry.Index == 0 || entry.Type is < EntryType.Normal or > EntryType.ConfChangeV2)
             throw records.Damaged($"entry {entry.Index} is of type {entry.Type}");
         return entry.Type == EntryType.Normal || !entry.Data.IsEmpty ? entry : throw records.Damaged(
             $"entry {entry.Index} is a membership change without data");
-    }
-
-    private ref struct Fields
-    {
-        public EntryType Type;
-        public ulong Term;
-        public ulong Index;
-        public ReadOnlySpan<byte> Data;
     }
 }
 

@@ -1,10 +1,12 @@
 using System.Buffers.Binary;
+using EtcdNet.Memory;
 using EtcdNet.Protocol.Walpb;
 using EtcdNet.Protocol.Wire;
 using EtcdNet.StateMachine;
 using EtcdNet.Storage.Disk;
 using EtcdNet.Storage.Progress;
 using EtcdNet.Storage.WriteAhead;
+using Google.Protobuf;
 
 namespace EtcdNet.Storage.Etcd;
 
@@ -39,9 +41,6 @@ internal sealed class EtcdWalRecords(IDisk disk, IReadOnlyList<string> paths, Pr
     private long _offset;
     private uint _checksum;
 
-    /// <summary>Receives a record; the bytes are only valid during the call.</summary>
-    internal delegate void Visitor(EtcdWalRecordType type, ReadOnlySpan<byte> data);
-
     /// <summary>Whether the WAL ends with an interrupted write, which is ignored.</summary>
     internal bool IsTorn { get; private set; }
 
@@ -50,7 +49,7 @@ internal sealed class EtcdWalRecords(IDisk disk, IReadOnlyList<string> paths, Pr
 
     /// <summary>Passes every record to a visitor.</summary>
     /// <exception cref="WalCorruptedException">A record is corrupt.</exception>
-    internal void Visit(Visitor visitor)
+    internal void Visit(Action<EtcdWalRecordType, ReadOnlySpan<byte>> visitor)
     {
         progress?.Begin("reading etcd's WAL", disk.TotalLength(paths));
         using var window = new WalSegmentWindow();
@@ -60,19 +59,21 @@ internal sealed class EtcdWalRecords(IDisk disk, IReadOnlyList<string> paths, Pr
             using IDiskFile file = disk.Open(_path, DiskOpenMode.Read);
             long length = file.Length;
             window.Attach(file, length);
-            for (_offset = 0; TryReadRecord(window, length, isFirst: i == 0 && _offset == 0, isLast: i == paths.Count - 1, out Fields record);)
+            _offset = 0;
+            bool isLast = i == paths.Count - 1;
+            while (ReadRecord(window, length, isFirst: i == 0 && _offset == 0, isLast, out int bytes) is { } record)
             {
-                visitor(record.Type, record.Data);
-                _offset += record.FrameBytes;
-                progress?.Add(record.FrameBytes);
+                visitor((EtcdWalRecordType)record.Type, record.Data.Span);
+                _offset += bytes;
+                progress?.Add(bytes);
             }
         }
     }
 
-    /// <summary>Reads the next record. Returns false at the end of the file or at a torn final write.</summary>
-    private bool TryReadRecord(WalSegmentWindow window, long length, bool isFirst, bool isLast, out Fields record)
+    /// <summary>Reads the next record. Returns null at the end of the file or at a torn final write.</summary>
+    private Record? ReadRecord(WalSegmentWindow window, long length, bool isFirst, bool isLast, out int taken)
     {
-        record = default;
+        taken = 0;
         ReadOnlySpan<byte> frame = window.Load(_offset, FrameBytes);
         long size = frame.IsEmpty ? 0 : BinaryPrimitives.ReadInt64LittleEndian(frame);
         if (size == 0)
@@ -83,25 +84,23 @@ internal sealed class EtcdWalRecords(IDisk disk, IReadOnlyList<string> paths, Pr
             // may follow, so the rest of this sector must be zeros.
             if (SectorHasMore(window, length))
                 throw Damaged("a record has no length");
-            return false;
+            return null;
         }
         long bytes = size & 0x00FF_FFFF_FFFF_FFFF;
         int padding = size < 0 ? (int)(size >> 56) & 7 : 0;
         if (bytes + padding > length - _offset - FrameBytes)
         {
             EndTorn(isLast && IsInterrupted(window, length, bytes), $"a record of {bytes} bytes does not fit into the file");
-            return false;
+            return null;
         }
         if (bytes + padding > Array.MaxLength)
             throw Damaged($"a record of {bytes} bytes is too large");
         ReadOnlySpan<byte> padded = window.Load(_offset + FrameBytes, (int)bytes + padding);
-        if (TryParse(padded[..(int)bytes], out record) && VerifyChecksum(record, isFirst))
-        {
-            record.FrameBytes = FrameBytes + padded.Length;
-            return true;
-        }
+        taken = FrameBytes + padded.Length;
+        if (Parse(padded[..(int)bytes]) is { } record && VerifyChecksum(record, isFirst))
+            return record;
         EndTorn(isLast && HasEmptySector(padded), "a record's checksum does not match");
-        return false;
+        return null;
     }
 
     private void EndTorn(bool isTorn, string found)
@@ -111,17 +110,17 @@ internal sealed class EtcdWalRecords(IDisk disk, IReadOnlyList<string> paths, Pr
         IsTorn = true;
     }
 
-    private bool VerifyChecksum(in Fields record, bool isFirst)
+    private bool VerifyChecksum(Record record, bool isFirst)
     {
-        if (record.Type != EtcdWalRecordType.Checksum)
+        if ((EtcdWalRecordType)record.Type != EtcdWalRecordType.Checksum)
         {
-            _checksum = ~Crc32C.Update(~_checksum, record.Data);
-            return record.Checksum == _checksum;
+            _checksum = ~Crc32C.Update(~_checksum, record.Data.Span);
+            return record.Crc == _checksum;
         }
         // Earlier files may have been purged, so the first record seeds the checksum.
         if (isFirst)
-            _checksum = record.Checksum;
-        return record.Checksum == _checksum;
+            _checksum = record.Crc;
+        return record.Crc == _checksum;
     }
 
     /// <summary>
@@ -167,36 +166,16 @@ internal sealed class EtcdWalRecords(IDisk disk, IReadOnlyList<string> paths, Pr
         return false;
     }
 
-    private static bool TryParse(ReadOnlySpan<byte> bytes, out Fields record)
+    private static Record? Parse(ReadOnlySpan<byte> bytes)
     {
-        record = default;
-        var reader = new FieldReader(bytes);
-        while (!reader.AtEnd)
+        try
         {
-            if (!reader.TryReadTag(out uint tag))
-                return false;
-            ulong number = 0;
-            bool read = tag switch
-            {
-                Record.TypeFieldNumber << 3 or Record.CrcFieldNumber << 3 => reader.TryReadVarint(out number),
-                DataTag => reader.TryReadBytes(out record.Data),
-                _ => reader.TrySkip(tag),
-            };
-            if (!read)
-                return false;
-            if (tag == Record.TypeFieldNumber << 3)
-                record.Type = (EtcdWalRecordType)number;
-            else if (tag == Record.CrcFieldNumber << 3)
-                record.Checksum = (uint)number;
+            Record record = LargeObjects.Create(bytes.Length, bytes, static all => Record.Parser.ParseFrom(all));
+            return Enum.IsDefined((EtcdWalRecordType)record.Type) ? record : null;
         }
-        return record.Type is >= EtcdWalRecordType.Metadata and <= EtcdWalRecordType.Snapshot;
-    }
-
-    private ref struct Fields
-    {
-        public EtcdWalRecordType Type;
-        public uint Checksum;
-        public ReadOnlySpan<byte> Data;
-        public int FrameBytes;
+        catch (InvalidProtocolBufferException)
+        {
+            return null;
+        }
     }
 }

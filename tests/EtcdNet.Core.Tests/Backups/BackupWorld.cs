@@ -12,6 +12,7 @@ using EtcdNet.Storage.WriteAhead;
 using EtcdNet.Testing;
 using Google.Protobuf;
 using Serilog.Core;
+using ConfChange = EtcdNet.Protocol.Raftpb.ConfChange;
 
 namespace EtcdNet.Core.Tests.Backups;
 
@@ -169,7 +170,7 @@ internal sealed class BackupWorld : IAsyncDisposable
     /// <summary>Applies a membership change.</summary>
     public void ChangeMembers(ConfChange change)
     {
-        var entry = new Entry(EntryType.ConfChange, 1, Wal.LastIndex + 1, ConfChangeCodec.Encode(change));
+        var entry = new Entry(EntryType.ConfChange, 1, Wal.LastIndex + 1, change.ToPayload());
         Wal.Save(new HardState(1, 0, entry.Index), [entry]);
         lock (_applier)
             DirectApply.To(Machine, entry);

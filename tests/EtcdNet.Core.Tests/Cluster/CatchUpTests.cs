@@ -2,7 +2,8 @@ using System.Collections.Concurrent;
 using System.Diagnostics.CodeAnalysis;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Raft;
-using RaftConfChange = EtcdNet.Raft.ConfChange;
+using ConfChange = EtcdNet.Protocol.Raftpb.ConfChange;
+using ConfChangeType = EtcdNet.Protocol.Raftpb.ConfChangeType;
 
 namespace EtcdNet.Core.Tests.Cluster;
 
@@ -153,7 +154,7 @@ public sealed class CatchUpTests : IAsyncLifetime
         await AddLearnerAsync(2);
         await WriteUntilRetainedAsync();
 
-        var removal = new RaftConfChange { Type = ConfChangeType.RemoveNode, NodeId = ClusterWorld.IdOf(2) };
+        var removal = new ConfChange { Type = ConfChangeType.ConfChangeRemoveNode, NodeId = ClusterWorld.IdOf(2) };
         await ClusterWorld.ChangeAsync(_leader, removal);
 
         await AwaitNoRetentionAsync();

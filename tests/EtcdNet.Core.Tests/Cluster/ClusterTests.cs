@@ -5,6 +5,8 @@ using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Raft;
 using EtcdNet.StateMachine.Errors;
 using Google.Protobuf;
+using ConfChange = EtcdNet.Protocol.Raftpb.ConfChange;
+using ConfChangeType = EtcdNet.Protocol.Raftpb.ConfChangeType;
 
 namespace EtcdNet.Core.Tests.Cluster;
 
@@ -171,7 +173,8 @@ public sealed class ClusterTests
 
         leader = await world.LeaderAsync();
         int leaving = Enumerable.Range(1, 4).First(number => world[number] != leader);
-        await ClusterWorld.ChangeAsync(leader, new ConfChange { Type = ConfChangeType.RemoveNode, NodeId = ClusterWorld.IdOf(leaving) });
+        await ClusterWorld.ChangeAsync(
+            leader, new ConfChange { Type = ConfChangeType.ConfChangeRemoveNode, NodeId = ClusterWorld.IdOf(leaving) });
         // The member learns of its removal from the log, or from a peer that rejects its messages.
         await world.UntilAsync(
             () => world[leaving].Removed.IsCompleted || leader.Peers.IsRemoved(ClusterWorld.IdOf(leaving)), "the removal");

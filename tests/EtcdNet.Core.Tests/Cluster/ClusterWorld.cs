@@ -2,7 +2,7 @@ using EtcdNet.Core.Calls;
 using EtcdNet.Core.Consensus.Proposals;
 using EtcdNet.Core.Options;
 using EtcdNet.Protocol.Etcdserverpb;
-using EtcdNet.Raft;
+using EtcdNet.Protocol.Raftpb;
 using EtcdNet.StateMachine.Cluster;
 using EtcdNet.StateMachine.Errors;
 using EtcdNet.Storage.Faster;
@@ -10,7 +10,6 @@ using EtcdNet.Storage.WriteAhead;
 using EtcdNet.Testing;
 using Google.Protobuf;
 using Serilog;
-using RaftConfChange = EtcdNet.Raft.ConfChange;
 
 namespace EtcdNet.Core.Tests.Cluster;
 
@@ -117,7 +116,7 @@ internal sealed class ClusterWorld : IAsyncDisposable
         }
     }
 
-    public static async Task ChangeAsync(RunningMember member, RaftConfChange change)
+    public static async Task ChangeAsync(RunningMember member, ConfChange change)
     {
         try
         {
@@ -129,11 +128,12 @@ internal sealed class ClusterWorld : IAsyncDisposable
         }
     }
 
-    public static RaftConfChange Adding(int number, bool learner = false) => new()
+    public static ConfChange Adding(int number, bool learner = false) => new()
     {
-        Type = learner ? ConfChangeType.AddLearnerNode : ConfChangeType.AddNode,
+        Type = learner ? ConfChangeType.ConfChangeAddLearnerNode : ConfChangeType.ConfChangeAddNode,
         NodeId = IdOf(number),
-        Context = MemberJson.WriteContext(new StateMachine.Cluster.Member { Id = IdOf(number), PeerUrls = [UrlOf(number)], IsLearner = learner }),
+        Context = ByteString.CopyFrom(MemberJson.WriteContext(
+            new StateMachine.Cluster.Member { Id = IdOf(number), PeerUrls = [UrlOf(number)], IsLearner = learner })),
     };
 
     /// <summary>Waits until all members have applied the same entries, and asserts that their hashes match.</summary>

@@ -1,5 +1,6 @@
 using EtcdNet.Core.Tests.Cluster;
 using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Protocol.Raftpb;
 using EtcdNet.Raft;
 using Google.Protobuf;
 
@@ -28,7 +29,7 @@ public sealed class ConsecutiveChangeTests
         Task written = await CommitAsync(() => new NotifiedClient(answering.Enter).PutAsync(member, put));
         applying.Leave();
         await Task.WhenAll(added, answering.Entered);
-        var removal = new ConfChange { Type = ConfChangeType.RemoveNode, NodeId = ClusterWorld.IdOf(2) };
+        var removal = new ConfChange { Type = ConfChangeType.ConfChangeRemoveNode, NodeId = ClusterWorld.IdOf(2) };
         Task removed = await CommitAsync(() => member.ChangeMemberAsync(removal, CancellationToken.None).AsTask());
         answering.Leave();
 

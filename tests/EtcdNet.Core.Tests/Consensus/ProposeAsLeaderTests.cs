@@ -1,6 +1,8 @@
 using EtcdNet.Raft;
 using EtcdNet.StateMachine.Errors;
 using Google.Protobuf;
+using ConfChange = EtcdNet.Protocol.Raftpb.ConfChange;
+using ConfChangeType = EtcdNet.Protocol.Raftpb.ConfChangeType;
 
 namespace EtcdNet.Core.Tests.Consensus;
 
@@ -44,7 +46,7 @@ public sealed class ProposeAsLeaderTests
     [Fact]
     public async Task A_configuration_change_is_appended_only_in_the_term_that_decided_it()
     {
-        byte[] change = ConfChangeCodec.Encode(new ConfChange { Type = ConfChangeType.AddLearnerNode, NodeId = 4 });
+        byte[] change = new ConfChange { Type = ConfChangeType.ConfChangeAddLearnerNode, NodeId = 4 }.ToPayload();
         _member.Lead();
         ulong last = _member.Loop.Node.LastIndex;
         _ = Wait(1).Preserve();

@@ -1,6 +1,5 @@
 using System.Globalization;
 using System.Text;
-using EtcdNet.Core.Consensus.Entries;
 using EtcdNet.Core.Options;
 using EtcdNet.Core.Persistence;
 using EtcdNet.Protocol.Etcdserverpb;
@@ -99,9 +98,9 @@ internal static class StateDump
     {
         if (entry.Type == EntryType.ConfChange)
         {
-            var change = Protocol.Raftpb.ConfChange.Parser.ParseFrom(entry.Data.Span);
-            ConfState after = ConfStateChange.After(ConfStateCodec.Decode(machine.ConfState), ConfChangeCodec.Decode(entry.Data).AsV2());
-            machine.ApplyConfChange(entry.Index, entry.Term, change, ConfStateCodec.Encode(after));
+            var change = entry.ReadSingleChange();
+            ConfState after = ConfStateChange.After(ConfState.Parse(machine.ConfState), change.AsV2());
+            machine.ApplyConfChange(entry.Index, entry.Term, change, after.ToProtobuf().ToByteArray());
         }
         else if (entry.Data.IsEmpty)
         {

@@ -6,6 +6,9 @@ using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Raft;
 using EtcdNet.StateMachine.Cluster;
 using EtcdNet.StateMachine.Errors;
+using Google.Protobuf;
+using ConfChange = EtcdNet.Protocol.Raftpb.ConfChange;
+using ConfChangeType = EtcdNet.Protocol.Raftpb.ConfChangeType;
 using Member = EtcdNet.StateMachine.Cluster.Member;
 
 namespace EtcdNet.Core.Tests.Membership;
@@ -46,8 +49,8 @@ public sealed class LearnerLimitTests
         Member learner = new() { Id = 9, PeerUrls = ["http://m9:2380"], IsLearner = true };
         ConfChange change = new()
         {
-            Type = ConfChangeType.AddLearnerNode, NodeId = learner.Id,
-            Context = MemberJson.WriteContext(learner, learnerLimit: isLimitInEntry ? 1 : null),
+            Type = ConfChangeType.ConfChangeAddLearnerNode, NodeId = learner.Id,
+            Context = ByteString.CopyFrom(MemberJson.WriteContext(learner, learnerLimit: isLimitInEntry ? 1 : null)),
         };
         Exception? error =
             await Record.ExceptionAsync(async () => await world[1].ChangeMemberAsync(change, CancellationToken.None));
@@ -95,8 +98,8 @@ public sealed class LearnerLimitTests
         foreach (int number in (int[])[8, 9])
         {
             ConfChange change = ClusterWorld.Adding(number, learner: true);
-            Member learner = MemberJson.ReadContext(change.Context).Member;
-            change = change with { Context = MemberJson.WriteContext(learner, learnerLimit: proposer) };
+            Member learner = MemberJson.ReadContext(change.Context.Memory).Member;
+            change.Context = ByteString.CopyFrom(MemberJson.WriteContext(learner, learnerLimit: proposer));
             await Record.ExceptionAsync(() => ClusterWorld.ChangeAsync(world[1], change));
         }
         await world.AgreeAsync();

@@ -3,8 +3,9 @@ using EtcdNet.Cli.Commands;
 using EtcdNet.Core.Tests.Backups;
 using EtcdNet.Operations.Backups;
 using EtcdNet.Protocol.Etcdserverpb;
-using EtcdNet.Raft;
+using EtcdNet.Protocol.Raftpb;
 using EtcdNet.StateMachine.Cluster;
+using Google.Protobuf;
 using Member = EtcdNet.StateMachine.Cluster.Member;
 using TempDirectory = EtcdNet.Testing.Processes.TempDirectory;
 
@@ -157,12 +158,12 @@ public sealed class RestoreEvidenceTests : IAsyncLifetime, IDisposable
             };
             world.ChangeMembers(new ConfChange
             {
-                Type = member.IsLearner ? ConfChangeType.AddLearnerNode : ConfChangeType.AddNode,
+                Type = member.IsLearner ? ConfChangeType.ConfChangeAddLearnerNode : ConfChangeType.ConfChangeAddNode,
                 NodeId = member.Id,
-                Context = MemberJson.WriteContext(member, isPromote: false),
+                Context = ByteString.CopyFrom(MemberJson.WriteContext(member, isPromote: false)),
             });
         }
-        world.ChangeMembers(new ConfChange { Type = ConfChangeType.RemoveNode, NodeId = 6 });
+        world.ChangeMembers(new ConfChange { Type = ConfChangeType.ConfChangeRemoveNode, NodeId = 6 });
         return world;
     }
 

@@ -61,6 +61,40 @@ public sealed class MessageCodecTests
     }
 
     [Fact]
+    public void Entries_have_etcds_bytes()
+    {
+        var message = new Message
+        {
+            Type = MessageType.App, Context = "c"u8.ToArray(),
+            Entries = [default, new Entry(EntryType.ConfChange, 2, 300, "hi"u8.ToArray())],
+        };
+        Assert.Equal(
+            "0803" + "10001800200028003000" + "3a06" + "080010001800" + "3a0b" + "0801100218ac0222026869"
+            + "400050005800" + "620163" + "6800",
+            Convert.ToHexStringLower(MessageCodec.Encode(message)));
+    }
+
+    [Fact]
+    public void A_message_of_an_unknown_type_keeps_its_type() =>
+        Assert.Equal((MessageType)99, MessageCodec.Read(Convert.FromHexString("0863")).Type);
+
+    [Fact]
+    public void A_large_message_is_not_copied_when_read_or_written()
+    {
+        var large = new byte[1 << 20];
+        var message = new Message
+        {
+            Entries = [new Entry(EntryType.Normal, 1, 1, large)], Context = large,
+            Snapshot = new Snapshot(SnapshotMetadata.Empty, large),
+        };
+        var (bytes, output) = (MessageCodec.Encode(message), new ArrayBufferWriter<byte>(4 << 20));
+        MessageCodec.Read(bytes);
+        var before = GC.GetAllocatedBytesForCurrentThread();
+        new MessageEncoder(WireEncoding.Etcd36).Write(output, MessageCodec.Read(bytes));
+        Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - before, 0, large.Length / 16);
+    }
+
+    [Fact]
     public void Random_messages_come_back_as_they_were()
     {
         var seed = TestSeed.Next();
@@ -70,7 +104,11 @@ public sealed class MessageCodecTests
             var message = RandomMessages.Next(random);
             var form = (WireEncoding)random.Next(2);
             var bytes = MessageCodec.Encode(message, form);
-            Assert.True(bytes.Length == MessageCodec.Size(message, form), $"seed {seed} round {round}: the length is not the one announced");
+            var output = new SmallBuffers();
+            var written = new MessageEncoder(form).Write(output, message);
+            Assert.True(
+                written == 8 + bytes.Length && Framed(bytes).SequenceEqual(output.ToArray()),
+                $"seed {seed} round {round}: the length is not the one announced");
             RandomMessages.AssertSame(message, MessageCodec.Read(bytes), $"seed {seed} round {round}");
         }
     }
@@ -106,6 +144,11 @@ public sealed class MessageCodecTests
     [InlineData("0a00")]
     [InlineData("08ffffffffffffffffffffff01")]
     [InlineData("08ffffffffff01")]
+    [InlineData("73" + "74")] // An unknown group.
+    [InlineData("3a02" + "2000")] // An entry's data as a number.
+    [InlineData("4a02" + "1000")] // A snapshot's metadata as a number.
+    [InlineData("4a04" + "1202" + "1200")] // Its index as bytes.
+    [InlineData("4a06" + "1204" + "0a02" + "2a00")] // Its auto_leave as bytes.
     public void Bytes_that_are_no_message_are_refused(string hex) =>
         Assert.Throws<InvalidDataException>(() => MessageCodec.Read(Convert.FromHexString(hex)));
 
@@ -136,10 +179,12 @@ public sealed class MessageCodecTests
             Entries = [.. Enumerable.Range(0, 300).Select(i => new Entry(EntryType.Normal, 3, (ulong)i + 1, new byte[i * 7]))],
         };
         var output = new SmallBuffers();
-        var written = MessageCodec.Write(output, message);
-        Assert.Equal(MessageCodec.Encode(message), output.ToArray());
+        var written = new MessageEncoder(WireEncoding.Etcd36).Write(output, message);
+        Assert.Equal(Framed(MessageCodec.Encode(message)), output.ToArray());
         Assert.Equal(output.ToArray().Length, written);
     }
+
+    private static byte[] Framed(byte[] bytes) => [.. Convert.FromHexString($"{bytes.Length:x16}"), .. bytes];
 
     /// <summary>A buffer writer that returns no more than the requested size.</summary>
     private sealed class SmallBuffers : IBufferWriter<byte>

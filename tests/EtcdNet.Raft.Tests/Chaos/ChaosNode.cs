@@ -180,7 +180,7 @@ internal sealed class ChaosNode
                 continue;
             Assert.Equal(_applied + 1, entry.Index);
             _oracle.Applied(Id, entry);
-            if (ConfChangeCodec.DecodeEntry(entry) is { } change)
+            if (entry.ReadChange() is { } change)
                 _configuration = Raft.ApplyConfChange(change);
             _applied = entry.Index;
         }

@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Text;
+using EtcdNet.Protocol.Raftpb;
 
 namespace EtcdNet.Raft.Tests.Chaos;
 
@@ -170,7 +171,7 @@ internal sealed class ChaosWorld
         var changes = new List<ConfChangeSingle>();
         for (var i = _random.Next(4); i > 0; i--)
             changes.Add(new ConfChangeSingle((ConfChangeType)_random.Next(4), (ulong)_random.Next(1, _nodes.Count + 1)));
-        return new ConfChangeV2 { Transition = (ConfChangeTransition)_random.Next(3), Changes = changes };
+        return new ConfChangeV2 { Transition = (ConfChangeTransition)_random.Next(3), Changes = { changes } };
     }
 
     private void Heal()

@@ -1,3 +1,4 @@
+using EtcdNet.Protocol.Raftpb;
 using EtcdNet.Raft.Membership;
 using EtcdNet.Raft.Tracking;
 using EtcdNet.Testing;
@@ -18,7 +19,7 @@ public sealed class ConfChangerTests
 
             // Member 9 stays a voter, so that no order of the changes removes the last one.
             foreach (var tracker in (ProgressTracker[])[joint, single])
-                Switch(tracker, ConfChanger.Simple(tracker, 1, [new ConfChangeSingle(ConfChangeType.AddNode, 9)]));
+                Switch(tracker, ConfChanger.Simple(tracker, 1, [new(ConfChangeType.ConfChangeAddNode, 9)]));
             Switch(joint, ConfChanger.EnterJoint(joint, 1, false, changes));
             Switch(joint, ConfChanger.LeaveJoint(joint, 1));
             foreach (var change in changes)
@@ -36,7 +37,7 @@ public sealed class ConfChangerTests
         for (var round = 0; round < 2_000; round++)
         {
             var tracker = NewTracker();
-            Switch(tracker, ConfChanger.Simple(tracker, 1, [new ConfChangeSingle(ConfChangeType.AddNode, 9)]));
+            Switch(tracker, ConfChanger.Simple(tracker, 1, [new(ConfChangeType.ConfChangeAddNode, 9)]));
             for (var i = 0; i < 3; i++)
             {
                 Switch(tracker, ConfChanger.EnterJoint(tracker, 1, random.Next(2) == 0, Changes(random)));
@@ -51,10 +52,10 @@ public sealed class ConfChangerTests
     public void Only_one_voter_changes_without_a_joint_configuration()
     {
         var tracker = NewTracker();
-        Switch(tracker, ConfChanger.Simple(tracker, 1, [new ConfChangeSingle(ConfChangeType.AddNode, 1)]));
+        Switch(tracker, ConfChanger.Simple(tracker, 1, [new(ConfChangeType.ConfChangeAddNode, 1)]));
         Assert.Throws<ConfChangeException>(() => ConfChanger.Simple(tracker, 1,
-            [new ConfChangeSingle(ConfChangeType.AddNode, 2), new ConfChangeSingle(ConfChangeType.AddNode, 3)]));
-        Assert.Throws<ConfChangeException>(() => ConfChanger.Simple(tracker, 1, [new ConfChangeSingle(ConfChangeType.RemoveNode, 1)]));
+            [new(ConfChangeType.ConfChangeAddNode, 2), new(ConfChangeType.ConfChangeAddNode, 3)]));
+        Assert.Throws<ConfChangeException>(() => ConfChanger.Simple(tracker, 1, [new(ConfChangeType.ConfChangeRemoveNode, 1)]));
         Assert.Throws<ConfChangeException>(() => ConfChanger.Simple(tracker, 1, [new ConfChangeSingle((ConfChangeType)7, 1)]));
         Assert.Throws<ConfChangeException>(() => ConfChanger.LeaveJoint(tracker, 1));
     }

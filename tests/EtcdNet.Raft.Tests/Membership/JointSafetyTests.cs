@@ -1,3 +1,4 @@
+using EtcdNet.Protocol.Raftpb;
 using EtcdNet.Raft.Membership;
 using EtcdNet.Raft.Quorum;
 using EtcdNet.Raft.Tracking;
@@ -22,7 +23,7 @@ public sealed class JointSafetyTests
         for (var round = 0; round < 300; round++)
         {
             var tracker = new ProgressTracker(8, 0);
-            Switch(tracker, ConfChanger.Simple(tracker, 1, [new ConfChangeSingle(ConfChangeType.AddNode, 1)]));
+            Switch(tracker, ConfChanger.Simple(tracker, 1, [new(ConfChangeType.ConfChangeAddNode, 1)]));
             for (var step = 0; step < 20; step++)
             {
                 var before = tracker.Configuration;

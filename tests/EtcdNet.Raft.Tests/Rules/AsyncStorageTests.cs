@@ -1,3 +1,4 @@
+using EtcdNet.Protocol.Raftpb;
 using EtcdNet.Raft.Tests.Support;
 
 namespace EtcdNet.Raft.Tests.Rules;
@@ -102,7 +103,7 @@ public sealed class AsyncStorageTests
     public void A_snapshot_waits_for_entries_that_are_being_applied()
     {
         var node = new AsyncMember(1, [1, 2, 3]);
-        var change = ConfChangeCodec.Encode(new ConfChange { Type = ConfChangeType.AddLearnerNode, NodeId = 4 });
+        var change = new ConfChange { Type = ConfChangeType.ConfChangeAddLearnerNode, NodeId = 4 }.ToPayload();
         node.Raft.Step(Append(2, 1, new EntryId(1, 1), new Entry(EntryType.ConfChange, 1, 2, change), commit: 2));
         node.Collect();
         node.FinishAppend();

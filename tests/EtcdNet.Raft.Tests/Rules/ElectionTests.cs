@@ -1,3 +1,4 @@
+using EtcdNet.Protocol.Raftpb;
 using EtcdNet.Raft.Tests.Support;
 
 namespace EtcdNet.Raft.Tests.Rules;
@@ -219,7 +220,7 @@ public sealed class ElectionTests
     {
         var storage = new MemoryStorage();
         storage.ApplySnapshot(new Snapshot(new SnapshotMetadata(new ConfState { Voters = [1] }, 1, 1), default));
-        storage.Append([new Entry(EntryType.ConfChange, 1, 2, ConfChangeCodec.Encode(new ConfChange { NodeId = 2 }))]);
+        storage.Append([new Entry(EntryType.ConfChange, 1, 2, new ConfChange { NodeId = 2 }.ToPayload())]);
         storage.SetHardState(new HardState(1, 0, 2));
         var raft = new RaftNode(new RaftSettings().ToOptions(1), storage);
         raft.Campaign();
@@ -232,7 +233,7 @@ public sealed class ElectionTests
         var cluster = new Cluster(2);
         cluster.Elect(1);
         var committed = new EntryId(1, cluster[1].Raft.CommitIndex);
-        cluster[1].Raft.ApplyConfChange(new ConfChange { Type = ConfChangeType.RemoveNode, NodeId = 1 });
+        cluster[1].Raft.ApplyConfChange(new ConfChange { Type = ConfChangeType.ConfChangeRemoveNode, NodeId = 1 });
         cluster[1].Raft.Step(Vote(2, 9, new EntryId(0, 0)));
         var answer = Assert.Single(cluster[1].Work(), m => m.Type == MessageType.VoteResp);
         Assert.True(answer.Reject);

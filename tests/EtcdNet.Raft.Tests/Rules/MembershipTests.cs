@@ -1,3 +1,4 @@
+using EtcdNet.Protocol.Raftpb;
 using EtcdNet.Raft.Tests.Support;
 
 namespace EtcdNet.Raft.Tests.Rules;
@@ -108,8 +109,8 @@ public sealed class MembershipTests
         cluster.Elect(1);
         cluster.Isolate(1);
         var raft = cluster[1].Raft;
-        raft.ProposeConfChange(new ConfChange { Type = ConfChangeType.AddNode, NodeId = 4 });
-        raft.ProposeConfChange(new ConfChange { Type = ConfChangeType.AddNode, NodeId = 5 });
+        raft.ProposeConfChange(new ConfChange { Type = ConfChangeType.ConfChangeAddNode, NodeId = 4 });
+        raft.ProposeConfChange(new ConfChange { Type = ConfChangeType.ConfChangeAddNode, NodeId = 5 });
         var entries = raft.Ready().Entries;
         Assert.Equal([EntryType.ConfChange, EntryType.Normal], entries.Select(e => e.Type));
     }
@@ -141,7 +142,8 @@ public sealed class MembershipTests
     {
         var cluster = new Cluster(3);
         var before = cluster[1].Raft.Status.Config;
-        Assert.Equal(before, cluster[1].Raft.ApplyConfChange(new ConfChange { Type = ConfChangeType.RemoveNode, NodeId = 0 }));
+        var change = new ConfChange { Type = ConfChangeType.ConfChangeRemoveNode, NodeId = 0 };
+        Assert.Equal(before, cluster[1].Raft.ApplyConfChange(change));
     }
 
     [Theory]
@@ -166,11 +168,11 @@ public sealed class MembershipTests
         // etcd's way to bootstrap: committed entries of term 1 that add every member.
         var storage = new MemoryStorage();
         storage.Append([.. Enumerable.Range(1, 3).Select(i =>
-            new Entry(EntryType.ConfChange, 1, (ulong)i, ConfChangeCodec.Encode(new ConfChange { NodeId = (ulong)i })))]);
+            new Entry(EntryType.ConfChange, 1, (ulong)i, new ConfChange { NodeId = (ulong)i }.ToPayload()))]);
         storage.SetHardState(new HardState(1, 0, 3));
         var raft = new RaftNode(new RaftSettings().ToOptions(1), storage);
         foreach (var entry in raft.Ready().CommittedEntries)
-            raft.ApplyConfChange(ConfChangeCodec.DecodeEntry(entry)!);
+            raft.ApplyConfChange(entry.ReadChange()!);
         raft.Advance();
         Assert.Equal([1ul, 2ul, 3ul], raft.Status.Config.Voters);
         raft.Campaign();

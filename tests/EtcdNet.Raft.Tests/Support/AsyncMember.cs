@@ -52,7 +52,7 @@ internal sealed class AsyncMember
         var work = ApplyWork.Dequeue();
         foreach (var entry in work.Entries)
         {
-            if (ConfChangeCodec.DecodeEntry(entry) is { } change)
+            if (entry.ReadChange() is { } change)
                 Raft.ApplyConfChange(change);
             else if (!entry.Data.IsEmpty)
                 Applied.Add(Encoding.ASCII.GetString(entry.Data.Span));

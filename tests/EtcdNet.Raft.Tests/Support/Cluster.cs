@@ -1,4 +1,5 @@
 using System.Text;
+using EtcdNet.Protocol.Raftpb;
 
 namespace EtcdNet.Raft.Tests.Support;
 
@@ -69,7 +70,7 @@ internal sealed class Cluster
 
     public void Change(ulong id, string changes, ConfChangeTransition transition = ConfChangeTransition.Auto)
     {
-        var change = new ConfChangeV2 { Transition = transition, Changes = Traces.ConfChanges.Parse(changes) };
+        var change = new ConfChangeV2 { Transition = transition, Changes = { Traces.ConfChanges.Parse(changes) } };
         Assert.Equal(ProposeResult.Accepted, _members[id].Raft.ProposeConfChange(change));
         Settle();
     }

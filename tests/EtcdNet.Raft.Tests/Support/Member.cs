@@ -61,7 +61,7 @@ internal sealed class Member
 
     private void Apply(in Entry entry)
     {
-        if (ConfChangeCodec.DecodeEntry(entry) is { } change)
+        if (entry.ReadChange() is { } change)
             _configuration = Raft.ApplyConfChange(change);
         else if (!entry.Data.IsEmpty)
             Applied.Add(Encoding.ASCII.GetString(entry.Data.Span));

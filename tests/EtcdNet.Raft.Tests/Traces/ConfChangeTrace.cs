@@ -1,3 +1,4 @@
+using EtcdNet.Protocol.Raftpb;
 using EtcdNet.Raft.Membership;
 using EtcdNet.Raft.Tracking;
 

@@ -1,4 +1,5 @@
 using System.Globalization;
+using EtcdNet.Protocol.Raftpb;
 
 namespace EtcdNet.Raft.Tests.Traces;
 
@@ -14,10 +15,10 @@ internal static class ConfChanges
             throw new TraceErrorException($"unknown token {word}");
         var type = word[0] switch
         {
-            'v' => ConfChangeType.AddNode,
-            'l' => ConfChangeType.AddLearnerNode,
-            'r' => ConfChangeType.RemoveNode,
-            'u' => ConfChangeType.UpdateNode,
+            'v' => ConfChangeType.ConfChangeAddNode,
+            'l' => ConfChangeType.ConfChangeAddLearnerNode,
+            'r' => ConfChangeType.ConfChangeRemoveNode,
+            'u' => ConfChangeType.ConfChangeUpdateNode,
             _ => throw new TraceErrorException($"unknown input: {word}"),
         };
         return ulong.TryParse(word.AsSpan(1), NumberStyles.None, CultureInfo.InvariantCulture, out var id)

@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Text;
+using EtcdNet.Protocol.Raftpb;
 
 namespace EtcdNet.Raft.Tests.Traces;
 
@@ -125,7 +126,7 @@ internal sealed partial class InteractionTrace : ITrace
         }
         else
         {
-            Accepted(node.Raft.ProposeConfChange(new ConfChangeV2 { Transition = transition, Changes = changes }));
+            Accepted(node.Raft.ProposeConfChange(new ConfChangeV2 { Transition = transition, Changes = { changes } }));
         }
     }
 

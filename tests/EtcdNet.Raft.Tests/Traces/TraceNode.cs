@@ -108,7 +108,7 @@ internal sealed class TraceNode(RaftOptions options, MemoryStorage storage, Snap
         foreach (var entry in entries)
         {
             var configuration = State.Metadata.ConfState;
-            if (ConfChangeCodec.DecodeEntry(entry) is { } change)
+            if (entry.ReadChange() is { } change)
                 configuration = Raft.ApplyConfChange(change);
             byte[] data = [.. State.Data.Span, .. Encoding.ASCII.GetBytes("|"), .. entry.Data.Span];
             State = new Snapshot(new SnapshotMetadata(configuration, entry.Index, entry.Term), data);

@@ -144,7 +144,7 @@ internal sealed class Invariants(Cluster cluster)
         var history = new History(record.HistoryId);
         history.Log.AddRange(founder.Volume.Entries);
         history.Data = history.Log.Aggregate(
-            Data.Empty, static (data, entry) => data.Apply(ConfChangeCodec.Decode(entry.Data))!);
+            Data.Empty, static (data, entry) => data.Apply(entry.ReadSingleChange())!);
         foreach ((ulong member, ulong instance) in record.Instances)
             history.Instances[member] = instance;
         cluster.Note(Event.NewHistory, $"{founder.Process} begins {history.Id:x} with {Describe(history.Data)}");

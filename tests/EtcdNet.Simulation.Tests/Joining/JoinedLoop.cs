@@ -1,7 +1,7 @@
 using EtcdNet.Operations.Joining;
 using EtcdNet.Peer.Bootstrap;
 using EtcdNet.Protocol.Etcdnetpb;
-using EtcdNet.Raft;
+using EtcdNet.Protocol.Raftpb;
 using EtcdNet.Simulation.Tests.Replicas;
 using EtcdNet.StateMachine.Cluster;
 
@@ -109,8 +109,8 @@ internal sealed class JoinedLoop(Process process, RaftMember member)
             if (old is not null)
                 _cluster.Invariants.OnEviction(member, old);
             ConfChange change = old is null
-                ? Data.Change(ConfChangeType.AddLearnerNode, candidate.CandidateId, candidate.PeerUrls[0])
-                : Data.Change(ConfChangeType.RemoveNode, old.Id);
+                ? Data.Change(ConfChangeType.ConfChangeAddLearnerNode, candidate.CandidateId, candidate.PeerUrls[0])
+                : Data.Change(ConfChangeType.ConfChangeRemoveNode, old.Id);
             if (!await member.ChangeAsync(change, term))
                 return failure;
             _absences.Clear();

@@ -5,6 +5,7 @@ using EtcdNet.Raft;
 using EtcdNet.Simulation.Tests.Replicas;
 using EtcdNet.StateMachine.Cluster;
 using EtcdNet.Storage.WriteAhead;
+using ConfChangeType = EtcdNet.Protocol.Raftpb.ConfChangeType;
 
 namespace EtcdNet.Simulation.Tests.Joining;
 
@@ -131,7 +132,7 @@ internal sealed class Process(Cluster cluster, Pod pod)
     {
         Entry[] entries = [.. urls.OrderBy(InitialId).Select(static (url, position) => new Entry(
             EntryType.ConfChange, 1, (ulong)position + 1,
-            ConfChangeCodec.Encode(Data.Change(ConfChangeType.AddNode, InitialId(url), url))))];
+            Data.Change(ConfChangeType.ConfChangeAddNode, InitialId(url), url).ToPayload()))];
         return Volume.Joining with { State = new HardState(1, 0, (ulong)entries.Length), Entries = [.. entries] };
     }
 

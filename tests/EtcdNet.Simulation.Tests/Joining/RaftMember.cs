@@ -2,6 +2,8 @@ using EtcdNet.Protocol.Etcdnetpb;
 using EtcdNet.Raft;
 using EtcdNet.Simulation.Tests.Replicas;
 using EtcdNet.StateMachine.Cluster;
+using ConfChange = EtcdNet.Protocol.Raftpb.ConfChange;
+using ConfChangeType = EtcdNet.Protocol.Raftpb.ConfChangeType;
 
 namespace EtcdNet.Simulation.Tests.Joining;
 
@@ -79,9 +81,9 @@ internal sealed class RaftMember : Replica
         Node.ProposeConfChange(change);
         Work();
         Process.MayCrash("after proposing a change");
-        return await WaitAsync(() => change.Type == ConfChangeType.RemoveNode
+        return await WaitAsync(() => change.Type == ConfChangeType.ConfChangeRemoveNode
             ? Data.Removed.Contains(change.NodeId)
-            : Data.Find(change.NodeId)?.IsLearner == (change.Type == ConfChangeType.AddLearnerNode));
+            : Data.Find(change.NodeId)?.IsLearner == (change.Type == ConfChangeType.ConfChangeAddLearnerNode));
     }
 
     protected override void Send(Message message) => Links.Send(message);
@@ -161,7 +163,7 @@ internal sealed class RaftMember : Replica
                 && _cluster.Clock.Now - _healthySince[learner.Id] >= 5000)
             {
                 _healthySince.Clear();
-                Clock.Detach(ChangeAsync(Data.Change(ConfChangeType.AddNode, learner.Id), term));
+                Clock.Detach(ChangeAsync(Data.Change(ConfChangeType.ConfChangeAddNode, learner.Id), term));
             }
         }
     }

@@ -1,4 +1,4 @@
-using EtcdNet.Raft;
+using EtcdNet.Protocol.Raftpb;
 using EtcdNet.Simulation.Tests.Replicas;
 
 namespace EtcdNet.Simulation.Tests.Joining;
@@ -194,7 +194,7 @@ internal sealed class Scenario(Cluster cluster)
             || !leader.Data.Members.All(one => one == target || one.IsLearner || leader.IsActive(one)))
             return false;
         cluster.Note(Event.Removal, pod.Url);
-        Clock.Detach(leader.ChangeAsync(Data.Change(ConfChangeType.RemoveNode, target.Id), leader.Node.Term));
+        Clock.Detach(leader.ChangeAsync(Data.Change(ConfChangeType.ConfChangeRemoveNode, target.Id), leader.Node.Term));
         await _clock.Delay(500);
         return leader.IsRunning && leader.Data.Removed.Contains(target.Id);
     }

@@ -1,7 +1,9 @@
 using System.Collections.Immutable;
-using System.Text;
 using EtcdNet.Raft;
 using EtcdNet.StateMachine.Cluster;
+using Google.Protobuf;
+using ConfChange = EtcdNet.Protocol.Raftpb.ConfChange;
+using ConfChangeType = EtcdNet.Protocol.Raftpb.ConfChangeType;
 
 namespace EtcdNet.Simulation.Tests.Replicas;
 
@@ -24,7 +26,7 @@ internal sealed record Data(ImmutableList<int> Writes, Member[] Members, ulong[]
 
     /// <summary>Creates a membership change. An addition without a URL is a promotion.</summary>
     public static ConfChange Change(ConfChangeType type, ulong id, string url = "") =>
-        new() { Type = type, NodeId = id, Context = Encoding.UTF8.GetBytes(url) };
+        new() { Type = type, NodeId = id, Context = ByteString.CopyFromUtf8(url) };
 
     public bool Extends(Data other) => Writes.Take(other.Writes.Count).SequenceEqual(other.Writes);
 
@@ -40,14 +42,15 @@ internal sealed record Data(ImmutableList<int> Writes, Member[] Members, ulong[]
     /// <summary>Applies a change, or returns null if it does not fit the members.</summary>
     public Data? Apply(ConfChange change)
     {
-        (ulong id, string url) = (change.NodeId, Encoding.UTF8.GetString(change.Context.Span));
+        (ulong id, string url) = (change.NodeId, change.Context.ToStringUtf8());
         Member? known = Find(id);
-        if (change.Type == ConfChangeType.RemoveNode)
+        if (change.Type == ConfChangeType.ConfChangeRemoveNode)
             return known is null ? null : this with { Members = [.. Without(id)], Removed = [.. Removed, id] };
         if (url.Length == 0)
             return known is { IsLearner: true } ? With(known with { IsLearner = false }) : null;
+        bool isLearner = change.Type == ConfChangeType.ConfChangeAddLearnerNode;
         return known is null && Find(url) is null && !Removed.Contains(id)
-            ? With(new Member { Id = id, PeerUrls = [url], IsLearner = change.Type == ConfChangeType.AddLearnerNode })
+            ? With(new Member { Id = id, PeerUrls = [url], IsLearner = isLearner })
             : null;
     }
 

@@ -3,6 +3,7 @@ using EtcdNet.Core.History;
 using EtcdNet.Protocol.Etcdnetpb;
 using EtcdNet.Raft;
 using EtcdNet.Storage.WriteAhead;
+using ConfChange = EtcdNet.Protocol.Raftpb.ConfChange;
 
 namespace EtcdNet.Simulation.Tests.Replicas;
 
@@ -175,9 +176,9 @@ internal abstract class Replica
         Applied = entry.Index;
         if (entry.Type == EntryType.ConfChange)
         {
-            ConfChange change = ConfChangeCodec.Decode(entry.Data);
+            ConfChange change = entry.ReadSingleChange();
             Data? changed = Data.Apply(change);
-            Node.ApplyConfChange(changed is null ? change with { NodeId = 0 } : change);
+            Node.ApplyConfChange(changed is null ? new ConfChange(change) { NodeId = 0 } : change);
             Data = changed ?? Data;
         }
         else if (entry.Data.Length == sizeof(int))

@@ -83,7 +83,7 @@ internal sealed class AppliesConfigurationTwice : Mutation
     {
         foreach (Entry entry in entries)
         {
-            if (ConfChangeCodec.DecodeEntry(entry) is { } change)
+            if (entry.ReadChange() is { } change)
                 member.Core!.Loop.ConfChangeApplied(change);
         }
     }

@@ -10,7 +10,7 @@ internal static class DirectApply
     public static void To(StateMachine.StateMachine machine, in Entry entry)
     {
         if (entry.Type != EntryType.Normal)
-            MembershipEntry.Read(entry, machine.Members, ConfStateCodec.Decode(machine.ConfState)).Apply(machine);
+            MembershipEntry.Read(entry, machine.Members, ConfState.Parse(machine.ConfState)).Apply(machine);
         else if (entry.Data.IsEmpty)
             machine.ApplyEmpty(entry.Index, entry.Term);
         else

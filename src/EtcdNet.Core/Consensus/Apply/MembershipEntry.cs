@@ -1,8 +1,12 @@
-using EtcdNet.Core.Consensus.Entries;
 using EtcdNet.Raft;
 using EtcdNet.Raft.Membership;
 using EtcdNet.StateMachine.Cluster;
 using EtcdNet.StateMachine.Errors;
+using Google.Protobuf;
+using ConfChange = EtcdNet.Protocol.Raftpb.ConfChange;
+using ConfChangeSingle = EtcdNet.Protocol.Raftpb.ConfChangeSingle;
+using ConfChangeType = EtcdNet.Protocol.Raftpb.ConfChangeType;
+using ConfChangeV2 = EtcdNet.Protocol.Raftpb.ConfChangeV2;
 
 namespace EtcdNet.Core.Consensus.Apply;
 
@@ -13,13 +17,13 @@ namespace EtcdNet.Core.Consensus.Apply;
 internal sealed class MembershipEntry
 {
     private readonly Entry _entry;
-    private readonly IReadOnlyList<Protocol.Raftpb.ConfChange> _several = [];
+    private readonly IReadOnlyList<ConfChange> _several = [];
 
-    private MembershipEntry(in Entry entry, Protocol.Raftpb.ConfChange change, MembershipStore members, ConfState configuration)
+    private MembershipEntry(in Entry entry, ConfChange change, MembershipStore members, ConfState configuration)
     {
         (_entry, Single, Refusal) = (entry, change, members.Validate(change));
         ulong subject = Refusal is null ? change.NodeId : 0;
-        ForRaft = (ConfChangeCodec.Decode(entry.Data) with { NodeId = subject }).AsV2();
+        ForRaft = new ConfChangeV2 { Changes = { new ConfChangeSingle(change.Type, subject) } };
         After = ConfStateChange.After(configuration, ForRaft);
     }
 
@@ -27,7 +31,7 @@ internal sealed class MembershipEntry
     {
         (_entry, _several) = (entry, ConfChangeSplitter.Of(change));
         Refusal = members.Validate(_several);
-        ForRaft = Refusal is null ? change : new ConfChangeV2 { Changes = [new ConfChangeSingle(ConfChangeType.UpdateNode, 0)] };
+        ForRaft = Refusal is null ? change : new ConfChange { Type = ConfChangeType.ConfChangeUpdateNode }.AsV2();
         After = ConfStateChange.After(configuration, ForRaft);
     }
 
@@ -41,7 +45,7 @@ internal sealed class MembershipEntry
     public ConfChangeV2 ForRaft { get; }
 
     /// <summary>The single-member change, or null for a multi-member change.</summary>
-    public Protocol.Raftpb.ConfChange? Single { get; }
+    public ConfChange? Single { get; }
 
     /// <summary>Parses and validates an entry whose type is not <see cref="EntryType.Normal"/>.</summary>
     /// <param name="entry">
@@ -51,13 +55,13 @@ internal sealed class MembershipEntry
     /// <param name="members">The membership before the change.</param>
     /// <param name="configuration">The configuration before the change.</param>
     public static MembershipEntry Read(in Entry entry, MembershipStore members, ConfState configuration) => entry.Type == EntryType.ConfChangeV2
-        ? new MembershipEntry(entry, ConfChangeCodec.DecodeV2(entry.Data), members, configuration)
-        : new MembershipEntry(entry, Protocol.Raftpb.ConfChange.Parser.ParseFrom(entry.Data.Span), members, configuration);
+        ? new MembershipEntry(entry, entry.ReadChange()!, members, configuration)
+        : new MembershipEntry(entry, entry.ReadSingleChange(), members, configuration);
 
     /// <summary>Applies the change to the state machine.</summary>
     public void Apply(StateMachine.StateMachine machine)
     {
-        byte[] after = ConfStateCodec.Encode(After);
+        byte[] after = After.ToProtobuf().ToByteArray();
         if (Single is { } change)
             machine.ApplyConfChange(_entry.Index, _entry.Term, change, after);
         else

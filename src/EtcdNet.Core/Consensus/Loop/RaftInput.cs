@@ -1,4 +1,5 @@
 using EtcdNet.Raft;
+using ConfChangeV2 = EtcdNet.Protocol.Raftpb.ConfChangeV2;
 
 namespace EtcdNet.Core.Consensus.Loop;
 

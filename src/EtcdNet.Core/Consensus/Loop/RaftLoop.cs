@@ -6,6 +6,7 @@ using EtcdNet.Core.Logging;
 using EtcdNet.Core.Threading;
 using EtcdNet.Raft;
 using Serilog;
+using ConfChangeV2 = EtcdNet.Protocol.Raftpb.ConfChangeV2;
 
 namespace EtcdNet.Core.Consensus.Loop;
 

@@ -4,6 +4,7 @@ using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Raft;
 using EtcdNet.StateMachine.Errors;
 using Google.Protobuf;
+using ConfChange = EtcdNet.Protocol.Raftpb.ConfChange;
 
 namespace EtcdNet.Core.Consensus.Proposals;
 
@@ -145,7 +146,7 @@ internal sealed class Proposer : IProposer
     public ValueTask<IMessage> ProposeConfChangeAsync(ConfChange change, ulong term, CancellationToken cancellation)
     {
         ulong id = _ids.Next();
-        byte[] data = ConfChangeCodec.Encode(change with { Id = id });
+        byte[] data = new ConfChange(change) { Id = id }.ToPayload();
         PendingProposal pending = _pending.Add(id, null, data, _time.GetTimestamp() + _timeoutTicks);
         ValueTask<IMessage> outcome = pending.Task;
         bool isQueued = term == 0

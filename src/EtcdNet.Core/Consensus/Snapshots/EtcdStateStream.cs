@@ -34,7 +34,7 @@ internal static class EtcdStateStream
         EtcdState state = reader.ReadState();
         SnapshotMetadata metadata = message.Metadata;
         ThrowUnlessExpected(state, metadata);
-        state.Small.ConfState = ByteString.CopyFrom(ConfStateCodec.Encode(metadata.ConfState));
+        state.Small.ConfState = metadata.ConfState.ToProtobuf().ToByteString();
         SetMembers(state.Small, message);
         // etcd 3.5 sends its v2 store in the message. Later releases keep none and send only a placeholder.
         bool hasV2Store = !message.Data.IsEmpty && EtcdVersion.Minor(state.Small.ClusterVersion) is not { Minor: >= 6 };
