@@ -1,3 +1,5 @@
+using EtcdNet.Configuration.Flags;
+
 namespace EtcdNet.Configuration;
 
 /// <summary>The members named by <c>--initial-cluster</c>, each with its peer URLs.</summary>
@@ -13,7 +15,7 @@ public sealed class InitialCluster
         new(new Dictionary<string, IReadOnlyList<EtcdUrl>> { [name] = urls });
 
     /// <summary>Parses <c>name=URL,…</c>. A name may be repeated to give it several URLs.</summary>
-    /// <exception cref="ConfigurationException">A URL is invalid. The message is etcd's.</exception>
+    /// <exception cref="ConfigurationException">An entry is invalid.</exception>
     public static InitialCluster Parse(string text)
     {
         if (EtcdUrl.FindUser(text.Split(',').Select(static part => part.Split('=', 2)[^1])) is { } user)
@@ -22,9 +24,10 @@ public sealed class InitialCluster
         foreach (var part in text.Split(',', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries))
         {
             var equals = part.IndexOf('=');
-            var name = equals < 0 ? part : part[..equals];
-            var url = equals < 0 ? "" : part[(equals + 1)..].Trim();
-            if (equals >= 0 && url.Length == 0) throw Error($"empty URL given for \"{name}\"");
+            if (equals < 0) throw Error($"expected NAME=URL, but found \"{Redactor.OfValue(part)}\"");
+            var name = part[..equals];
+            var url = part[(equals + 1)..].Trim();
+            if (url.Length == 0) throw Error($"empty URL given for \"{name}\"");
             if (!urls.TryGetValue(name, out var list)) urls[name] = list = [];
             list.Add(url);
         }

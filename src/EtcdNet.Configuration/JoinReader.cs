@@ -77,7 +77,7 @@ internal static class JoinReader
         try
         {
             string token = FileText.ReadSecret(join.TokenFile).ReplaceLineEndings("\n").Trim();
-            return token.Length >= TokenLengthMin && !token.Contains(FileText.Unreadable)
+            return token.Length >= TokenLengthMin
                 ? token
                 : throw new ConfigurationException(
                     $"{join.TokenFile} must contain at least {TokenLengthMin} characters of random text");

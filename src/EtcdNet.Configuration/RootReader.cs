@@ -77,9 +77,9 @@ internal static class RootReader
         try
         {
             string password = FileText.ReadSecret(path).TrimEnd('\r', '\n');
-            return password.Length > 0 && !password.AsSpan().ContainsAny('\n', FileText.Unreadable)
+            return password.Length > 0 && !password.Contains('\n')
                 ? password
-                : throw new ConfigurationException($"{path} must contain the password as one line of UTF-8 text");
+                : throw new ConfigurationException($"{path} must contain the password as one line");
         }
         catch (ConfigurationException error)
         {

@@ -2,7 +2,7 @@ using System.Text;
 
 namespace EtcdNet.Runtime;
 
-/// <summary>Decodes the text files that people write. A byte order mark selects the encoding, or else it is UTF-8.</summary>
+/// <summary>Decodes text files. A byte order mark selects the encoding, which is otherwise UTF-8.</summary>
 public static class TextFile
 {
     /// <summary>The character that replaces invalid bytes.</summary>
@@ -22,7 +22,7 @@ public static class TextFile
     /// <summary>Returns the text of a file, without a byte order mark.</summary>
     /// <param name="path">The path of the file.</param>
     /// <param name="keepsInvalid">Whether the caller rejects <see cref="Invalid"/> itself, except in comments.</param>
-    /// <exception cref="InvalidDataException">The file is not text. The message names the file and the line.</exception>
+    /// <exception cref="InvalidDataException">The file is not text. The message has its path and line.</exception>
     public static string Read(string path, bool keepsInvalid = false)
     {
         byte[] bytes = File.ReadAllBytes(path);

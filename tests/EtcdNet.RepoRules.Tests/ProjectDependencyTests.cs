@@ -39,7 +39,7 @@ public sealed class ProjectDependencyTests
             ["Grpc.AspNetCore.Server.Reflection", "prometheus-net.AspNetCore"]
         },
         { "EtcdNet.Hosting", ["EtcdNet.Api", "EtcdNet.CommandClient"], [] },
-        { "EtcdNet.Cli", ["EtcdNet.Hosting"], ["Microsoft.Extensions.Hosting.Systemd", "Spectre.Console"] },
+        { "EtcdNet.Cli", ["EtcdNet.Hosting"], ["DiffPlex", "Microsoft.Extensions.Hosting.Systemd", "Spectre.Console"] },
         { "EtcdNet.Host", ["EtcdNet.Cli"], [] },
         // The NuGet package contains all libraries, so it must list their dependencies.
         {

@@ -5,6 +5,7 @@ using EtcdNet.Cli.Undo;
 using EtcdNet.CommandClient;
 using EtcdNet.Configuration.Flags;
 using EtcdNet.Configuration.Options;
+using EtcdNet.Runtime;
 using EtcdNet.Storage.Progress;
 using Google.Protobuf;
 

@@ -1,7 +1,7 @@
-using EtcdNet.Cli.Terminal;
 using EtcdNet.CommandClient;
 using EtcdNet.Configuration;
 using EtcdNet.Configuration.Flags;
+using EtcdNet.Runtime;
 using EtcdNet.StateMachine;
 using EtcdNet.Storage;
 using EtcdNet.Storage.Disk;
@@ -119,7 +119,8 @@ internal static class CommandRunner
     {
         DiskFailedException failed => failed.Summary,
         RpcException => ClientFailure.Explain(error, endpoint: null),
-        InvalidDataException when words is [var file, ..] => $"{file}: {error.Message}",
+        InvalidDataException when words is [var file, ..]
+            && !error.Message.Contains($"{file}: ", StringComparison.Ordinal) => $"{file}: {error.Message}",
         _ => error.Message,
     };
 

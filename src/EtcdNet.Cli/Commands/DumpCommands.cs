@@ -22,7 +22,7 @@ internal static class DumpCommands
     [
         Command.Switch("overwrite", "Allow changes to existing keys."),
         Command.Switch("empty-values", "Accept output of etcdctl in which all values are empty."),
-        Command.Switch("skip-encoding-check", "Accept input whose text looks garbled by a wrong code page."),
+        Command.Switch("skip-encoding-check", "Accept input whose text was garbled by a wrong code page."),
         .. BulkCall.WriteFlags,
     ]);
 

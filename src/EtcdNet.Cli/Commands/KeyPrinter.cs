@@ -4,6 +4,7 @@ using EtcdNet.Cli.Terminal;
 using EtcdNet.Platform;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.Mvccpb;
+using EtcdNet.Runtime;
 using Google.Protobuf;
 
 namespace EtcdNet.Cli.Commands;

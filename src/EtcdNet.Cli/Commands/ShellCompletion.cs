@@ -1,5 +1,6 @@
 using System.Text;
 using EtcdNet.Configuration.Flags;
+using EtcdNet.Operations.Diagnostics;
 
 namespace EtcdNet.Cli.Commands;
 
@@ -87,7 +88,7 @@ internal static class ShellCompletion
                 text.Append($"                {plain}) _files; return ;;\n");
             text.Append($"            esac\n            choices=({string.Join(' ', place.Words)})\n            flags=(\n");
             foreach ((Flag flag, string name) in place.Flags.SelectMany(static flag => Names(flag).Select(name => (flag, name))))
-                text.Append($"                {Quoted($"{name}:{flag.Help}")}\n");
+                text.Append($"                {ShellCommand.Quote($"{name}:{flag.Help}")}\n");
             text.Append("            ) ;;\n");
         }
         return text.Append("""
@@ -128,7 +129,7 @@ internal static class ShellCompletion
             {
                 string letter = string.Concat(Command.LettersOf(flag).Select(static name => $" -s {name}"));
                 string value = flag.Choices.Count > 0 ? $" -x -a '{string.Join(' ', flag.Choices)}'" : flag.IsSwitch ? "" : " -r";
-                text.Append($"complete -c etcdnet -n '{condition}' -l {flag.Name}{letter}{value} -d {Quoted(flag.Help).Replace("'\\''", "\\'", StringComparison.Ordinal)}\n");
+                text.Append($"complete -c etcdnet -n '{condition}' -l {flag.Name}{letter}{value} -d {ShellCommand.Quote(flag.Help).Replace("'\\''", "\\'", StringComparison.Ordinal)}\n");
             }
         }
         return text.ToString();
@@ -142,6 +143,4 @@ internal static class ShellCompletion
 
     private static IEnumerable<string> Names(Flag flag) =>
         Command.LettersOf(flag).Select(static name => "-" + name).Prepend("--" + flag.Name);
-
-    private static string Quoted(string text) => $"'{text.Replace("'", "'\\''", StringComparison.Ordinal)}'";
 }

@@ -5,6 +5,7 @@ using EtcdNet.Configuration.Flags;
 using EtcdNet.Configuration.Options;
 using EtcdNet.Operations.Diagnostics;
 using EtcdNet.Protocol.Etcdnetpb;
+using EtcdNet.Runtime;
 using EtcdNet.StateMachine.Usage;
 using EtcdNet.Storage.Bolt;
 using EtcdNet.Storage.Snapshots;

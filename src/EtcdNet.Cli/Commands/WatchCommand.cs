@@ -1,10 +1,10 @@
-using EtcdNet.Api.Gateway;
 using EtcdNet.Cli.Client;
 using EtcdNet.Configuration;
 using EtcdNet.Configuration.Flags;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.Mvccpb;
 using EtcdNet.Protocol.Wire;
+using EtcdNet.Runtime;
 using Google.Protobuf;
 
 namespace EtcdNet.Cli.Commands;
@@ -173,11 +173,11 @@ internal class WatchCommand(CommandCall call)
             program,
             ("ETCD_WATCH_REVISION", $"{RevisionOf(change, header)}"),
             ("ETCD_WATCH_EVENT_TYPE", $"\"{KeyPrinter.NameOf(change)}\""),
-            ("ETCD_WATCH_KEY", GoFormat.Quote(change.Kv.Key.Span)),
-            ("ETCD_WATCH_VALUE", GoFormat.Quote(change.Kv.Value.Span))).ConfigureAwait(false);
+            ("ETCD_WATCH_KEY", TerminalText.Quote(change.Kv.Key.Span)),
+            ("ETCD_WATCH_VALUE", TerminalText.Quote(change.Kv.Value.Span))).ConfigureAwait(false);
         if (code == 0)
             return;
-        var quoted = program.Select(static word => GoFormat.Quote(RawText.BytesOf(word).Span));
+        var quoted = program.Select(static word => TerminalText.Quote(RawText.BytesOf(word).Span));
         call.Terminal.ErrorStream.WriteLine($"command [{string.Join(' ', quoted)}] error (exit status {code})");
         throw new ExitException(1, "");
     }

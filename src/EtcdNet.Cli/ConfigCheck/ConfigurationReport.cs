@@ -43,6 +43,7 @@ internal sealed record ConfigurationReport(
         using Logger log = new LoggerConfiguration().WriteTo.Sink(sink).CreateLogger();
         var loader = new ConfigurationLoader(commandLine, environment, log);
         EtcdOptions? options = null;
+        Setting[] quotas = [];
         try
         {
             options = loader.Load();
@@ -53,6 +54,7 @@ internal sealed record ConfigurationReport(
                 .. TlsRisks.Find(options, TimeProvider.System), .. DiskRisks.Find(options, loader.Path, log)]);
             sink.Findings.AddRange(V2Risks.Find(options));
             sink.Findings.AddRange(RootPasswordRisks.Find(options));
+            quotas = PolicySettings.Read(options.PolicyFile, log);
         }
         catch (ConfigurationException error)
         {
@@ -63,7 +65,7 @@ internal sealed record ConfigurationReport(
                 $"{name} is ignored, because the configuration file {loader.Path} takes precedence; set it there")));
         return new ConfigurationReport(
             Redactor.Of(loader.Path),
-            [.. SettingsOf(loader.Values, options, withDefaults)],
+            [.. SettingsOf(loader.Values, options, withDefaults), .. quotas],
             [.. findings.Distinct().OrderByDescending(static finding => finding.IsError)]);
     }
 

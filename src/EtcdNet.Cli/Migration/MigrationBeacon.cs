@@ -1,7 +1,7 @@
 using System.Net.Sockets;
 using System.Security.Cryptography;
 using System.Text;
-using EtcdNet.Cli.Terminal;
+using EtcdNet.Runtime;
 
 namespace EtcdNet.Cli.Migration;
 

@@ -2,6 +2,7 @@ using System.ComponentModel;
 using System.Diagnostics;
 using EtcdNet.Configuration;
 using EtcdNet.Configuration.Flags;
+using EtcdNet.Runtime;
 using EtcdNet.Storage.Disk;
 using EtcdNet.Storage.Etcd;
 
@@ -69,12 +70,18 @@ internal sealed record ServerLaunch(
     public static ServerLaunch OfFile(string path, ServerLaunch? running)
     {
         path = Path.GetFullPath(path);
-        Dictionary<string, string> variables = ToVariables(ShellWords.ReadAssignments(File.ReadAllText(path)));
+        Dictionary<string, string> variables = ToVariables(ReadEnvironmentFile(path));
         if (!variables.Keys.Any(static name => name.StartsWith("ETCD_", StringComparison.Ordinal)))
             variables = ToVariables([$"ETCD_CONFIG_FILE={path}"]);
         return new ServerLaunch(
             path, [], variables, running?.Directory ?? Environment.CurrentDirectory, running?.User ?? "");
     }
+
+    /// <summary>Returns the <c>NAME=VALUE</c> items of a file. As in systemd, comments may have any encoding.</summary>
+    /// <exception cref="InvalidDataException">The file is not text.</exception>
+    public static IEnumerable<string> ReadEnvironmentFile(string path) =>
+        ShellWords.ReadAssignments(TextFile.Read(path, keepsInvalid: true)).Select(item =>
+            item.Contains(TextFile.Invalid) ? throw new InvalidDataException($"{path}: {TextFile.NotText}") : item);
 
     /// <summary>Converts <c>NAME=VALUE</c> items. The last one of a name counts.</summary>
     public static Dictionary<string, string> ToVariables(IEnumerable<string> assignments)

@@ -1,5 +1,6 @@
 using EtcdNet.Configuration.Flags;
 using EtcdNet.Operations.Diagnostics;
+using EtcdNet.Runtime;
 
 namespace EtcdNet.Cli.Migration;
 
@@ -60,11 +61,6 @@ internal sealed class SettingsWriter
         + $"ExecStart=\nExecStart={Quote(executable)}\nEnvironmentFile=\nEnvironment=\n"
         + string.Concat(_variables.Select(static pair => $"Environment={Quote($"{pair.Key}={pair.Value}")}\n"));
 
-    private static string Quote(string text) => '"' + string.Concat(text.Select(static c => c switch
-    {
-        '"' or '\\' => $"\\{c}",
-        '%' => "%%",
-        < ' ' => $"\\x{(int)c:x2}",
-        _ => $"{c}",
-    })) + '"';
+    // systemd reads the same escapes as Go, and expands specifiers that begin with %.
+    private static string Quote(string text) => TerminalText.Quote(text.Replace("%", "%%", StringComparison.Ordinal));
 }

@@ -57,8 +57,7 @@ internal sealed class SystemdUnit(string shown)
             string path = entry.Split(" (ignore_errors=")[0];
             try
             {
-                string text = await File.ReadAllTextAsync(path).ConfigureAwait(false);
-                assignments.AddRange(ShellWords.ReadAssignments(text));
+                assignments.AddRange(ServerLaunch.ReadEnvironmentFile(path));
             }
             catch (Exception error) when (error is IOException or UnauthorizedAccessException)
             {

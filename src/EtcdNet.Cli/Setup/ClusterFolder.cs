@@ -1,6 +1,8 @@
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
+using EtcdNet.Configuration.Files;
 using EtcdNet.Operations.Diagnostics;
+using EtcdNet.Runtime;
 
 namespace EtcdNet.Cli.Setup;
 
@@ -48,7 +50,7 @@ internal sealed class ClusterFolder(string root, DateTimeOffset now)
     /// <summary>Reads a member's configuration file; null if its folder has none.</summary>
     public MemberConfiguration? ConfigurationOf(string name) =>
         OfMember(name, MemberConfiguration.FileName) is var path && File.Exists(path)
-            ? new MemberConfiguration(File.ReadAllText(path), path)
+            ? new MemberConfiguration(FileText.ReadYaml(path), path)
             : null;
 
     /// <summary>Reads a member's configuration file, which must exist.</summary>
@@ -156,7 +158,7 @@ internal sealed class ClusterFolder(string root, DateTimeOffset now)
         var files = others.Select(name => OfMember(name, MemberConfiguration.FileName))
             .Concat(Clients.Select(name => OfClient(name, "client.env"))).Append(EndpointsFile);
         foreach (string file in files.Where(File.Exists))
-            PrivateFile.Write(file, before.ReplaceUrls(File.ReadAllText(file).TrimEnd(), member));
+            PrivateFile.Write(file, before.ReplaceUrls(TextFile.Read(file).TrimEnd(), member));
         // This file is last, because a repeat after an interruption reads the previous address from it.
         PrivateFile.Write(own, after.Text);
         return after;
@@ -171,7 +173,7 @@ internal sealed class ClusterFolder(string root, DateTimeOffset now)
         File.Delete(OfClient(name, PasswordFile));
         ClientCa.WriteCertificate(OfClient(name));
         WriteBundle(name);
-        var urls = File.ReadAllText(EndpointsFile).Replace(',', ' ').Split().Where(static url => url.Length > 0);
+        var urls = TextFile.Read(EndpointsFile).Replace(',', ' ').Split().Where(static url => url.Length > 0);
         string Quoted(string file) => ShellCommand.Quote(Path.GetFullPath(OfClient(name, file)));
         PrivateFile.Write(OfClient(name, "client.env"), $"""
             # Load this file with the shell's "." command. Update the paths if you move the folder.
@@ -250,6 +252,6 @@ internal sealed class ClusterFolder(string root, DateTimeOffset now)
         // The key stores of older systems cannot import a bundle that uses AES.
         PrivateFile.Write(
             OfClient(name, "client.p12"),
-            pair.ExportPkcs12(Pkcs12ExportPbeParameters.Pkcs12TripleDesSha1, File.ReadAllText(file).Trim()));
+            pair.ExportPkcs12(Pkcs12ExportPbeParameters.Pkcs12TripleDesSha1, TextFile.Read(file).Trim()));
     }
 }

@@ -17,7 +17,7 @@ internal sealed class ProgressDisplay : IDisposable
 {
     private const string EraseToEnd = "\e[K";
     private const int TitleWidth = 24;
-    private const int DetailsWidth = 41;
+    private const int DetailsWidth = 44;
     private const int BarWidthMin = 8;
     private const int BarWidthMax = 40;
 

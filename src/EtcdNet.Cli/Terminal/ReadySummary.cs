@@ -2,6 +2,7 @@ using System.Net;
 using EtcdNet.Configuration;
 using EtcdNet.Configuration.Options;
 using EtcdNet.Observability;
+using EtcdNet.Runtime;
 using Serilog;
 
 namespace EtcdNet.Cli.Terminal;

@@ -1,5 +1,6 @@
 using System.Text;
 using EtcdNet.Platform;
+using EtcdNet.Runtime;
 using Spectre.Console;
 
 namespace EtcdNet.Cli.Terminal;

@@ -1,3 +1,4 @@
+using EtcdNet.Runtime;
 using Spectre.Console;
 using Spectre.Console.Rendering;
 

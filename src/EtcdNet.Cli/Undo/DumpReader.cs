@@ -5,6 +5,7 @@ using System.Security.Cryptography;
 using System.Text;
 using System.Text.Json;
 using EtcdNet.Protocol.Mvccpb;
+using EtcdNet.Runtime;
 using Google.Protobuf;
 
 namespace EtcdNet.Cli.Undo;
@@ -12,11 +13,11 @@ namespace EtcdNet.Cli.Undo;
 /// <summary>Streams the keys of a dump, or of the output of <c>etcdctl get -w json</c>, from UTF-8.</summary>
 internal sealed class DumpReader(Stream input)
 {
-    private const string Expected = "expected the complete output of 'etcdnet dump' or 'etcdctl get -w json'";
+    private const string Expected = "expected the complete output of 'etcdnet dump' or 'etcdctl get -w json', "
+        + "in UTF-8 or in UTF-16 with a byte order mark, and compressed only with gzip";
     private const int EntryBytesMax = 256 << 20;
 
     private readonly HashSet<long> _keyHashes = [];
-    private readonly EncodingCheck _encoding = new();
     private byte[] _buffer = new byte[1 << 16];
     private Memory<byte> _unread;
     private JsonReaderState _state = new(new() { AllowTrailingCommas = true, AllowMultipleValues = true });
@@ -34,26 +35,24 @@ internal sealed class DumpReader(Stream input)
     /// <summary>Whether the input looks like the output of etcdctl with <c>--keys-only</c>.</summary>
     public bool MayLackValues { get; private set; }
 
-    /// <summary>Whether a wrong conversion has changed the text. It is known after the last key.</summary>
-    public bool IsGarbled => _encoding.IsGarbled;
+    /// <summary>Whether <see cref="DumpWriter.CheckText"/> was changed. It is known after the last key.</summary>
+    public bool IsGarbled { get; private set; }
 
-    /// <summary>Removes gzip compression and a byte order mark, and converts UTF-16 to UTF-8.</summary>
+    /// <summary>Removes gzip compression and a byte order mark, and converts the text to UTF-8.</summary>
     public static async Task<Stream> DecodeAsync(Stream raw, bool mayBeCompressed = true)
     {
         PipeReader pipe = PipeReader.Create(raw, new StreamPipeReaderOptions(bufferSize: 1 << 16));
-        ReadOnlySequence<byte> start = (await pipe.ReadAtLeastAsync(3).ConfigureAwait(false)).Buffer;
-        byte[] head = start.Slice(0, Math.Min(3, start.Length)).ToArray();
-        int mark = head is [0xef, 0xbb, 0xbf] ? 3 : head is [0xff, 0xfe, ..] or [0xfe, 0xff, ..] ? 2 : 0;
-        pipe.AdvanceTo(start.GetPosition(mark));
+        ReadOnlySequence<byte> start = (await pipe.ReadAtLeastAsync(4).ConfigureAwait(false)).Buffer;
+        byte[] head = start.Slice(0, Math.Min(4, start.Length)).ToArray();
+        Encoding encoding = TextFile.EncodingOf(head);
+        pipe.AdvanceTo(start.GetPosition(head.AsSpan().StartsWith(encoding.Preamble) ? encoding.Preamble.Length : 0));
         Stream rest = pipe.AsStream();
         if (mayBeCompressed && head is [0x1f, 0x8b, ..])
             return await DecodeAsync(new GZipStream(rest, CompressionMode.Decompress), false).ConfigureAwait(false);
-        if (head is [(byte)'P', (byte)'K', 3] or [0x28, 0xb5, 0x2f] or [0xfd, 0x37, 0x7a] or [0x42, 0x5a, 0x68])
-            throw new InvalidDataException("the input is compressed, but not with gzip; decompress it first");
-        var utf16 = new UnicodeEncoding(head is [0xfe or 0, ..], byteOrderMark: false, throwOnInvalidBytes: true);
-        return mark == 2 || head is [(byte)'{', 0, ..] or [0, (byte)'{', ..]
-            ? Encoding.CreateTranscodingStream(rest, utf16, Encoding.UTF8)
-            : rest;
+        Encoding strict = Encoding.GetEncoding(
+            encoding.CodePage, EncoderFallback.ExceptionFallback, DecoderFallback.ExceptionFallback);
+        // The JSON reader validates UTF-8.
+        return encoding is UTF8Encoding ? rest : Encoding.CreateTranscodingStream(rest, strict, Encoding.UTF8);
     }
 
     /// <summary>Returns the keys in the order of the input.</summary>
@@ -80,8 +79,6 @@ internal sealed class DumpReader(Stream input)
                 lease = isEtcdctl ? content.GetInt64() : Convert.ToInt64(content.GetString(), 16);
             else if (!isEtcdctl)
                 throw new FormatException($"unknown field \"{name}\"");
-            if (!isEtcdctl && name is "key" or "value")
-                _encoding.AddText(name == "key" ? key! : value!);
         }
         return key is { IsEmpty: false } && value is not null
             ? new KeyValue { Key = key, Value = value, Lease = lease }
@@ -144,9 +141,8 @@ internal sealed class DumpReader(Stream input)
         }
         else if (_field == "header")
         {
-            if (_isAtCheck)
-                _encoding.AddCheck(json.GetString());
-            _isAtCheck = json.TokenType == JsonTokenType.PropertyName && json.ValueTextEquals(EncodingCheck.Field);
+            IsGarbled |= _isAtCheck && json.GetString() != DumpWriter.CheckText;
+            _isAtCheck = json.TokenType == JsonTokenType.PropertyName && json.ValueTextEquals(DumpWriter.CheckField);
             // etcdctl prints only its header if there are no keys.
             _isRecognized |= json.TokenType == JsonTokenType.PropertyName && !_isAtCheck;
         }

@@ -3,6 +3,7 @@ using System.Text;
 using System.Text.Encodings.Web;
 using System.Text.Json;
 using System.Text.Unicode;
+using EtcdNet.Cli.Terminal;
 using EtcdNet.Protocol.Mvccpb;
 using Google.Protobuf;
 
@@ -13,6 +14,15 @@ internal static class DumpWriter
 {
     /// <summary>The value of the document's "format" field.</summary>
     public const string Format = "etcdnet-dump-1";
+
+    /// <summary>The field of the header that holds <see cref="CheckText"/>.</summary>
+    public const string CheckField = "encoding_check";
+
+    /// <summary>
+    /// A known text in each dump that has escaped text. Tools such as jq replace the escapes by UTF-8, and a wrong code
+    /// page then damages this text along with the keys. A checksum would reject deliberate edits too.
+    /// </summary>
+    public const string CheckText = "\u00e9\u20ac\u4e2d\U0001f600";
 
     private const int ChunkBytes = 1 << 16;
 
@@ -30,31 +40,16 @@ internal static class DumpWriter
             buffer.Write(count++ == 0 ? "\n"u8 : ",\n"u8);
             line.ResetWrittenCount();
             hasUnicode |= WritePair(line, pair);
-            Escape(line.WrittenSpan, buffer);
+            JsonOutput.Escape(line.WrittenSpan, buffer, static _ => true);
             if (buffer.WrittenCount < ChunkBytes)
                 continue;
             write(buffer.WrittenMemory);
             buffer.ResetWrittenCount();
         }
-        string check = hasUnicode ? $",\"header\":{{\"{EncodingCheck.Field}\":\"{EncodingCheck.Text}\"}}" : "";
-        Escape(Encoding.UTF8.GetBytes($"\n]{check}}}\n"), buffer);
+        string check = hasUnicode ? $",\"header\":{{\"{CheckField}\":\"{CheckText}\"}}" : "";
+        JsonOutput.Escape(Encoding.UTF8.GetBytes($"\n]{check}}}\n"), buffer, static _ => true);
         write(buffer.WrittenMemory);
         return count;
-    }
-
-    // The JSON encoders that do this also escape quotes and HTML characters as numbers, which is hard to read.
-    private static void Escape(ReadOnlySpan<byte> json, ArrayBufferWriter<byte> buffer)
-    {
-        Span<char> units = stackalloc char[2];
-        while (json.IndexOfAnyInRange((byte)0x80, byte.MaxValue) is >= 0 and var at)
-        {
-            buffer.Write(json[..at]);
-            _ = Rune.DecodeFromUtf8(json[at..], out Rune rune, out int length);
-            foreach (char unit in units[..rune.EncodeToUtf16(units)])
-                Encoding.UTF8.GetBytes($"\\u{(int)unit:x4}", buffer);
-            json = json[(at + length)..];
-        }
-        buffer.Write(json);
     }
 
     /// <summary>Returns whether the entry has text other than ASCII.</summary>

@@ -1,14 +1,23 @@
 using System.Text.Unicode;
+using DiffPlex.Chunkers;
+using DiffPlex.DiffBuilder;
+using DiffPlex.DiffBuilder.Model;
 using EtcdNet.Operations.Diagnostics;
 using EtcdNet.Protocol.Mvccpb;
 
 namespace EtcdNet.Cli.Undo;
 
-/// <summary>Compares two values line by line in linear time. The result is not always the shortest one.</summary>
+/// <summary>Compares two values line by line.</summary>
 internal static class ValueDiff
 {
     private const int ContextLines = 2;
     private const int BytesPerLine = 32;
+
+    // DiffPlex needs quadratic time and cannot be stopped, so long values are compared in parts of this many lines.
+    private const int PartLines = 2000;
+
+    // DiffPlex's own chunker would hide a change of line endings.
+    private static readonly CustomFunctionChunker s_lines = new(static text => text.Split('\n')[..^1]);
 
     /// <summary>Returns the lines that differ and their neighbors, each preceded by +, - or a space.</summary>
     public static IEnumerable<string> Describe(KeyChange change)
@@ -28,23 +37,15 @@ internal static class ValueDiff
     /// <summary>Returns all lines of both sides in order.</summary>
     public static List<(char Sign, string Text)> Compare(string[] before, string[] after)
     {
-        // How much more often a line occurs in the rest of the new text than in the rest of the old one.
-        Dictionary<string, int> surplus = after.CountBy(static line => line).ToDictionary();
-        foreach (string line in before)
-            surplus[line] = surplus.GetValueOrDefault(line) - 1;
-        List<(char, string)> lines = [];
-        for (int i = 0, j = 0; i < before.Length || j < after.Length;)
-        {
-            char sign = i == before.Length ? '+' : j == after.Length ? '-' : before[i] == after[j] ? ' '
-                : surplus[before[i]] >= 0 && surplus[after[j]] > 0 ? '+' : '-';
-            lines.Add((sign, sign == '+' ? after[j] : before[i]));
-            if (sign != '+')
-                surplus[before[i++]]++;
-            if (sign != '-')
-                surplus[after[j++]]--;
-        }
-        return lines;
+        List<DiffPiece> lines = [];
+        for (int at = 0; at < Math.Max(before.Length, after.Length); at += PartLines)
+            lines.AddRange(InlineDiffBuilder.Diff(Part(before, at), Part(after, at), false, false, s_lines).Lines);
+        return lines.ConvertAll(static line =>
+            (line.Type switch { ChangeType.Inserted => '+', ChangeType.Deleted => '-', _ => ' ' }, line.Text));
     }
+
+    private static string Part(string[] lines, int start) =>
+        string.Concat(lines.Skip(start).Take(PartLines).Select(static line => line + "\n"));
 
     private static string[] LinesOf(KeyValue? pair) => pair is null ? []
         : KubernetesValue.Describe(pair.Value.Span) is { } text ? text.TrimEnd('\n').Split('\n')

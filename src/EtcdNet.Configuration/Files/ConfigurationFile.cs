@@ -16,7 +16,7 @@ internal static class ConfigurationFile
     /// The file is unreadable, malformed or has an invalid value. The message names the line.
     /// </exception>
     public static IReadOnlyList<IgnoredSetting> Read(string path, FlagValues values, ILogger log) =>
-        Parse(FileText.Read(path), path, values, log);
+        Parse(FileText.ReadYaml(path), path, values, log);
 
     /// <summary>Parses YAML or JSON text. <paramref name="path"/> is used only in messages.</summary>
     public static IReadOnlyList<IgnoredSetting> Parse(string text, string path, FlagValues values, ILogger log)

@@ -1,3 +1,4 @@
+using EtcdNet.Runtime;
 using YamlDotNet.Core;
 using YamlDotNet.Core.Events;
 
@@ -17,7 +18,6 @@ internal sealed class FileParser
     private const int DepthMax = 100;
     private const string MergeKey = "<<";
 
-    private readonly string text;
     private readonly string path;
     private readonly Scanner scanner;
     private readonly Parser parser;
@@ -26,7 +26,7 @@ internal sealed class FileParser
 
     private FileParser(string text, string path)
     {
-        (this.text, this.path) = (text, path);
+        this.path = path;
         scanner = new Scanner(new StringReader(text));
         parser = new Parser(scanner);
     }
@@ -42,14 +42,12 @@ internal sealed class FileParser
         }
         catch (YamlException error)
         {
-            throw YamlErrorExplainer.Explain(
-                text, path, error.Start.Line, file.scanner.CurrentPosition.Line, error.Message);
+            throw file.SyntaxError(error.Start.Line, error.Message);
         }
         catch (InvalidOperationException)
         {
             // YamlDotNet throws this for an unclosed flow sequence.
-            long line = file.scanner.CurrentPosition.Line;
-            throw YamlErrorExplainer.Explain(text, path, line, line, "A bracket is not closed.");
+            throw file.SyntaxError(file.scanner.CurrentPosition.Line, "A bracket is not closed.");
         }
     }
 
@@ -109,8 +107,8 @@ internal sealed class FileParser
     private FileScalar Scalar()
     {
         var scalar = parser.Consume<Scalar>();
-        if (scalar.Value.Contains(FileText.Unreadable))
-            throw Error(scalar, "the text is not UTF-8; save the file as UTF-8");
+        if (scalar.Value.Contains(TextFile.Invalid))
+            throw Error(scalar, TextFile.NotText);
         // Drop the trailing newline of a block scalar, which is not meant to be part of the value.
         return new FileScalar(scalar.Start.Line, scalar.Value.TrimEnd('\n'), scalar.IsPlainImplicit);
     }
@@ -132,7 +130,7 @@ internal sealed class FileParser
         {
             ParsingEvent place = parser.Current!;
             if (Node(depth + 1) is not FileScalar key)
-                throw Error(place, "a key must be text; is this a template whose {{ }} were not filled in?");
+                throw Error(place, "a key must be text, not a list or { }");
             FileNode value = Node(depth + 1);
             if (key is { Text: MergeKey, IsPlain: true })
                 Merge(value, keys);
@@ -154,6 +152,10 @@ internal sealed class FileParser
             keys.Merge(mapping.Keys);
         }
     }
+
+    private ConfigurationException SyntaxError(long line, string message) => new(
+        $"{path}: line {line}: not valid YAML: {message.TrimEnd('.')}"
+        + (scanner.CurrentPosition.Line > line ? $"; the parser stopped on line {scanner.CurrentPosition.Line}" : ""));
 
     private ConfigurationException Error(ParsingEvent place, string message) => new($"{path}: line {place.Start.Line}: {message}");
 }

@@ -1,24 +1,31 @@
-using System.Text;
 using EtcdNet.Configuration.Flags;
+using EtcdNet.Runtime;
 
 namespace EtcdNet.Configuration.Files;
 
-/// <summary>Reads a configuration file encoded as UTF-8, or as UTF-16 with a byte order mark.</summary>
+/// <summary>Reads the <see cref="TextFile"/> that a setting names.</summary>
 internal static class FileText
 {
-    /// <summary>
-    /// The character that replaces invalid UTF-8. <see cref="FileParser"/> rejects it everywhere except in comments.
-    /// </summary>
-    public const char Unreadable = '\uFFFD';
-
-    private const char ByteOrderMark = '\uFEFF';
-
+    /// <summary>Reads a file for <see cref="FileParser"/>, which rejects invalid bytes except in comments.</summary>
     /// <exception cref="ConfigurationException">The file cannot be read or is not text.</exception>
-    public static string Read(string path)
+    public static string ReadYaml(string path) => Read(path, keepsInvalid: true);
+
+    /// <summary>Reads the file of a secret. No error quotes a secret that was given instead of the path.</summary>
+    /// <exception cref="ConfigurationException">The file cannot be read or is not text.</exception>
+    public static string ReadSecret(string path) => Redactor.IsPath(path)
+        ? Read(path, keepsInvalid: false)
+        : throw new ConfigurationException(
+            "no such file or directory, or no access to it; the value must be the path of a file, not the secret");
+
+    private static string Read(string path, bool keepsInvalid)
     {
         try
         {
-            return Decode(File.ReadAllBytes(path), path);
+            return TextFile.Read(path, keepsInvalid);
+        }
+        catch (InvalidDataException error)
+        {
+            throw new ConfigurationException(error.Message);
         }
         catch (Exception error) when (error is FileNotFoundException or DirectoryNotFoundException)
         {
@@ -28,27 +35,5 @@ internal static class FileText
         {
             throw new ConfigurationException($"open {path}: {error.Message}");
         }
-    }
-
-    /// <summary>Reads the file of a secret. No error quotes a secret that was given instead of the path.</summary>
-    /// <exception cref="ConfigurationException">The file cannot be read or is not text.</exception>
-    public static string ReadSecret(string path) => Redactor.IsPath(path)
-        ? Read(path)
-        : throw new ConfigurationException(
-            "no such file or directory, or no access to it; the value must be the path of a file, not the secret");
-
-    private static string Decode(byte[] bytes, string path)
-    {
-        Encoding encoding = bytes switch
-        {
-            [0xFF, 0xFE, ..] => Encoding.Unicode,
-            [0xFE, 0xFF, ..] => Encoding.BigEndianUnicode,
-            _ => Encoding.UTF8,
-        };
-        string text = encoding.GetString(bytes).TrimStart(ByteOrderMark);
-        int zero = text.IndexOf('\0');
-        return zero < 0
-            ? text
-            : throw new ConfigurationException($"{path}: line {text.AsSpan(0, zero).Count('\n') + 1}: zero bytes, as in UTF-16 without a byte order mark; save the file as UTF-8");
     }
 }

@@ -57,10 +57,13 @@ internal static class FileValue
     };
 
     /// <summary>
-    /// Rewrites an integer that has a decimal point or an exponent as plain digits. Other text is unchanged.
+    /// Rewrites an integer that has an exponent or ends in <c>.0</c> as plain digits. Other text is unchanged, so that
+    /// <c>50.000</c>, whose point may separate thousands, is not taken for 50.
     /// </summary>
     private static string AsInteger(string text) =>
-        !GoValue.TryParseInteger(text, out _) && decimal.TryParse(text, NumberStyles.Float, CultureInfo.InvariantCulture, out decimal number)
+        !GoValue.TryParseInteger(text, out _)
+            && (text.Split('.') is [_] or [_, "0"] || text.AsSpan().ContainsAny('e', 'E'))
+            && decimal.TryParse(text, NumberStyles.Float, CultureInfo.InvariantCulture, out decimal number)
             && decimal.Truncate(number) == number
             ? number.ToString("0", CultureInfo.InvariantCulture)
             : text;

@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Text;
 using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Runtime;
 using Google.Protobuf;
 
 namespace EtcdNet.Core.Calls;
@@ -151,24 +152,10 @@ public static class RequestFormatter
             text.Append(CultureInfo.InvariantCulture, $" {name}:{value}");
     }
 
-    /// <summary>Formats a key. Unprintable bytes are escaped in octal, and long keys are truncated.</summary>
+    /// <summary>Formats a key. Unprintable bytes are escaped, and long keys are truncated.</summary>
     public static string Key(ByteString key) => Quote(key)[1..^1];
 
-    private static string Quote(ByteString bytes)
-    {
-        var text = new StringBuilder("\"");
-        ReadOnlySpan<byte> span = bytes.Span;
-        foreach (byte value in span[..Math.Min(span.Length, KeyBytesMax)])
-        {
-            if (value is (byte)'"' or (byte)'\\')
-                text.Append('\\').Append((char)value);
-            else if (value is >= (byte)' ' and <= (byte)'~')
-                text.Append((char)value);
-            else
-                text.Append(CultureInfo.InvariantCulture, $"\\{Convert.ToString(value, 8).PadLeft(3, '0')}");
-        }
-        if (span.Length > KeyBytesMax)
-            text.Append("...");
-        return text.Append('"').ToString();
-    }
+    private static string Quote(ByteString bytes) => bytes.Length <= KeyBytesMax
+        ? TerminalText.Quote(bytes.Span)
+        : $"{TerminalText.Quote(bytes.Span[..KeyBytesMax])[..^1]}...\"";
 }

@@ -2,6 +2,7 @@ using System.Globalization;
 using EtcdNet.Configuration;
 using EtcdNet.Configuration.Files;
 using EtcdNet.Core.Policies;
+using EtcdNet.Runtime;
 
 namespace EtcdNet.Hosting.Policies;
 
@@ -18,7 +19,7 @@ internal sealed class PolicyParser(string path)
 
     /// <summary>Reads and parses a file.</summary>
     /// <exception cref="ConfigurationException">The file is unreadable or invalid.</exception>
-    public static Policy Read(string path) => Parse(FileText.Read(path), path);
+    public static Policy Read(string path) => Parse(FileText.ReadYaml(path), path);
 
     /// <summary>Parses YAML or JSON text. <paramref name="path"/> is used only in errors.</summary>
     /// <exception cref="ConfigurationException">The text is invalid. The message names the line.</exception>
@@ -54,6 +55,8 @@ internal sealed class PolicyParser(string path)
             return inherited;
         if (node is FileScalar { Text: Unlimited })
             return new ClientLimits();
+        if (node is not FileMapping)
+            throw Error(node.Line, $"{name}: expected keys with values, or {Unlimited}, but found {Describe(node)}");
         Dictionary<string, FileNode> keys = Keys(
             node, name, [LimitErrors.Requests, Burst, LimitErrors.Bytes, LimitErrors.Watches, LimitErrors.Leases]);
         long? rate = Number(keys, LimitErrors.Requests, least: 1);
@@ -73,7 +76,7 @@ internal sealed class PolicyParser(string path)
     private List<PrefixQuota> QuotaList(FileNode node)
     {
         if (node is not FileList list)
-            throw Error(node.Line, $"{Quotas}: expected a list; start each quota with '- prefix:'");
+            throw Error(node.Line, $"{Quotas}: expected a list of '- prefix: ...', but found {Describe(node)}");
         List<PrefixQuota> quotas = [];
         var prefixes = new HashSet<string>(StringComparer.Ordinal);
         foreach (FileNode item in list.Items)
@@ -93,7 +96,7 @@ internal sealed class PolicyParser(string path)
     private Dictionary<string, FileNode> Keys(FileNode node, string owner, string[]? known)
     {
         if (node is not FileMapping mapping)
-            throw Error(node.Line, $"{owner}: expected keys with values; write 'key: value'");
+            throw Error(node.Line, $"{owner}: expected keys with values, but found {Describe(node)}");
         foreach ((FileKey key, FileKey by) in mapping.Keys.Replaced)
         {
             if (key.Name == by.Name)
@@ -103,7 +106,8 @@ internal sealed class PolicyParser(string path)
         foreach (FileKey key in mapping.Keys.All)
         {
             if (known is not null && Array.IndexOf(known, key.Name) < 0)
-                throw Error(key.Line, $"unknown key \"{key.Name}\"{DidYouMean.Hint(key.Name, known, "")}");
+                throw Error(
+                    key.Line, $"unknown key {TerminalText.Quote(key.Name)}{DidYouMean.Hint(key.Name, known, "")}");
             if (key.Name.Length == 0)
                 throw Error(key.Line, $"a client name cannot be empty; use {Policy.AnonymousEntry}");
             if (key.Value is FileScalar { IsNull: true })
@@ -125,7 +129,7 @@ internal sealed class PolicyParser(string path)
         if (FileValue.TryParseInteger(text, out Int128 whole) && whole >= least && whole <= ValueMax)
             return (long)whole;
         string expected = isSize ? "a size such as 10MiB" : $"a whole number of at least {least}";
-        throw Error(node.Line, $"{name}: expected {expected}, or {Unlimited}");
+        throw Error(node.Line, $"{name}: expected {expected}, or {Unlimited}, but found {Describe(node)}");
     }
 
     private static bool TryParse(string text, bool isSize, out long value)
@@ -158,6 +162,14 @@ internal sealed class PolicyParser(string path)
         "GIB" or "GI" => 1L << 30,
         "TIB" or "TI" => 1L << 40,
         _ => 0,
+    };
+
+    private static string Describe(FileNode node) => node switch
+    {
+        // The flag may name another file by mistake, whose text is then one long value.
+        FileScalar { Text: var text } => text.Length <= 24 ? TerminalText.Quote(text) : "a long text",
+        FileList => "a list",
+        _ => "keys with values",
     };
 
     private ConfigurationException Error(long line, string message) => new($"{path}: line {line}: {message}");

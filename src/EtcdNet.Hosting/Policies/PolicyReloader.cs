@@ -67,6 +67,7 @@ internal sealed class PolicyReloader : IDisposable
         if (contents.Error is not null)
             throw new ConfigurationException(contents.Error);
         Policy policy = PolicyParser.Parse(contents.Text, _path);
+        PolicyWarnings.Log(policy, _log);
         _apply(policy);
         _metrics.Loaded(policy);
     }
@@ -75,7 +76,7 @@ internal sealed class PolicyReloader : IDisposable
     {
         try
         {
-            return new Contents(FileText.Read(_path), null);
+            return new Contents(FileText.ReadYaml(_path), null);
         }
         catch (ConfigurationException error)
         {

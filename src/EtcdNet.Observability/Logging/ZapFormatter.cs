@@ -6,6 +6,7 @@ using System.Text.Encodings.Web;
 using System.Text.Json;
 using EtcdNet.Configuration;
 using EtcdNet.Configuration.Options;
+using EtcdNet.Runtime;
 using Serilog.Events;
 using Serilog.Parsing;
 
@@ -52,7 +53,8 @@ public static class ZapFormatter
         var line = new StringBuilder();
         line.Append(Timestamp(entry.Timestamp)).Append('\t').Append(ZapLevel.Name(entry.Level)).Append('\t');
         if (Caller(entry) is { } caller) line.Append(caller).Append('\t');
-        line.Append(Escaped(Message(entry)));
+        // A newline must not forge a log line, nor a tab a column.
+        line.Append(TerminalText.Escape(Message(entry)));
         Encoding.UTF8.GetBytes(line.ToString(), output);
         if (entry.Exception is null && !Fields(entry).Any()) return;
 
@@ -131,27 +133,6 @@ public static class ZapFormatter
 
     private static LogEventPropertyValue Hex(LogEventPropertyValue value) =>
         value is ScalarValue { Value: IFormattable number } ? new ScalarValue(number.ToString("x", CultureInfo.InvariantCulture)) : value;
-
-    /// <summary>
-    /// Escapes control characters, so that a newline cannot forge a log line and a tab cannot forge a column.
-    /// </summary>
-    private static string Escaped(string text)
-    {
-        if (!text.Any(char.IsControl)) return text;
-        var escaped = new StringBuilder();
-        foreach (char character in text)
-        {
-            escaped.Append(character switch
-            {
-                '\n' => "\\n",
-                '\r' => "\\r",
-                '\t' => "\\t",
-                _ when char.IsControl(character) => $"\\u{(int)character:x4}",
-                _ => character.ToString(),
-            });
-        }
-        return escaped.ToString();
-    }
 
     private static void WriteFields(LogEvent entry, Utf8JsonWriter json)
     {

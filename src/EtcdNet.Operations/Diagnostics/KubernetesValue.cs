@@ -1,8 +1,8 @@
 using System.Buffers;
-using System.Globalization;
 using System.Security.Cryptography;
 using System.Text;
 using System.Text.Unicode;
+using EtcdNet.Runtime;
 using Google.Protobuf;
 using WireType = Google.Protobuf.WireFormat.WireType;
 
@@ -222,23 +222,7 @@ internal sealed class KubernetesValue
         yield return Escape(Encoding.UTF8.GetString(text));
     }
 
-    // Escapes the characters that could control a terminal or reorder a line.
-    private static string Escape(string text)
-    {
-        var escaped = new StringBuilder(text.Length);
-        Span<char> units = stackalloc char[2];
-        foreach (Rune rune in text.EnumerateRunes())
-        {
-            if (escaped.Length >= LengthMax)
-                break;
-            if (Rune.GetUnicodeCategory(rune) is UnicodeCategory.Control or UnicodeCategory.Format
-                or UnicodeCategory.LineSeparator or UnicodeCategory.ParagraphSeparator)
-                escaped.Append(rune.Value switch { '\t' => @"\t", '\r' => @"\r", int code => $@"\u{{{code:x}}}" });
-            else
-                escaped.Append(units[..rune.EncodeToUtf16(units)]);
-        }
-        return escaped.ToString();
-    }
+    private static string Escape(string text) => TerminalText.Escape(text[..Math.Min(text.Length, LengthMax)]);
 
     private readonly record struct Field(int Number, long? Integer, ArraySegment<byte> Bytes);
 }

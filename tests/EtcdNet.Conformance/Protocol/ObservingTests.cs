@@ -100,16 +100,16 @@ public sealed class ObservingTests
         // The applier also logs slow batches with this message, but without these fields.
         var applied = Lines(server, "apply request took too long").Where(line => line.TryGetProperty("prefix", out _)).ToArray();
         Assert.Contains(applied, line => line.GetProperty("prefix").GetString() == ""
-            && line.GetProperty("request").GetString()!.EndsWith("put:<key:\"slow\\012key\" value_size:12 >", StringComparison.Ordinal));
+            && line.GetProperty("request").GetString()!.EndsWith("put:<key:\"slow\\nkey\" value_size:12 >", StringComparison.Ordinal));
         Assert.Contains(applied, line => line.GetProperty("prefix").GetString() == "read-only range "
-            && line.GetProperty("request").GetString() == "key:\"slow\\012key\"");
+            && line.GetProperty("request").GetString() == "key:\"slow\\nkey\"");
         Assert.Contains(Lines(server, "request stats"), line => line.GetProperty("response type").GetString() == "/etcdserverpb.KV/Put");
         var put = Assert.Single(Lines(server, "trace["), line => line.GetProperty("msg").GetString()!.EndsWith(" put", StringComparison.Ordinal));
-        Assert.Equal("{key:slow\\012key; req_size:24; response_revision:2; }", put.GetProperty("detail").GetString());
+        Assert.Equal("{key:slow\\nkey; req_size:24; response_revision:2; }", put.GetProperty("detail").GetString());
         Assert.Equal(put.GetProperty("step_count").GetInt32(), put.GetProperty("steps").GetArrayLength());
         Assert.Matches(@"^trace\[\d+\] 'process raft request'  \(duration: [\d.]+(µs|ms)\)$", put.GetProperty("steps")[0].GetString());
         Assert.Matches(@"^trace\[\d+\] 'apply the request to the store'  \(duration: ", put.GetProperty("steps")[1].GetString());
-        Assert.Contains(Lines(server, "trace["), line => line.GetProperty("detail").GetString() == "{range_begin:slow\\012key; range_end:; response_count:1; response_revision:2; }"
+        Assert.Contains(Lines(server, "trace["), line => line.GetProperty("detail").GetString() == "{range_begin:slow\\nkey; range_end:; response_count:1; response_revision:2; }"
             && line.GetProperty("steps").EnumerateArray().Last().GetString()!.Contains("'range keys from in-memory index tree'", StringComparison.Ordinal));
         Assert.DoesNotContain("confidential", server.Log, StringComparison.Ordinal);
         using var http = new HttpClient { BaseAddress = server.ClientUrl };

@@ -28,9 +28,10 @@ public sealed class DumpFormatTests
             await DumpWriter.WriteAsync(StreamAsync(pairs), 7, bytes => dump.AddRange(bytes.Span));
             Assert.True(Ascii.IsValid(dump.ToArray()));
             string text = Encoding.UTF8.GetString([.. dump]).Replace("\n", "\r\n", StringComparison.Ordinal);
+            Assert.Equal(pairs, await ReadAsync(Encoding.UTF8.GetBytes(text)));
             foreach (Encoding encoding in (Encoding[])[Encoding.UTF8, Encoding.Unicode, Encoding.BigEndianUnicode])
             {
-                Assert.Equal(pairs, await ReadAsync(encoding.GetBytes(text)));
+                Assert.Equal(pairs, await ReadAsync(encoding.GetBytes('\ufeff' + text)));
                 Assert.Equal(pairs, await ReadAsync(Gzip(encoding.GetBytes('\ufeff' + text))));
             }
             foreach (int length in (int[])[random.Next(dump.Count - 1), dump.Count - 2, dump.Count - 3, dump.Count - 4])
@@ -56,23 +57,20 @@ public sealed class DumpFormatTests
     }
 
     [Theory]
-    [InlineData(437, true)]
-    [InlineData(866, true)]
-    [InlineData(932, true)]
-    [InlineData(1252, true)]
-    [InlineData(20127, true)]
-    [InlineData(437, false)]
-    [InlineData(850, false)]
-    public async Task Unescaped_text_is_accepted_unless_a_code_page_has_garbled_it(int codePage, bool hasCheck)
+    [InlineData(437)]
+    [InlineData(866)]
+    [InlineData(932)]
+    [InlineData(1252)]
+    [InlineData(20127)]
+    public async Task Unescaped_text_is_accepted_unless_a_code_page_has_garbled_it(int codePage)
     {
         KeyValue[] pairs = [new() { Key = ByteString.CopyFrom(97), Value = ByteString.CopyFromUtf8("Z\u00fcrich") }];
         List<byte> dump = [];
         await DumpWriter.WriteAsync(StreamAsync(pairs), 7, bytes => dump.AddRange(bytes.Span));
-        // This is the output of jq, or without the check that of 0.2.0.
+        // This is the output of jq.
         string text = System.Text.RegularExpressions.Regex.Unescape(Encoding.ASCII.GetString([.. dump]));
-        text = hasCheck ? text : text.Split(",\"header\"")[0] + "}";
         Assert.Equal(pairs, await ReadAsync(Encoding.UTF8.GetBytes(text)));
-        Assert.Equal(pairs, await ReadAsync(Encoding.Unicode.GetBytes(text)));
+        Assert.Equal(pairs, await ReadAsync(Encoding.Unicode.GetBytes('\ufeff' + text)));
 
         Encoding page = CodePagesEncodingProvider.Instance.GetEncoding(codePage) ?? Encoding.GetEncoding(codePage);
         using var garbled = new MemoryStream(Encoding.Convert(page, Encoding.UTF8, Encoding.UTF8.GetBytes(text)));
@@ -85,7 +83,7 @@ public sealed class DumpFormatTests
     public void A_diff_contains_both_sides_and_marks_only_an_inserted_line()
     {
         var random = new Random(1);
-        string[] words = ["a", "b", "c", "}", ""];
+        string[] words = ["a", "a\r", "A", " a", "b", "}", ""];
         for (int round = 0; round < 500; round++)
         {
             string[] before = random.GetItems(words, random.Next(12)), after = random.GetItems(words, random.Next(12));
@@ -95,6 +93,32 @@ public sealed class DumpFormatTests
             int at = random.Next(before.Length + 1);
             Assert.Single(ValueDiff.Compare(before, [.. before[..at], "a", .. before[at..]]), line => line.Sign != ' ');
         }
+    }
+
+    [Fact]
+    public void A_moved_line_is_the_only_change() => Assert.Equal(
+        [('+', "d"), (' ', "a"), (' ', "b"), (' ', "c"), ('-', "d")],
+        ValueDiff.Compare(["a", "b", "c", "d"], ["d", "a", "b", "c"]));
+
+    [Fact]
+    public void Long_values_are_compared_in_parts()
+    {
+        string[] before = [.. Enumerable.Range(0, 50_001).Select(static i => $"a{i}")];
+        string[] after = [.. before[..45_000].Select(static line => $"{line}b")];
+        var lines = ValueDiff.Compare(before, after);
+        Assert.Equal(before, lines.Where(static line => line.Sign != '+').Select(static line => line.Text));
+        Assert.Equal(after, lines.Where(static line => line.Sign != '-').Select(static line => line.Text));
+        Assert.Equal(2000, lines.FindIndex(static line => line.Sign == '+'));
+    }
+
+    [Fact]
+    public async Task Invalid_or_unmarked_UTF16_is_rejected()
+    {
+        byte[] bytes = Encoding.Unicode.GetBytes("\ufeff{\"keys\":[{\"key\":\"a\",\"value\":\"#\"}]}");
+        Assert.Single(await ReadAsync(bytes));
+        await Assert.ThrowsAsync<InvalidDataException>(() => ReadAsync(bytes[2..]));
+        bytes[Array.IndexOf(bytes, (byte)'#') + 1] = 0xd8;
+        await Assert.ThrowsAsync<InvalidDataException>(() => ReadAsync(bytes));
     }
 
     private static async IAsyncEnumerable<KeyValue> StreamAsync(KeyValue[] pairs)

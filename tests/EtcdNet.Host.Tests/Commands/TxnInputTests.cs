@@ -5,6 +5,7 @@ using EtcdNet.Configuration;
 using EtcdNet.Configuration.Flags;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.Wire;
+using EtcdNet.Runtime;
 using EtcdNet.Testing;
 
 namespace EtcdNet.Host.Tests.Commands;
@@ -21,7 +22,7 @@ public sealed class TxnInputTests
         {
             (byte[] key, byte[] value) = (Bytes(), Bytes());
             Assert.Equal(key, RawText.BytesOf(RawText.Of(key)).ToByteArray());
-            (string k, string v) = (GoFormat.Quote(key), GoFormat.Quote(value));
+            (string k, string v) = (TerminalText.Quote(key), TerminalText.Quote(value));
             string text = $"value({k}) != {v}\n\nput -- {k} {v}\n\ndel -- {k}\n\n";
             byte[] input = Encoding.UTF8.GetBytes(round % 2 == 0 ? text : "\uFEFF" + text.ReplaceLineEndings("\r\n"));
             TxnRequest txn = Read(input);

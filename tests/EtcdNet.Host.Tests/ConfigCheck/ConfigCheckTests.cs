@@ -375,6 +375,24 @@ public sealed class ConfigCheckTests : IDisposable
         Assert.Equal(hasV2 && hasRoot, output.Contains("warning: --enable-v2 serves", StringComparison.Ordinal));
     }
 
+    [Theory]
+    [InlineData("/teams/a b/é", "/teams/a b/é", false)]
+    [InlineData("“/teams/”", "“/teams/”", true)]
+    [InlineData("/teams/\u00a0", @"/teams/\u00a0", true)]
+    [InlineData("/te\u200bams/", @"/te\u200bams/", true)]
+    [InlineData("'/teams/ '", "/teams/ ", true)]
+    [InlineData("/teams/\"", "/teams/\\\"", true)]
+    [InlineData("/teams/*", "/teams/*", true)]
+    public async Task Quotas_are_shown_and_unusual_names_cause_a_warning(string name, string shown, bool warns)
+    {
+        string path = _directory.At("policy.yml");
+        await File.WriteAllTextAsync(path, $"clients:\n  {name}: unlimited\nquotas:\n- prefix: {name}\n  keys: 5\n");
+        (_, string output, _) = await RunAsync([], "--etcdnet-policy-file", path, "--data-dir", _directory.At("data"));
+        Assert.Equal($"bytes: unlimited, keys: 5 {path}", Row(output, $"quota \"{shown}\""));
+        Assert.Equal(warns, output.Contains($"matched literally (prefix: \"{shown}\")", StringComparison.Ordinal));
+        Assert.Equal(warns, output.Contains($"matched literally (client: \"{shown}\")", StringComparison.Ordinal));
+    }
+
     private static async Task AssertSilentAsync(Dictionary<string, string> environment, params string[] arguments)
     {
         (_, string output, string error) = await RunAsync(environment, arguments);

@@ -108,6 +108,8 @@ public sealed class CommandLineTests
     [InlineData("error parsing CompactionRetention: time: invalid duration \"1x\"", "--auto-compaction-retention", "1x")]
     [InlineData("enabling feature gate LeaseCheckpointPersist requires enabling feature gate LeaseCheckpoint",
         "--feature-gates=LeaseCheckpoint=false,LeaseCheckpointPersist=true")]
+    [InlineData("error setting up initial cluster: expected NAME=URL, but found \"http://b:2\"",
+        "--initial-cluster", "a=http://a:1,http://b:2")]
     [InlineData("error setting up initial cluster: empty URL given for \"a\"", "--initial-cluster", "a=")]
     [InlineData("cannot listen on TLS for 127.0.0.1:1: KeyFile and CertFile are not presented", "--listen-peer-urls", "https://127.0.0.1:1")]
     [InlineData("cannot listen on TLS for /run/sock: KeyFile and CertFile are not presented", "--listen-peer-urls", "unixs:///run/sock")]

@@ -1,5 +1,6 @@
 using System.Text;
 using EtcdNet.Configuration.Flags;
+using EtcdNet.Runtime;
 
 namespace EtcdNet.Host.Tests.Configuration;
 
@@ -127,7 +128,7 @@ public sealed class FileReadingTests
     public void Bytes_that_are_no_UTF8_do_no_harm_in_a_comment()
     {
         Assert.Equal("x", ReadFile.Of(Encoding.Latin1.GetBytes("# Größe\nname: x\n")).Values.Text("name"));
-        Assert.Equal("line 2: the text is not UTF-8; save the file as UTF-8",
+        Assert.Equal($"line 2: {TextFile.NotText}",
             ReadFile.Refusal(Encoding.Latin1.GetBytes("name: x\ndata-dir: Größe\n")));
     }
 

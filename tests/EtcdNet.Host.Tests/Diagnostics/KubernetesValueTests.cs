@@ -29,7 +29,7 @@ public sealed class KubernetesValueTests(ITestOutputHelper output)
           1: hi
           2: |
             a
-            b\u{202e}
+            b\u202e
           3: (hex)
             ff1b
 

@@ -43,7 +43,7 @@ public sealed class LogTests
     public void The_console_form_shows_what_a_terminal_would_obey()
     {
         var line = Write(log => log.Error("bad {Name}", "a\tb\r\u001b[2Jc\u009b"), LogFormat.Console);
-        Assert.Equal("bad a\\tb\\r\\u001b[2Jc\\u009b", line.Split('\t')[2]);
+        Assert.Equal("bad a\\tb\\r\\x1b[2Jc\\u009b", line.Split('\t')[2]);
         Assert.DoesNotContain(line.TrimEnd('\n').Replace("\t", "", StringComparison.Ordinal), char.IsControl);
     }
 

@@ -54,6 +54,10 @@ public sealed class PolicyFileTests(ITestOutputHelper output)
     [InlineData("default: {}\ndefault: {}", "line 2: \"default\" is already set on line 1")]
     [InlineData("default:\n  burst: 5", "line 2: burst and requests-per-second")]
     [InlineData("default: {leases: 1.5}", "line 1: leases: expected a whole number")]
+    [InlineData("default: {leases: 50.000}",
+        "line 1: leases: expected a whole number of at least 0, or unlimited, but found \"50.000\"")]
+    [InlineData("clients: {root: Unlimited}",
+        "line 1: root: expected keys with values, or unlimited, but found \"Unlimited\"")]
     [InlineData("default: {leases: 1e+19}", "line 1: leases: expected a whole number")]
     [InlineData("default: {leases: -1}", "line 1: leases: expected a whole number")]
     [InlineData("default: {bytes-per-second: 99999999TiB}", "line 1: bytes-per-second: expected a size")]

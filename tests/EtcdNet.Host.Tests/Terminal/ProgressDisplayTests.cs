@@ -20,12 +20,12 @@ public sealed class ProgressDisplayTests : IDisposable
     {
         using var display = new ProgressDisplay(new TerminalStream(_screen, IsTerminal: true), _progress, _time);
         CopyAQuarter();
-        Assert.EndsWith("20 MB of 80 MB, 10 MB/s, 6s left\e[K", _screen.ToString(), StringComparison.Ordinal);
+        Assert.EndsWith("20 MB of 80 MB, 10 MB/s, 6 s left\e[K", _screen.ToString(), StringComparison.Ordinal);
         // Without colours, erasing is the only escape sequence. In particular, the cursor is never hidden.
         Assert.DoesNotContain('\e', _screen.ToString().Replace("\e[K", "", StringComparison.Ordinal));
         Assert.DoesNotContain('\n', _screen.ToString());
         _progress.End();
-        Assert.EndsWith("20 MB in 2.0s, 10 MB/s\n", _screen.ToString(), StringComparison.Ordinal);
+        Assert.EndsWith("20 MB in 2 s, 10 MB/s\n", _screen.ToString(), StringComparison.Ordinal);
     }
 
     [Fact]
@@ -50,7 +50,7 @@ public sealed class ProgressDisplayTests : IDisposable
         var dumb = new TerminalStream(_screen, IsTerminal: true) { IsDumb = true };
         using var display = new ProgressDisplay(dumb, _progress, _time);
         CopyAQuarter();
-        Assert.Equal($"{"Copying",-24} 20 MB of 80 MB, 10 MB/s, 6s left\n", _screen.ToString());
+        Assert.Equal($"{"Copying",-24} 20 MB of 80 MB, 10 MB/s, 6 s left\n", _screen.ToString());
     }
 
     [Fact]

@@ -2,6 +2,7 @@ using System.Text;
 using System.Text.Json;
 using EtcdNet.Cli.Terminal;
 using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Runtime;
 using EtcdNet.Testing;
 
 namespace EtcdNet.Host.Tests.Terminal;
@@ -39,6 +40,13 @@ public sealed class TerminalOutputTests
             Assert.Equal(escaped, TerminalText.Escape(escaped));
         }
     }
+
+    [Fact]
+    public void Quoting_uses_the_escapes_of_Go() => Assert.Equal(
+        """
+        "\"\\\a\b\t\n\v\f\r\x00\x7f é😀\u00a0\u202e\ue000\U000e0001\xe2\x82"
+        """,
+        TerminalText.Quote([.. "\"\\\a\b\t\n\v\f\r\0\u007f é😀\u00a0\u202e\ue000\U000e0001"u8, 0xe2, 0x82]));
 
     [Fact]
     public void A_piped_table_is_aligned_and_has_no_colour_or_wrapping()

@@ -5,6 +5,7 @@ using EtcdNet.CommandClient;
 using EtcdNet.Configuration.Flags;
 using EtcdNet.Configuration.Options;
 using EtcdNet.Protocol.Wire;
+using EtcdNet.Runtime;
 using EtcdNet.StateMachine.Errors;
 using Google.Protobuf;
 using Grpc.Core;

@@ -1,7 +1,6 @@
-using System.Text;
-using EtcdNet.Api.Gateway;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.Mvccpb;
+using EtcdNet.Runtime;
 using Google.Protobuf;
 using Field = (string Name, object? Value);
 
@@ -100,8 +99,8 @@ internal static class EtcdctlFields
 
     private static string Text(object? value) => value switch
     {
-        ByteString bytes => GoFormat.Quote(bytes.Span),
-        string text => GoFormat.Quote(Encoding.UTF8.GetBytes(text)),
+        ByteString bytes => TerminalText.Quote(bytes.Span),
+        string text => TerminalText.Quote(text),
         bool flag => flag ? "true" : "false",
         _ => $"{value}".ToUpperInvariant(),
     };
