@@ -31,6 +31,9 @@ internal sealed class PolicyParser(string path)
             throw Error(next, "a policy file has only one document");
         if (file.Root is null or FileScalar { IsNull: true })
             throw Error(1, "the policy file is empty; write {} for no limits");
+        // The text is not quoted, because the flag may name the file of a secret by mistake.
+        if (file.Root is FileScalar)
+            throw Error(file.Root.Line, "expected keys with values; write 'key: value'");
         Dictionary<string, FileNode> keys =
             Keys(file.Root, "the policy", [Policy.DefaultEntry, Policy.AnonymousEntry, Clients, Quotas]);
         ClientLimits defaults = Limits(keys.GetValueOrDefault(Policy.DefaultEntry), Policy.DefaultEntry, new());
@@ -166,8 +169,7 @@ internal sealed class PolicyParser(string path)
 
     private static string Describe(FileNode node) => node switch
     {
-        // The flag may name another file by mistake, whose text is then one long value.
-        FileScalar { Text: var text } => text.Length <= 24 ? TerminalText.Quote(text) : "a long text",
+        FileScalar scalar => TerminalText.Quote(scalar.Text),
         FileList => "a list",
         _ => "keys with values",
     };

@@ -49,6 +49,7 @@ public sealed class PolicyFileTests(ITestOutputHelper output)
 
     [Theory]
     [InlineData("# nothing", "line 1: the policy file is empty")]
+    [InlineData("secret", "line 1: expected keys with values; write 'key: value'")]
     [InlineData("default:\n  watchs: 1", "line 2: unknown key \"watchs\". Did you mean watches?")]
     [InlineData("default: {}\nclients:", "line 2: \"clients\" has no value")]
     [InlineData("default: {}\ndefault: {}", "line 2: \"default\" is already set on line 1")]
