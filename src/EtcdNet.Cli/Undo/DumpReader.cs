@@ -63,7 +63,7 @@ internal sealed class DumpReader(Stream input)
             yield return pair;
     }
 
-    private KeyValue Parse(JsonElement entry, bool isEtcdctl)
+    private static KeyValue Parse(JsonElement entry, bool isEtcdctl)
     {
         // etcdctl omits an empty value.
         ByteString? key = null, value = isEtcdctl ? ByteString.Empty : null;
