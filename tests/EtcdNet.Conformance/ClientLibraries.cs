@@ -23,7 +23,7 @@ internal static class ClientLibraries
             "netty-transport",
         ];
         string[] jars = [.. names.Select(static name => $"/usr/share/java/{name}.jar")];
-        Skip.IfNot(jars.All(File.Exists), "needs grpc-java and its libraries, which tests/run installs");
+        Assert.SkipUnless(jars.All(File.Exists), "needs grpc-java and its libraries, which tests/run installs");
         // Running a source file needs the compiler.
         Require.Program("javac");
         return string.Join(':', jars);
@@ -33,7 +33,8 @@ internal static class ClientLibraries
     public static string NodeModules()
     {
         string root = Path.Combine(ServerTarget.Artifacts(), "node");
-        Skip.IfNot(File.Exists(Path.Combine(root, "installed.json")), "needs the npm clients that tests/run installs");
+        Assert.SkipUnless(
+            File.Exists(Path.Combine(root, "installed.json")), "needs the npm clients that tests/run installs");
         return Path.Combine(root, "node_modules");
     }
 }

@@ -23,9 +23,9 @@ public sealed class DockerEngine : IAsyncLifetime
 
     private static string Script => Path.Combine(Project, "engine");
 
-    public Task InitializeAsync() => Task.CompletedTask;
+    public ValueTask InitializeAsync() => ValueTask.CompletedTask;
 
-    public async Task DisposeAsync()
+    public async ValueTask DisposeAsync()
     {
         if (_engine is not null)
         {
@@ -53,7 +53,7 @@ public sealed class DockerEngine : IAsyncLifetime
     private async Task StartAsync()
     {
         CommandResult check = await Command.RunAsync(Script, ["check"]);
-        Skip.If(check.ExitCode != 0, $"a private Docker engine needs {check.Error.Trim()}");
+        Assert.SkipWhen(check.ExitCode != 0, $"a private Docker engine needs {check.Error.Trim()}");
         ServerTarget.RequireNative();
         string etcd = Path.GetDirectoryName(ServerTarget.Oracle.Tool("etcdutl"))!;
         _engine = Command.Start(Script, ["serve", _directory]);

@@ -9,7 +9,7 @@ internal static class Helm
     public static string Require()
     {
         string path = Path.Combine(ServerTarget.Artifacts(), "kubernetes", "bin", "helm");
-        Skip.IfNot(File.Exists(path), "needs Kubernetes, which tests/run installs with micromamba");
+        Assert.SkipUnless(File.Exists(path), "needs Kubernetes, which tests/run installs with micromamba");
         return path;
     }
 

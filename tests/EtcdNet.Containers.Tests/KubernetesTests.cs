@@ -1,6 +1,5 @@
 using System.Diagnostics;
 using EtcdNet.Testing.Processes;
-using Xunit.Abstractions;
 
 namespace EtcdNet.Containers.Tests;
 
@@ -42,7 +41,7 @@ public sealed class KubernetesTests(DockerEngine engine, ITestOutputHelper outpu
     [MemberData(nameof(Scenarios))]
     public async Task The_chart_keeps_acknowledged_writes(string scenario)
     {
-        Skip.IfNot(engine.IsPrivate, "needs the private Docker engine; unset ETCDNET_DOCKER_HOST");
+        Assert.SkipUnless(engine.IsPrivate, "needs the private Docker engine; unset ETCDNET_DOCKER_HOST");
         Helm.Require();
         Require.Program("/usr/bin/python3");
         await using Shell shell = await Shell.OpenAsync(engine);

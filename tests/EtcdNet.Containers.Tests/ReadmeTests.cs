@@ -1,5 +1,4 @@
 using EtcdNet.Testing.Processes;
-using Xunit.Abstractions;
 
 namespace EtcdNet.Containers.Tests;
 

@@ -1,8 +1,10 @@
 using System.Net;
 using System.Net.Sockets;
 using EtcdNet.Testing.Processes;
+using Xunit.Sdk;
+using Xunit.v3;
 
-[assembly: CollectionBehavior(DisableTestParallelization = true)]
+[assembly: Parallelization(Mode = ParallelMode.None)]
 
 namespace EtcdNet.Embedded.Tests;
 

@@ -71,7 +71,7 @@ public sealed class RequiredPackageTests : IDisposable
 
     private Command StartTraced(params string[] arguments)
     {
-        Skip.IfNot(OperatingSystem.IsLinux(), "needs Linux");
+        Assert.SkipUnless(OperatingSystem.IsLinux(), "needs Linux");
         return Command.Start(s_program, arguments, new Dictionary<string, string>
         {
             ["DOTNET_ReadyToRun"] = "0",

@@ -4,7 +4,6 @@ using EtcdNet.Model.Script;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.Mvccpb;
 using EtcdNet.StateMachine;
-using Xunit.Abstractions;
 
 namespace EtcdNet.Model.Tests;
 

@@ -1,6 +1,5 @@
 using System.Globalization;
 using EtcdNet.Testing;
-using Xunit.Abstractions;
 
 namespace EtcdNet.Model.Tests;
 

@@ -13,13 +13,13 @@ public sealed partial class EarlyReturnTests
     {
         string found = string.Join('\n', Repository.SourceFiles("tests")
             .SelectMany(static path => Find(Repository.Lines(path)).Select(line => $"{path}:{line + 1}")));
-        Assert.True(found.Length == 0, $"Use Require or Skip.If instead of returning early:\n{found}");
+        Assert.True(found.Length == 0, $"Use Require or Assert.Skip instead of returning early:\n{found}");
     }
 
     [Theory]
     [InlineData("[Fact]|void T()|{| if (x)|  return; // why|}", 1)]
     [InlineData("[Fact]|Task T()|{| if (x) return Task.CompletedTask;|}", 1)]
-    [InlineData("[SkippableTheory]|[InlineData(1)]|void T(| int x)|{| try|  F();| catch| {|  return;| }|}", 1)]
+    [InlineData("[Theory]|[InlineData(1)]|void T(| int x)|{| try|  F();| catch| {|  return;| }|}", 1)]
     [InlineData("void Helper()|{| if (!Environment.IsPrivilegedProcess)|  return;|}", 1)]
     [InlineData("[Fact]|void T()|{| Run(() =>| {|  if (x)|   return;| });|}", 0)]
     [InlineData("[Fact]|void T() => Helper();||void Helper()|{| if (x)|  return;|}", 0)]

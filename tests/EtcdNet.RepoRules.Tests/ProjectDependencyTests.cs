@@ -69,7 +69,7 @@ public sealed class ProjectDependencyTests
     {
         IEnumerable<string?> folders =
             Directory.GetDirectories(Path.Combine(Repository.Root, "src"), "EtcdNet.*").Select(Path.GetFileName);
-        IEnumerable<string?> planned = Projects.Select(static row => (string?)row[0]);
+        IEnumerable<string?> planned = Projects.Select(static row => row.Data.Item1);
         Assert.Equal(planned.Order(StringComparer.Ordinal), folders.Order(StringComparer.Ordinal));
     }
 

@@ -3,7 +3,6 @@ using EtcdNet.StateMachine.Auth;
 using EtcdNet.StateMachine.Tests.Auth;
 using EtcdNet.StateMachine.Tests.Support;
 using EtcdNet.StateMachine.Txn;
-using Xunit.Abstractions;
 
 namespace EtcdNet.StateMachine.Tests;
 

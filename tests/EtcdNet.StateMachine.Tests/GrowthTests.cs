@@ -8,7 +8,6 @@ using EtcdNet.StateMachine.Slabs;
 using EtcdNet.StateMachine.Tests.Support;
 using EtcdNet.StateMachine.Txn;
 using EtcdNet.StateMachine.Usage;
-using Xunit.Abstractions;
 using SortOrder = EtcdNet.Protocol.Etcdserverpb.RangeRequest.Types.SortOrder;
 using SortTarget = EtcdNet.Protocol.Etcdserverpb.RangeRequest.Types.SortTarget;
 using Target = EtcdNet.Protocol.Etcdserverpb.Compare.Types.CompareTarget;

@@ -4,7 +4,6 @@ using EtcdNet.StateMachine;
 using EtcdNet.Storage.Tests.Support;
 using EtcdNet.Testing;
 using Google.Protobuf;
-using Xunit.Abstractions;
 
 namespace EtcdNet.Storage.Tests;
 

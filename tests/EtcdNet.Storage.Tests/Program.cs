@@ -1,13 +1,25 @@
 using EtcdNet.Storage.Tests.Durability;
 using EtcdNet.Storage.Tests.Support;
+using Xunit.Runner.InProc.SystemConsole;
 
 namespace EtcdNet.Storage.Tests;
 
-/// <summary>The child process of <see cref="KillTests"/>: writes and reports each acknowledged entry until it is killed.</summary>
+/// <summary>
+/// Runs the tests, or the child process of <see cref="KillTests"/>, which writes and reports each acknowledged entry
+/// until it is killed.
+/// </summary>
 internal static class Program
 {
-    private static Task Main(string[] args) =>
-        args[2] == nameof(Life) ? Task.Run(() => WriteKeys(args)) : WriteEntriesAsync(args);
+    /// <summary>The first argument of the child process.</summary>
+    public const string Writer = "writer";
+
+    private static async Task<int> Main(string[] args)
+    {
+        if (args is not [Writer, .. string[] rest])
+            return await ConsoleRunner.Run(args);
+        await (rest[2] == nameof(Life) ? Task.Run(() => WriteKeys(rest)) : WriteEntriesAsync(rest));
+        return 0;
+    }
 
     private static void WriteKeys(string[] args)
     {

@@ -6,7 +6,7 @@ using EtcdNet.Testing.Processes;
 namespace EtcdNet.Windows.Tests;
 
 /// <summary>Runs the programs of EtcdNet.Windows.App in a temporary Wine prefix with its own wineserver.</summary>
-public sealed class Wine : IAsyncLifetime, IDisposable
+public sealed class Wine : IAsyncLifetime
 {
     private const string Loader = "/usr/lib/wine/wine64";
     private const string Server = "/usr/lib/wine/wineserver64";
@@ -21,9 +21,9 @@ public sealed class Wine : IAsyncLifetime, IDisposable
     /// <summary>The name of a Linux path inside Wine.</summary>
     public static string PathOf(string path) => "Z:" + path.Replace('/', '\\');
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
-        Skip.IfNot(RuntimeInformation.OSArchitecture == Architecture.X64, "needs an x64 processor");
+        Assert.SkipUnless(RuntimeInformation.OSArchitecture == Architecture.X64, "needs an x64 processor");
         Require.Program(Loader);
         WriteDaemonSettings();
         // The server stays in the foreground, and outlives its clients by at most a minute if the test host is killed.
@@ -35,7 +35,7 @@ public sealed class Wine : IAsyncLifetime, IDisposable
         await configure.SucceedAsync();
     }
 
-    public async Task DisposeAsync()
+    public async ValueTask DisposeAsync()
     {
         if (_server is null)
             return;
@@ -43,9 +43,8 @@ public sealed class Wine : IAsyncLifetime, IDisposable
         await using (RunningProgram stop = Launch(Server, ["--kill"]))
             await stop.ExitCodeAsync();
         await _server.DisposeAsync();
+        _prefix.Dispose();
     }
-
-    public void Dispose() => _prefix.Dispose();
 
     /// <summary>Starts a program of the win-x64 build.</summary>
     internal RunningProgram Start(string program, params IEnumerable<string> arguments) =>

@@ -6,7 +6,7 @@ using EtcdNet.Testing.Clients;
 using EtcdNet.Testing.Processes;
 using EtcdNet.Testing.Requests;
 using Google.Protobuf;
-using Xunit.Abstractions;
+using Xunit.Sdk;
 
 namespace EtcdNet.Cluster.Tests.Entries;
 

@@ -8,7 +8,7 @@ namespace EtcdNet.Cluster.Tests.Faults;
 /// <summary>Checks two servers and an arbiter.</summary>
 public sealed class ArbiterTests
 {
-    [SkippableFact]
+    [Fact]
     public async Task An_arbiter_with_the_only_copy_of_a_write_passes_it_on_and_hands_over()
     {
         ServerTarget.RequireEtcdNet();

@@ -15,7 +15,7 @@ public sealed class DivergenceTests
 {
     private static readonly TimeSpan s_limit = TimeSpan.FromSeconds(90);
 
-    [SkippableFact]
+    [Fact]
     public async Task A_member_with_one_wrong_value_stops_serving_and_says_why()
     {
         ServerTarget.RequireEtcdNet();

@@ -1,7 +1,6 @@
 using EtcdNet.Testing;
 using EtcdNet.Testing.Matrix;
 using EtcdNet.Testing.Processes;
-using Xunit.Abstractions;
 
 namespace EtcdNet.Cluster.Tests.Faults;
 

@@ -4,6 +4,7 @@ using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Testing.Clients;
 using EtcdNet.Testing.Clusters;
 using Google.Protobuf;
+using Xunit.Sdk;
 
 namespace EtcdNet.Cluster.Tests.Faults;
 

@@ -8,7 +8,7 @@ public sealed class LeaderPriorityTests
 {
     private static readonly TimeSpan s_limit = TimeSpan.FromSeconds(120);
 
-    [SkippableFact]
+    [Fact]
     public async Task The_preferred_member_leads_and_its_clients_behave_as_in_etcd_when_it_is_alone()
     {
         ServerTarget.RequireEtcdNet();

@@ -1,6 +1,7 @@
 using System.Globalization;
 using EtcdNet.Testing.Clusters;
 using EtcdNet.Testing.Processes;
+using Xunit.Sdk;
 
 namespace EtcdNet.Cluster.Tests.Faults;
 

@@ -135,7 +135,7 @@ public sealed class ImportedAuthTests
 
     private static async Task<ProcessCluster> StartEtcdAsync(int size)
     {
-        Skip.If(ServerTarget.Installed.AtLeast(3, 5), "needs etcd 3.4");
+        Assert.SkipWhen(ServerTarget.Installed.AtLeast(3, 5), "needs etcd 3.4");
         ProcessCluster cluster = await ProcessCluster.StartAsync(
             new() { Size = size, Target = ServerTarget.Installed, Flags = ["--bcrypt-cost", "4"] });
         try

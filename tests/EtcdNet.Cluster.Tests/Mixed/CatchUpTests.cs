@@ -5,6 +5,7 @@ using EtcdNet.Testing.Clients;
 using EtcdNet.Testing.Clusters;
 using EtcdNet.Testing.Processes;
 using Google.Protobuf;
+using Xunit.Sdk;
 
 namespace EtcdNet.Cluster.Tests.Mixed;
 

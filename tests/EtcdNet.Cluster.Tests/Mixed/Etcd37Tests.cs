@@ -8,7 +8,6 @@ using EtcdNet.Testing.Clusters;
 using EtcdNet.Testing.Load;
 using EtcdNet.Testing.Processes;
 using Google.Protobuf;
-using Xunit.Abstractions;
 
 namespace EtcdNet.Cluster.Tests.Mixed;
 

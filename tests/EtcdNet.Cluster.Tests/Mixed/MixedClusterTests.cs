@@ -4,7 +4,7 @@ using EtcdNet.Testing;
 using EtcdNet.Testing.Clusters;
 using EtcdNet.Testing.Load;
 using EtcdNet.Testing.Processes;
-using Xunit.Abstractions;
+using Xunit.Sdk;
 
 namespace EtcdNet.Cluster.Tests.Mixed;
 

@@ -3,6 +3,7 @@ using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
 using EtcdNet.Testing.Clusters;
 using EtcdNet.Testing.Processes;
+using Xunit.Sdk;
 
 namespace EtcdNet.Cluster.Tests.Mixed;
 

@@ -61,9 +61,8 @@ public sealed class KnownMetricsTests
         await Deadline.UntilAsync(
             async () => (text = await http.GetStringAsync("/metrics")).Contains("\netcd_network_peer_round_trip_time_seconds_count{", StringComparison.Ordinal), s_limit);
         string[] lines = text.Split('\n');
-        foreach (object[] row in s_known)
+        foreach ((string name, string type, string labels) in s_known.Select(static row => row.Data))
         {
-            (string name, string type, string labels) = ((string)row[0], (string)row[1], (string)row[2]);
             Assert.Contains($"# TYPE {name} {type}", lines);
             string sample = type == "histogram" ? $"{name}_count" : name;
             string[] series = [.. lines.Where(line => line.StartsWith(sample + (labels.Length > 0 ? "{" : " "), StringComparison.Ordinal))];

@@ -4,7 +4,6 @@ using EtcdNet.Testing;
 using EtcdNet.Testing.Clusters;
 using EtcdNet.Testing.Load;
 using EtcdNet.Testing.Processes;
-using Xunit.Abstractions;
 
 namespace EtcdNet.Cluster.Tests.Overload;
 

@@ -7,7 +7,6 @@ using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Testing.Clients;
 using EtcdNet.Testing.Processes;
 using Google.Protobuf;
-using Xunit.Abstractions;
 using Xunit.Sdk;
 
 namespace EtcdNet.Cluster.Tests.Procedures;

@@ -5,7 +5,6 @@ using EtcdNet.Testing.Clusters;
 using EtcdNet.Testing.Load;
 using EtcdNet.Testing.Processes;
 using Google.Protobuf;
-using Xunit.Abstractions;
 using static EtcdNet.Cluster.Tests.Replicas.ReplicaSteps;
 
 namespace EtcdNet.Cluster.Tests.Replicas;

@@ -49,7 +49,7 @@ public sealed class AuthenticationTests : IDisposable
     [Fact]
     public async Task Users_and_tokens_survive_a_restart()
     {
-        Skip.IfNot(ServerTarget.UnderTest.IsEtcdNet, "etcd does not store tokens");
+        Assert.SkipUnless(ServerTarget.UnderTest.IsEtcdNet, "etcd does not store tokens");
         await using var server = await StartAsync();
         var before = await TokenAsync(server);
         for (int restart = 0; restart < 2; restart++)

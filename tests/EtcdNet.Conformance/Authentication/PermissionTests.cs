@@ -2,7 +2,6 @@ using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Testing;
 using EtcdNet.Testing.Permissions;
 using EtcdNet.Testing.Processes;
-using Xunit.Abstractions;
 
 namespace EtcdNet.Conformance.Authentication;
 

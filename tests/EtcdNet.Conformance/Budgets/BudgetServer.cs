@@ -31,7 +31,7 @@ public sealed class BudgetServer : IAsyncLifetime
     private ServerProcess Server => _server ?? throw new InvalidOperationException("the server is not started yet");
 
     /// <inheritdoc/>
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         ServerTarget.RequireNative(); // A Debug build allocates more.
         ServerPlace place = ServerPlace.OnLoopback("default").OnOneProcessor();
@@ -44,7 +44,7 @@ public sealed class BudgetServer : IAsyncLifetime
     }
 
     /// <inheritdoc/>
-    public Task DisposeAsync() => _server?.DisposeAsync().AsTask() ?? Task.CompletedTask;
+    public ValueTask DisposeAsync() => _server?.DisposeAsync() ?? ValueTask.CompletedTask;
 
     /// <summary>Sends requests sequentially from one client.</summary>
     public Task SendAsync(string method, int requests) =>

@@ -8,21 +8,20 @@ using EtcdNet.Testing.Processes;
 namespace EtcdNet.Conformance.Commands;
 
 /// <summary>Damages a member's WAL and follows the advice in the resulting error message.</summary>
-public sealed class RecoveryAdviceTests : IAsyncLifetime, IDisposable
+public sealed class RecoveryAdviceTests : IAsyncLifetime
 {
     private const string Value = "acknowledged";
     private readonly TempDirectory _directory = new();
     private readonly List<ServerProcess> _servers = [];
 
-    public Task InitializeAsync() => Task.CompletedTask;
+    public ValueTask InitializeAsync() => ValueTask.CompletedTask;
 
-    public async Task DisposeAsync()
+    public async ValueTask DisposeAsync()
     {
         foreach (ServerProcess server in _servers)
             await server.DisposeAsync();
+        _directory.Dispose();
     }
-
-    public void Dispose() => _directory.Dispose();
 
     /// <summary>With two members the intact one has no quorum, so the advice leads to <c>recover</c>.</summary>
     [Theory]

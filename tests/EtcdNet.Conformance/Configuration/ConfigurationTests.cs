@@ -2,7 +2,6 @@ using System.Collections.Concurrent;
 using EtcdNet.Testing;
 using EtcdNet.Testing.Certificates;
 using EtcdNet.Testing.Processes;
-using Xunit.Abstractions;
 
 namespace EtcdNet.Conformance.Configuration;
 

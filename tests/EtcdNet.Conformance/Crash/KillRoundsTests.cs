@@ -4,7 +4,6 @@ using EtcdNet.Testing.Clients;
 using EtcdNet.Testing.Processes;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Testing;
-using Xunit.Abstractions;
 
 namespace EtcdNet.Conformance.Crash;
 

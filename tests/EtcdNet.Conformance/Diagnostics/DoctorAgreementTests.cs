@@ -34,12 +34,12 @@ public sealed class DoctorAgreementTests
         await cluster.Doctor.UntilAsync("version-skew", "ok");
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task An_unfinished_upgrade_is_reported()
     {
         await using var cluster = await ProcessCluster.CreateAsync(new() { Target = ServerTarget.Oracle, Size = 2 });
         cluster.Members[1].Target = ServerTarget.Installed;
-        Skip.If(
+        Assert.SkipWhen(
             cluster.Members[1].Target.Version >= cluster.Members[0].Target.Version, "needs an older etcd in /usr/bin");
         await cluster.StartAllAsync();
 

@@ -8,7 +8,7 @@ namespace EtcdNet.Conformance.Diagnostics;
 /// memory limit run from the files of <c>etcdnet init</c>, and hosts/NAME stands for a host's /etc/etcdnet.
 /// </summary>
 [Trait("needs", "tools")]
-public sealed class DoctorSettingsTests : IAsyncLifetime, IDisposable
+public sealed class DoctorSettingsTests : IAsyncLifetime
 {
     private const string Shell = """
         cd "$1"
@@ -29,7 +29,7 @@ public sealed class DoctorSettingsTests : IAsyncLifetime, IDisposable
 
     private DoctorClient Doctor => DoctorOf("root");
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         ServerTarget.RequireEtcdNet();
         await RunAsync($$"""
@@ -51,13 +51,12 @@ public sealed class DoctorSettingsTests : IAsyncLifetime, IDisposable
         await Doctor.UntilAsync(static all => all.Of("restart").Severity + all.Of("shared-files").Severity == "okok");
     }
 
-    public async Task DisposeAsync()
+    public async ValueTask DisposeAsync()
     {
         foreach (Command member in _members.Values)
             await member.DisposeAsync();
+        _directory.Dispose();
     }
-
-    public void Dispose() => _directory.Dispose();
 
     [Fact]
     public async Task Files_that_would_not_start_a_member_are_reported_while_it_serves()

@@ -80,7 +80,7 @@ public sealed class DoctorSpaceTests
         await AssertWritableAsync(cluster);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_disk_that_another_program_filled_is_named()
     {
         await using SmallDisk disk = await SmallDisk.MountAsync("size=128m");

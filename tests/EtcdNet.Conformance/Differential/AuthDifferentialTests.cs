@@ -2,7 +2,6 @@ using EtcdNet.Conformance.Differential.Sessions;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Testing;
 using EtcdNet.Testing.Processes;
-using Xunit.Abstractions;
 
 namespace EtcdNet.Conformance.Differential;
 

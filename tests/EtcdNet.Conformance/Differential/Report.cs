@@ -1,5 +1,3 @@
-using Xunit.Abstractions;
-
 namespace EtcdNet.Conformance.Differential;
 
 /// <summary>Summarizes what a differential run covered.</summary>

@@ -13,7 +13,7 @@ namespace EtcdNet.Conformance.Documentation;
 /// Follows docs/operations/secure-maintenance.md with three members that have mutual TLS, authentication and a memory
 /// limit. They run from the files of <c>etcdnet init</c>, and hosts/NAME stands for a host's /etc/etcdnet.
 /// </summary>
-public sealed class SecureMaintenanceTests : IAsyncLifetime, IDisposable
+public sealed class SecureMaintenanceTests : IAsyncLifetime
 {
     private const string Shell = """
         cd "$1"
@@ -34,15 +34,14 @@ public sealed class SecureMaintenanceTests : IAsyncLifetime, IDisposable
     private volatile ClientFiles? _client;
     private int _written;
 
-    public Task InitializeAsync() => Task.CompletedTask;
+    public ValueTask InitializeAsync() => ValueTask.CompletedTask;
 
-    public async Task DisposeAsync()
+    public async ValueTask DisposeAsync()
     {
         foreach (Command member in _members.Values)
             await member.DisposeAsync();
+        _directory.Dispose();
     }
-
-    public void Dispose() => _directory.Dispose();
 
     [Fact]
     public async Task The_cas_and_members_change_without_a_failed_write()

@@ -5,7 +5,7 @@ using EtcdNet.Testing.Processes;
 namespace EtcdNet.Conformance.EtcdCtl;
 
 /// <summary>Runs diff, revert, dump and load against EtcdNet and etcd, and checks the results with etcdctl.</summary>
-public sealed class UndoTests : IAsyncLifetime, IDisposable
+public sealed class UndoTests : IAsyncLifetime
 {
     private static readonly TimeSpan s_limit = TimeSpan.FromMinutes(2);
 
@@ -14,11 +14,14 @@ public sealed class UndoTests : IAsyncLifetime, IDisposable
 
     public static TheoryData<bool> Servers => [false, true];
 
-    public Task InitializeAsync() => Task.CompletedTask;
+    public ValueTask InitializeAsync() => ValueTask.CompletedTask;
 
-    public Task DisposeAsync() => _server?.DisposeAsync().AsTask() ?? Task.CompletedTask;
-
-    public void Dispose() => _files.Dispose();
+    public async ValueTask DisposeAsync()
+    {
+        if (_server is not null)
+            await _server.DisposeAsync();
+        _files.Dispose();
+    }
 
     [Theory]
     [MemberData(nameof(Servers))]

@@ -27,7 +27,7 @@ public sealed class AuthMemoryTests : IAsyncLifetime
 
     private string Root { get; set; } = "";
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         await _server.StartAsync();
         Client = new GrpcTestClient(_server.ClientUrl);
@@ -38,7 +38,7 @@ public sealed class AuthMemoryTests : IAsyncLifetime
         Root = await LogInAsync("root");
     }
 
-    public async Task DisposeAsync()
+    public async ValueTask DisposeAsync()
     {
         Client?.Dispose();
         await _server.DisposeAsync();

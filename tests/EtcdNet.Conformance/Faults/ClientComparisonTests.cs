@@ -4,7 +4,6 @@ using EtcdNet.Testing.Clusters;
 using EtcdNet.Testing.Load;
 using EtcdNet.Testing.Processes;
 using Google.Protobuf;
-using Xunit.Abstractions;
 
 namespace EtcdNet.Conformance.Faults;
 

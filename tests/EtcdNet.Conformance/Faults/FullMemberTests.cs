@@ -11,7 +11,7 @@ using static EtcdNet.Protocol.Etcdserverpb.AlarmRequest.Types;
 namespace EtcdNet.Conformance.Faults;
 
 /// <summary>Under a real heap limit, each kind of state stops growing in time, survives a restart and can go.</summary>
-public sealed class FullMemberTests : IAsyncLifetime, IDisposable
+public sealed class FullMemberTests : IAsyncLifetime
 {
     private const int Learners = 8;
     private const int UrlBytesMax = 4096;
@@ -29,17 +29,16 @@ public sealed class FullMemberTests : IAsyncLifetime, IDisposable
 
     private EtcdClient _client = null!;
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         _peer.Bind(new IPEndPoint(IPAddress.Loopback, 0));
         await _server.StartAsync();
         _client = new EtcdClient(_server.ClientUrl);
     }
 
-    public Task DisposeAsync() => _server.DisposeAsync().AsTask();
-
-    public void Dispose()
+    public async ValueTask DisposeAsync()
     {
+        await _server.DisposeAsync();
         _client?.Dispose();
         _peer.Dispose();
     }

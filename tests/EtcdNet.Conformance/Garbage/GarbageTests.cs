@@ -6,7 +6,6 @@ using EtcdNet.Testing;
 using EtcdNet.Testing.Clients;
 using EtcdNet.Testing.Processes;
 using Google.Protobuf;
-using Xunit.Abstractions;
 
 namespace EtcdNet.Conformance.Garbage;
 

@@ -16,9 +16,9 @@ public sealed class OpenBodyTests : IAsyncLifetime
 
     private ServerProcess _server = null!;
 
-    public async Task InitializeAsync() => _server = await ServerProcess.StartAsync(ServerTarget.EtcdNet);
+    public async ValueTask InitializeAsync() => _server = await ServerProcess.StartAsync(ServerTarget.EtcdNet);
 
-    public async Task DisposeAsync() => await _server.DisposeAsync();
+    public async ValueTask DisposeAsync() => await _server.DisposeAsync();
 
     [Fact]
     public async Task A_watch_tells_events_as_they_come_and_takes_more_requests_meanwhile()

@@ -128,7 +128,7 @@ internal sealed class ApiServer : IAsyncDisposable
     {
         string folder = version == Newest ? "kubernetes" : $"kubernetes-{version}";
         string path = Path.Combine(ServerTarget.Artifacts(), folder, "bin", program);
-        Skip.IfNot(File.Exists(path), $"needs Kubernetes {version}, which tests/run installs with micromamba");
+        Assert.SkipUnless(File.Exists(path), $"needs Kubernetes {version}, which tests/run installs with micromamba");
         return path;
     }
 

@@ -5,7 +5,7 @@ using EtcdNet.Testing.Processes;
 namespace EtcdNet.Conformance.Kubernetes;
 
 /// <summary>Three members that require client certificates, and a Kubernetes API server that uses all three.</summary>
-public sealed class KubernetesCluster : IAsyncLifetime, IDisposable
+public sealed class KubernetesCluster : IAsyncLifetime
 {
     private readonly TestCertificates _authority = new();
     private ProcessCluster? _members;
@@ -14,7 +14,7 @@ public sealed class KubernetesCluster : IAsyncLifetime, IDisposable
     internal ApiServer Api => _api ?? throw new InvalidOperationException("the API server is not started yet");
 
     /// <inheritdoc/>
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         string[] urls = [.. FreePorts.Take(3).Select(static port => $"https://127.0.0.1:{port}")];
         _members = await ProcessCluster.StartAsync(new() { Configure = one => Configure(one, urls[one.Number]) });
@@ -24,17 +24,16 @@ public sealed class KubernetesCluster : IAsyncLifetime, IDisposable
     }
 
     /// <inheritdoc/>
-    public async Task DisposeAsync()
+    public async ValueTask DisposeAsync()
     {
         if (_api is not null)
             await _api.DisposeAsync();
         if (_members is not null)
             await _members.DisposeAsync();
+        _authority.Dispose();
     }
 
     /// <inheritdoc/>
-    public void Dispose() => _authority.Dispose();
-
     /// <summary>Returns the current leader.</summary>
     internal async Task<ServerProcess> LeaderAsync() => (await _members!.LeaderAsync()).Server;
 

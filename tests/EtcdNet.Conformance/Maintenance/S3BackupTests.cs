@@ -14,7 +14,7 @@ namespace EtcdNet.Conformance.Maintenance;
 /// Backups to S3 with settings from the environment. These tests need server processes: the AWS SDK reads the
 /// environment once per process, and it uses reflection that can fail in the native executable only.
 /// </summary>
-public sealed class S3BackupTests : IAsyncLifetime, IDisposable
+public sealed class S3BackupTests : IAsyncLifetime
 {
     private const string Saved = "saved and verified a backup";
     private const string Failed = "failed to save a backup";
@@ -27,7 +27,7 @@ public sealed class S3BackupTests : IAsyncLifetime, IDisposable
     private S3Store _store = null!;
     private S3Store _services = null!;
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         _store = await S3Store.StartAsync();
         _store.HasObjectLock = true;
@@ -42,13 +42,12 @@ public sealed class S3BackupTests : IAsyncLifetime, IDisposable
         _environment["HTTP_PROXY"] = _environment["HTTPS_PROXY"] = _environment["ALL_PROXY"] = "";
     }
 
-    public async Task DisposeAsync()
+    public async ValueTask DisposeAsync()
     {
         await _store.DisposeAsync();
         await _services.DisposeAsync();
+        _home.Dispose();
     }
-
-    public void Dispose() => _home.Dispose();
 
     [Theory]
     [InlineData("variables")]

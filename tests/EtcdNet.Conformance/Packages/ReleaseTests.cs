@@ -12,7 +12,8 @@ public sealed class ReleaseTests
         Require.Mounts();
         Require.Program("buildah");
         Require.Program("dpkg-deb");
-        Skip.IfNot(File.Exists($"{ServerTarget.EtcdNet.Binary}.dbg"), "needs the symbols of the native executable");
+        Assert.SkipUnless(
+            File.Exists($"{ServerTarget.EtcdNet.Binary}.dbg"), "needs the symbols of the native executable");
         // Other tests build the tool too, and two builds of it must not overlap.
         await PackageScript.MakeAsync("tool");
         using TempDirectory directory = new(), records = new();

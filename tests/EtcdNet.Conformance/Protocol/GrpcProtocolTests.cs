@@ -154,7 +154,7 @@ public sealed class GrpcProtocolTests(ServerFixture fixture) : IClassFixture<Ser
     [Fact]
     public async Task A_client_api_version_that_is_no_text_is_refused()
     {
-        Skip.IfNot(fixture.Server.Target.AtLeast(3, 6), "does not apply to etcd before 3.6");
+        Assert.SkipUnless(fixture.Server.Target.AtLeast(3, 6), "does not apply to etcd before 3.6");
         byte[] request = GrpcFrames.Encode(new StatusRequest());
         var reply = await _client.CallBytesAsync("/etcdserverpb.Maintenance/Status", request, new Dictionary<string, string> { ["client-api-version"] = "3.6.\u00ff" });
         Assert.Equal((GrpcStatus.InvalidArgument, "etcdserver: invalid client api version"), (reply.Status, reply.Message));

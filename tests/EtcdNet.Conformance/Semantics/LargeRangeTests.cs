@@ -4,7 +4,6 @@ using EtcdNet.Protocol.Mvccpb;
 using EtcdNet.Testing.Clients;
 using EtcdNet.Testing.Processes;
 using Google.Protobuf;
-using Xunit.Abstractions;
 
 namespace EtcdNet.Conformance.Semantics;
 
@@ -86,7 +85,7 @@ public sealed class LargeRangeTests(LargeRangeTests.Fixture fixture, ITestOutput
     private static ByteString Text(string text) => ByteString.CopyFromUtf8(text);
 
     /// <summary>A server that is preloaded with the test keys.</summary>
-    public sealed class Fixture : IAsyncLifetime, IDisposable
+    public sealed class Fixture : IAsyncLifetime
     {
         public const int KeysPerTxn = 120;
         private ServerProcess? _server;
@@ -99,7 +98,7 @@ public sealed class LargeRangeTests(LargeRangeTests.Fixture fixture, ITestOutput
         /// <summary>Revision of the first transaction.</summary>
         public long FirstRevision { get; private set; }
 
-        public async Task InitializeAsync()
+        public async ValueTask InitializeAsync()
         {
             _server = await ServerProcess.StartAsync();
             _client = new EtcdClient(_server.ClientUrl);
@@ -115,9 +114,11 @@ public sealed class LargeRangeTests(LargeRangeTests.Fixture fixture, ITestOutput
             }
         }
 
-        public async Task DisposeAsync() => await Server.DisposeAsync();
-
-        public void Dispose() => _client?.Dispose();
+        public async ValueTask DisposeAsync()
+        {
+            await Server.DisposeAsync();
+            _client?.Dispose();
+        }
 
         private static byte[] ValueOf(int number)
         {

@@ -3,7 +3,6 @@ using EtcdNet.Protocol.Mvccpb;
 using EtcdNet.Testing.Clients;
 using EtcdNet.Testing.Processes;
 using Google.Protobuf;
-using Xunit.Abstractions;
 
 namespace EtcdNet.Conformance.Semantics;
 

@@ -56,7 +56,7 @@ public sealed partial class SocketTests
     [Fact]
     public async Task Only_connections_between_members_retransmit_early()
     {
-        Skip.IfNot(Environment.OSVersion.Version >= new Version(6, 15), "needs Linux 6.15");
+        Assert.SkipUnless(Environment.OSVersion.Version >= new Version(6, 15), "needs Linux 6.15");
         await using ProcessCluster cluster = await ProcessCluster.StartAsync(
             new() { Size = 2, HasNamespaces = true, Target = ServerTarget.EtcdNet });
 

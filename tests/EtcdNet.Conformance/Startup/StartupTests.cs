@@ -178,7 +178,7 @@ public sealed class StartupTests
             await AssertServesAsync(limited);
         }
 
-        Skip.IfNot(allowed, "needs permission to lock memory");
+        Assert.SkipUnless(allowed, "needs permission to lock memory");
         foreach (var flag in (string[])["--memory-mlock", "--experimental-memory-mlock"])
         {
             await using var member = await ServerProcess.StartAsync(null, null, flag);
@@ -218,7 +218,7 @@ public sealed class StartupTests
     [Fact]
     public async Task Without_a_journal_its_output_is_refused()
     {
-        Skip.If(File.Exists("/run/systemd/journal/socket"), "needs a machine without a systemd journal");
+        Assert.SkipWhen(File.Exists("/run/systemd/journal/socket"), "needs a machine without a systemd journal");
         using var directory = new TempDirectory();
         var refused = await RunAsync(["--log-outputs", "systemd/journal", .. Arguments(directory.At("data"))]);
         Assert.Equal(1, refused.ExitCode);

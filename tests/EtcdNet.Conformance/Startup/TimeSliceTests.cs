@@ -16,7 +16,7 @@ public sealed class TimeSliceTests
     public async Task All_threads_want_short_time_slices_and_keep_their_nice_value()
     {
         ServerTarget.RequireEtcdNet();
-        Skip.If(
+        Assert.SkipWhen(
             Environment.OSVersion.Version < new Version(6, 12) || Values("/proc/self/sched", Slice).Length == 0,
             "needs Linux 6.12 with time slices in /proc");
         int own = int.Parse(Assert.Single(Values("/proc/self/sched", Priority)), CultureInfo.InvariantCulture);

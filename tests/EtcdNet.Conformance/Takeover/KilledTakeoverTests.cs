@@ -3,7 +3,6 @@ using EtcdNet.Conformance.Maintenance;
 using EtcdNet.Testing;
 using EtcdNet.Testing.Clients;
 using EtcdNet.Testing.Processes;
-using Xunit.Abstractions;
 
 namespace EtcdNet.Conformance.Takeover;
 

@@ -3,7 +3,6 @@ using EtcdNet.Protocol;
 using EtcdNet.Testing;
 using EtcdNet.Testing.Clients;
 using EtcdNet.Testing.Processes;
-using Xunit.Abstractions;
 
 namespace EtcdNet.Conformance.Takeover;
 

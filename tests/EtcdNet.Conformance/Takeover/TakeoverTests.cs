@@ -6,7 +6,6 @@ using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Testing;
 using EtcdNet.Testing.Clients;
 using EtcdNet.Testing.Processes;
-using Xunit.Abstractions;
 
 namespace EtcdNet.Conformance.Takeover;
 

@@ -4,7 +4,6 @@ using EtcdNet.Conformance.EtcdCtl;
 using EtcdNet.Testing;
 using EtcdNet.Testing.Clients;
 using EtcdNet.Testing.Processes;
-using Xunit.Abstractions;
 
 namespace EtcdNet.Conformance.Takeover;
 

@@ -11,8 +11,8 @@ public sealed class V2ServerFixture : IAsyncLifetime
     public ServerProcess Server => _server ?? throw new InvalidOperationException("the server is not started yet");
 
     /// <inheritdoc/>
-    public async Task InitializeAsync() => _server = await V2Connection.StartServerAsync(ServerTarget.EtcdNet);
+    public async ValueTask InitializeAsync() => _server = await V2Connection.StartServerAsync(ServerTarget.EtcdNet);
 
     /// <inheritdoc/>
-    public async Task DisposeAsync() => await Server.DisposeAsync();
+    public async ValueTask DisposeAsync() => await Server.DisposeAsync();
 }

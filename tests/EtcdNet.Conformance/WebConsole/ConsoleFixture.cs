@@ -17,10 +17,10 @@ public sealed class ConsoleFixture : IAsyncLifetime
     /// <summary>A cluster with authentication.</summary>
     internal ConsoleScenario Secured { get; } = new();
 
-    public Task InitializeAsync() => Task.WhenAll(
+    public async ValueTask InitializeAsync() => await Task.WhenAll(
         LaunchAsync(Require.Program("chromium")), Open.StartAsync(hasAuth: false), Secured.StartAsync(hasAuth: true));
 
-    public async Task DisposeAsync()
+    public async ValueTask DisposeAsync()
     {
         await Open.DisposeAsync();
         await Secured.DisposeAsync();

@@ -13,9 +13,9 @@ public sealed class FailoverTests(ConsoleFixture console) : IAsyncLifetime
 {
     private ConsoleScenario Cluster => console.Open;
 
-    public Task InitializeAsync() => Task.CompletedTask;
+    public ValueTask InitializeAsync() => ValueTask.CompletedTask;
 
-    public Task DisposeAsync() => Task.WhenAll(Cluster.RestoreAsync(), console.Secured.RestoreAsync());
+    public async ValueTask DisposeAsync() => await Task.WhenAll(Cluster.RestoreAsync(), console.Secured.RestoreAsync());
 
     [Fact]
     public async Task A_replica_shows_its_role_and_says_when_it_is_cut_off()

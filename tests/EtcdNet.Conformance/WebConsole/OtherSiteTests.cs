@@ -9,7 +9,7 @@ namespace EtcdNet.Conformance.WebConsole;
 /// <summary>Calls a member from the pages of other sites in Chromium.</summary>
 [Collection(ConsoleFixture.Name)]
 [Trait("needs", "tools")]
-public sealed class OtherSiteTests(ConsoleFixture console) : IAsyncLifetime, IDisposable
+public sealed class OtherSiteTests(ConsoleFixture console) : IAsyncLifetime
 {
     private const string Calls = """
         async member => {
@@ -32,11 +32,13 @@ public sealed class OtherSiteTests(ConsoleFixture console) : IAsyncLifetime, IDi
     private readonly HttpClient _http = new();
     private IPage _page = null!;
 
-    public async Task InitializeAsync() => _page = await console.NewPageAsync();
+    public async ValueTask InitializeAsync() => _page = await console.NewPageAsync();
 
-    public Task DisposeAsync() => _page.CloseAsync();
-
-    public void Dispose() => _http.Dispose();
+    public async ValueTask DisposeAsync()
+    {
+        await _page.CloseAsync();
+        _http.Dispose();
+    }
 
     // Chromium sends Sec-Fetch-Site to 127.0.0.1, but not to a name without TLS.
     [Theory]

@@ -10,10 +10,11 @@ public sealed class SearchAndRestoreTests(ConsoleFixture console) : IAsyncLifeti
 {
     private ConsoleScenario Cluster => console.Secured;
 
-    public Task InitializeAsync() => Task.CompletedTask;
+    public ValueTask InitializeAsync() => ValueTask.CompletedTask;
 
     // Other tests count the keys of this user.
-    public Task DisposeAsync() => Task.WhenAll(Cluster.DeleteAsync("/app/gone"), Cluster.DeleteAsync("/app/object"));
+    public async ValueTask DisposeAsync() =>
+        await Task.WhenAll(Cluster.DeleteAsync("/app/gone"), Cluster.DeleteAsync("/app/object"));
 
     [Fact]
     public Task A_search_finds_only_readable_keys() => VisitAsync("keys", async page =>

@@ -14,7 +14,7 @@ using Access = EtcdNet.Protocol.Authpb.Permission.Types.Type;
 namespace EtcdNet.Core.Tests.Auth;
 
 /// <summary>Tests what a proposer rejects although every member would apply it.</summary>
-public sealed class ExactAccessTests : IAsyncLifetime, IAsyncDisposable
+public sealed class ExactAccessTests : IAsyncLifetime
 {
     private const string Inexact = "m\uFFFDller";
 
@@ -29,7 +29,7 @@ public sealed class ExactAccessTests : IAsyncLifetime, IAsyncDisposable
 
     public ExactAccessTests() => (_proposer, _quota) = (new(_machine), new(_machine, static () => 0));
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         await _world.StartAllAsync();
         await ClusterWorld.RetryAsync(async () => await _world[1].Serving.CatchUpAsync(CancellationToken.None));
@@ -41,8 +41,6 @@ public sealed class ExactAccessTests : IAsyncLifetime, IAsyncDisposable
     }
 
     public ValueTask DisposeAsync() => _world.DisposeAsync();
-
-    Task IAsyncLifetime.DisposeAsync() => DisposeAsync().AsTask();
 
     [Fact]
     public async Task A_successful_grant_leaves_exactly_its_own_access()

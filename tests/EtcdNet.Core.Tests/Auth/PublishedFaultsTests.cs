@@ -18,7 +18,7 @@ public sealed class PublishedFaultsTests : IAsyncLifetime
     private ClusterWorld _world = null!;
     private ServiceTarget _member = null!;
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         _world = await AuthClusterTests.StartAsync(1);
         _member = new ServiceTarget(_world[1]);
@@ -26,7 +26,7 @@ public sealed class PublishedFaultsTests : IAsyncLifetime
         await DoAsync("root", new PutRequest { Key = s_secret, Value = s_secret });
     }
 
-    public async Task DisposeAsync() => await _world.DisposeAsync();
+    public async ValueTask DisposeAsync() => await _world.DisposeAsync();
 
     // GHSA-xg4h-6gfc-h4m8
     [Fact]

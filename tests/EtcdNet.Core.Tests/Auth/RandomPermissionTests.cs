@@ -1,7 +1,6 @@
 using EtcdNet.Core.Tests.Cluster;
 using EtcdNet.Testing;
 using EtcdNet.Testing.Permissions;
-using Xunit.Abstractions;
 
 namespace EtcdNet.Core.Tests.Auth;
 

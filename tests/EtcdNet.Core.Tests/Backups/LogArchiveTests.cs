@@ -5,18 +5,16 @@ using EtcdNet.Storage.Records;
 namespace EtcdNet.Core.Tests.Backups;
 
 /// <summary>Tests archiving the WAL: restarts, gaps, pruning and replay.</summary>
-public sealed class LogArchiveTests : IAsyncLifetime, IAsyncDisposable
+public sealed class LogArchiveTests : IAsyncLifetime
 {
     private static readonly TimeSpan s_soon = TimeSpan.FromSeconds(10);
     private readonly BackupWorld _world = new() { WithLog = true, Retention = new BackupRetention(2, default) };
 
     private FaultyTarget Target => _world.Target;
 
-    public Task InitializeAsync() => _world.StartAsync();
+    public async ValueTask InitializeAsync() => await _world.StartAsync();
 
     public ValueTask DisposeAsync() => _world.DisposeAsync();
-
-    Task IAsyncLifetime.DisposeAsync() => DisposeAsync().AsTask();
 
     [Fact]
     public async Task Any_revision_can_be_reached_again()

@@ -6,7 +6,6 @@ using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Storage.Disk;
 using EtcdNet.Testing;
 using Google.Protobuf;
-using Xunit.Abstractions;
 
 namespace EtcdNet.Core.Tests.Backups;
 

@@ -1,7 +1,6 @@
 using System.Security.Cryptography;
 using EtcdNet.Operations.Backups;
 using EtcdNet.Testing;
-using Xunit.Abstractions;
 
 namespace EtcdNet.Core.Tests.Backups;
 

@@ -21,9 +21,9 @@ public sealed class CatchUpTests : IAsyncLifetime
     private RunningMember _leader = null!;
     private int _keys;
 
-    public Task InitializeAsync() => Task.CompletedTask;
+    public ValueTask InitializeAsync() => ValueTask.CompletedTask;
 
-    public async Task DisposeAsync()
+    public async ValueTask DisposeAsync()
     {
         _transfer.TrySetResult();
         await _world.DisposeAsync();

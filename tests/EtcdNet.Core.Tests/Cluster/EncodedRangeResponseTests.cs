@@ -10,15 +10,13 @@ using Google.Protobuf;
 namespace EtcdNet.Core.Tests.Cluster;
 
 /// <summary>Tests range responses that are encoded while they are sent, on a complete member.</summary>
-public sealed class EncodedRangeResponseTests : IAsyncLifetime, IAsyncDisposable
+public sealed class EncodedRangeResponseTests : IAsyncLifetime
 {
     private readonly ClusterWorld _world = new(1);
 
     private KvService Kv => _world[1].Services.Kv;
 
-    public Task InitializeAsync() => _world.StartAllAsync();
-
-    Task IAsyncLifetime.DisposeAsync() => Task.CompletedTask;
+    public async ValueTask InitializeAsync() => await _world.StartAllAsync();
 
     public ValueTask DisposeAsync() => _world.DisposeAsync();
 

@@ -25,9 +25,9 @@ public sealed class ReplicaTests : IAsyncLifetime
 
     private RunningMember Replica => _world[2];
 
-    public Task InitializeAsync() => Task.CompletedTask;
+    public ValueTask InitializeAsync() => ValueTask.CompletedTask;
 
-    public async Task DisposeAsync()
+    public async ValueTask DisposeAsync()
     {
         _transfer.TrySetResult();
         await _world.DisposeAsync();

@@ -1,7 +1,6 @@
 using EtcdNet.Core.Consensus.Loop;
 using EtcdNet.Core.Threading;
 using EtcdNet.Testing;
-using Xunit.Abstractions;
 
 namespace EtcdNet.Core.Tests.Consensus;
 

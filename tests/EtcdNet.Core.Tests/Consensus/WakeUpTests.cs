@@ -3,7 +3,6 @@ using EtcdNet.Core.Tests.Cluster;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Testing;
 using Google.Protobuf;
-using Xunit.Abstractions;
 
 namespace EtcdNet.Core.Tests.Consensus;
 

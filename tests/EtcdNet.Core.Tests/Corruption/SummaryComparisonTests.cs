@@ -5,7 +5,6 @@ using EtcdNet.StateMachine;
 using EtcdNet.Storage.Records;
 using EtcdNet.Testing;
 using Google.Protobuf;
-using Xunit.Abstractions;
 
 namespace EtcdNet.Core.Tests.Corruption;
 

@@ -5,7 +5,6 @@ using EtcdNet.Storage;
 using EtcdNet.Storage.Disk;
 using EtcdNet.Storage.WriteAhead;
 using EtcdNet.Testing;
-using Xunit.Abstractions;
 
 namespace EtcdNet.Core.Tests.Damage;
 

@@ -9,7 +9,6 @@ using EtcdNet.Storage.Disk;
 using EtcdNet.Testing;
 using Google.Protobuf;
 using Serilog.Core;
-using Xunit.Abstractions;
 
 namespace EtcdNet.Core.Tests.Damage;
 

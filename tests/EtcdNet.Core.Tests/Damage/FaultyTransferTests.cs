@@ -10,7 +10,6 @@ using EtcdNet.Storage;
 using EtcdNet.Storage.Disk;
 using EtcdNet.Testing;
 using Serilog.Core;
-using Xunit.Abstractions;
 
 namespace EtcdNet.Core.Tests.Damage;
 

@@ -12,7 +12,6 @@ using Google.Protobuf;
 using Serilog;
 using Serilog.Core;
 using Serilog.Events;
-using Xunit.Abstractions;
 
 namespace EtcdNet.Core.Tests.Durability;
 

@@ -2,7 +2,6 @@ using EtcdNet.Core.Leases;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.StateMachine.Errors;
 using EtcdNet.StateMachine.Leases;
-using Xunit.Abstractions;
 
 namespace EtcdNet.Core.Tests.Leases;
 

@@ -15,15 +15,13 @@ namespace EtcdNet.Core.Tests.Locks;
 /// <summary>
 /// Tests the cases in which locks and elections are safer than etcd's. These tests would fail against etcd.
 /// </summary>
-public sealed class LockQueueTests : IAsyncLifetime, IAsyncDisposable
+public sealed class LockQueueTests : IAsyncLifetime
 {
     private readonly ClusterWorld _world = new(1);
 
     private MemberServices Services => _world[1].Services;
 
-    public Task InitializeAsync() => _world.StartAllAsync();
-
-    Task IAsyncLifetime.DisposeAsync() => Task.CompletedTask;
+    public async ValueTask InitializeAsync() => await _world.StartAllAsync();
 
     public ValueTask DisposeAsync() => _world.DisposeAsync();
 

@@ -9,7 +9,6 @@ using EtcdNet.Raft;
 using EtcdNet.StateMachine.Errors;
 using EtcdNet.Testing;
 using Google.Protobuf;
-using Xunit.Abstractions;
 
 namespace EtcdNet.Core.Tests.Locks;
 
@@ -18,7 +17,7 @@ namespace EtcdNet.Core.Tests.Locks;
 /// most one session holds the lock, and its key exists until it releases the lock. The seed determines the steps but
 /// not the scheduling, so the test asserts only what holds for every schedule.
 /// </summary>
-public sealed class MutualExclusionTests(ITestOutputHelper output) : IAsyncLifetime, IAsyncDisposable
+public sealed class MutualExclusionTests(ITestOutputHelper output) : IAsyncLifetime
 {
     private const int Members = 3;
     private const int Sessions = 3;
@@ -31,7 +30,7 @@ public sealed class MutualExclusionTests(ITestOutputHelper output) : IAsyncLifet
     private long _holder;
     private int _grants;
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         await _world.StartAllAsync();
         for (long lease = 1; lease <= Sessions; lease++)
@@ -47,8 +46,6 @@ public sealed class MutualExclusionTests(ITestOutputHelper output) : IAsyncLifet
             }
         };
     }
-
-    Task IAsyncLifetime.DisposeAsync() => Task.CompletedTask;
 
     public ValueTask DisposeAsync() => _world.DisposeAsync();
 

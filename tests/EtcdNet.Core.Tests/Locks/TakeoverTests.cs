@@ -9,7 +9,7 @@ using Google.Protobuf;
 namespace EtcdNet.Core.Tests.Locks;
 
 /// <summary>Tests a session that calls two members. Two queues on one store stand for the members.</summary>
-public sealed class TakeoverTests : IAsyncLifetime, IAsyncDisposable
+public sealed class TakeoverTests : IAsyncLifetime
 {
     private static readonly ByteString s_name = ByteString.CopyFromUtf8("q");
     private static readonly ByteString s_value = ByteString.CopyFromUtf8("value");
@@ -21,14 +21,12 @@ public sealed class TakeoverTests : IAsyncLifetime, IAsyncDisposable
     private KeyValue? Entry =>
         _world[1].Machine.Store.Range(new RangeRequest { Key = ByteString.CopyFromUtf8("q/2") }).Kvs.SingleOrDefault();
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         await _world.StartAllAsync();
         foreach (long id in (long[])[1, 2])
             await Services.Lease.LeaseGrantAsync(new LeaseGrantRequest { ID = id, TTL = 6000 }, new CallContext());
     }
-
-    Task IAsyncLifetime.DisposeAsync() => Task.CompletedTask;
 
     public ValueTask DisposeAsync() => _world.DisposeAsync();
 

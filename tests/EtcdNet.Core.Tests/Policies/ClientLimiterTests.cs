@@ -22,13 +22,13 @@ public sealed class ClientLimiterTests : IAsyncLifetime
     private ClusterWorld _world = null!;
     private PolicyEnforcer _enforcer = null!;
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         _world = await AuthClusterTests.StartAsync(1);
         _enforcer = _world[1].EnablePolicy((limit, entry) => _rejections.Add($"{limit} {entry}"), _time);
     }
 
-    public async Task DisposeAsync() => await _world.DisposeAsync();
+    public async ValueTask DisposeAsync() => await _world.DisposeAsync();
 
     [Fact]
     public async Task Requests_and_bytes_follow_their_rates()

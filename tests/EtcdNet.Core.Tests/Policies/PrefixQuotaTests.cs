@@ -16,14 +16,14 @@ public sealed class PrefixQuotaTests : IAsyncLifetime
     private ClusterWorld _world = null!;
     private PolicyEnforcer _enforcer = null!;
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         _world = await AuthClusterTests.StartAsync(1);
         // With a stopped clock, writes wait for the usage to be counted however long that takes.
         _enforcer = _world[1].EnablePolicy(static (_, _) => { }, new ManualTimeProvider());
     }
 
-    public async Task DisposeAsync() => await _world.DisposeAsync();
+    public async ValueTask DisposeAsync() => await _world.DisposeAsync();
 
     [Fact]
     public async Task Nested_quotas_apply_to_every_branch()

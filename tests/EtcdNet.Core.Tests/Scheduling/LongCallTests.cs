@@ -13,13 +13,13 @@ using static EtcdNet.Protocol.Etcdserverpb.RangeRequest.Types;
 namespace EtcdNet.Core.Tests.Scheduling;
 
 /// <summary>A member with one lease and enough keys for a heavy read. Revision 2 has only the first few.</summary>
-public sealed class ManyKeys : IAsyncLifetime, IAsyncDisposable
+public sealed class ManyKeys : IAsyncLifetime
 {
     public const int Count = 25_000;
 
     internal ClusterWorld World { get; } = new(1) { RequestTimeout = Deadline.Limit };
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         await World.StartAllAsync();
         await World[1].Services.Lease.LeaseGrantAsync(new() { ID = 1, TTL = 3600 }, new CallContext());
@@ -42,8 +42,6 @@ public sealed class ManyKeys : IAsyncLifetime, IAsyncDisposable
             await member.Services.Kv.TxnAsync(txn, new CallContext());
         }
     }
-
-    Task IAsyncLifetime.DisposeAsync() => Task.CompletedTask;
 
     public ValueTask DisposeAsync() => World.DisposeAsync();
 }

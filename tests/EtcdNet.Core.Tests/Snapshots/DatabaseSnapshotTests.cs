@@ -7,15 +7,13 @@ using Google.Protobuf;
 namespace EtcdNet.Core.Tests.Snapshots;
 
 /// <summary>Tests the Maintenance/Snapshot RPC on complete members.</summary>
-public sealed class DatabaseSnapshotTests : IAsyncLifetime, IAsyncDisposable
+public sealed class DatabaseSnapshotTests : IAsyncLifetime
 {
     private readonly ClusterWorld _world = new(1);
 
     private RunningMember Member => _world[1];
 
-    public Task InitializeAsync() => _world.StartAllAsync();
-
-    Task IAsyncLifetime.DisposeAsync() => Task.CompletedTask;
+    public async ValueTask InitializeAsync() => await _world.StartAllAsync();
 
     public ValueTask DisposeAsync() => _world.DisposeAsync();
 

@@ -11,13 +11,12 @@ using EtcdNet.Storage.Disk;
 using EtcdNet.Testing;
 using Google.Protobuf;
 using Serilog.Core;
-using Xunit.Abstractions;
 using Member = EtcdNet.StateMachine.Cluster.Member;
 
 namespace EtcdNet.Core.Tests.Snapshots;
 
 /// <summary>Tests which snapshots from an etcd leader a member installs or rejects.</summary>
-public sealed class EtcdStateStreamTests(ITestOutputHelper output) : IAsyncLifetime, IDisposable
+public sealed class EtcdStateStreamTests(ITestOutputHelper output) : IAsyncLifetime
 {
     private const string Store = "/data/member/store";
     private static readonly TimeSpan s_limit = TimeSpan.FromSeconds(60);
@@ -28,7 +27,7 @@ public sealed class EtcdStateStreamTests(ITestOutputHelper output) : IAsyncLifet
     private Snapshot _message = null!;
     private byte[] _database = null!;
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         var leader = new SimDisk();
         await LiveAsync(leader, FillAsync);
@@ -47,9 +46,11 @@ public sealed class EtcdStateStreamTests(ITestOutputHelper output) : IAsyncLifet
         _storage = MemberStorage.Open(MemberYard.Options, _disk, TimeProvider.System, Logger.None, null);
     }
 
-    public Task DisposeAsync() => Task.CompletedTask;
-
-    public void Dispose() => _storage.Dispose();
+    public ValueTask DisposeAsync()
+    {
+        _storage.Dispose();
+        return ValueTask.CompletedTask;
+    }
 
     [Fact]
     public void It_becomes_the_state_of_this_member()

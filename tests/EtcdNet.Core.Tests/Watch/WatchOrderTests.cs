@@ -4,7 +4,6 @@ using EtcdNet.Core.Watch;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.Mvccpb;
 using EtcdNet.StateMachine.Mvcc;
-using Xunit.Abstractions;
 
 namespace EtcdNet.Core.Tests.Watch;
 

@@ -7,7 +7,6 @@ using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Storage.Progress;
 using EtcdNet.Testing;
 using Google.Protobuf;
-using Xunit.Abstractions;
 using TempDirectory = EtcdNet.Testing.Processes.TempDirectory;
 
 namespace EtcdNet.Host.Tests.Backups;

@@ -15,7 +15,7 @@ namespace EtcdNet.Host.Tests.Backups;
 /// Restores a cluster whose voters a, b and c have their own backup directories. It also has a learner, a voter that
 /// never started, and a removed member. In the texts, ~ is the test's directory.
 /// </summary>
-public sealed class RestoreEvidenceTests : IAsyncLifetime, IDisposable
+public sealed class RestoreEvidenceTests : IAsyncLifetime
 {
     private const string A = "a=http://127.0.0.1:1", B = "b=http://127.0.0.1:2", C = "c=http://127.0.0.1:3";
     private const string Voters = $"{A},{B},{C}";
@@ -25,20 +25,19 @@ public sealed class RestoreEvidenceTests : IAsyncLifetime, IDisposable
     private readonly BackupWorld[] _worlds = [Create("a"), Create("b"), Create("c")];
     private int _restores;
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         foreach (BackupWorld world in _worlds)
             await world.StartAsync();
         Array.ForEach(_worlds, static world => world.Put());
     }
 
-    public async Task DisposeAsync()
+    public async ValueTask DisposeAsync()
     {
         foreach (BackupWorld world in _worlds)
             await world.DisposeAsync();
+        _directory.Dispose();
     }
-
-    public void Dispose() => _directory.Dispose();
 
     [Theory]
     [InlineData("key")]

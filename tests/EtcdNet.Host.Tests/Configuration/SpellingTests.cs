@@ -4,7 +4,6 @@ using EtcdNet.Configuration.Files;
 using EtcdNet.Configuration.Flags;
 using EtcdNet.Testing;
 using Serilog.Core;
-using Xunit.Abstractions;
 
 namespace EtcdNet.Host.Tests.Configuration;
 

@@ -3,7 +3,6 @@ using EtcdNet.Protocol.Etcdnetpb;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Testing;
 using EtcdNet.Testing.Processes;
-using Xunit.Abstractions;
 using static EtcdNet.Host.Tests.Diagnostics.SampleCluster;
 
 namespace EtcdNet.Host.Tests.Diagnostics;

@@ -2,7 +2,6 @@ using EtcdNet.Operations.Diagnostics;
 using EtcdNet.Protocol.Etcdnetpb;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Testing;
-using Xunit.Abstractions;
 using static EtcdNet.Host.Tests.Diagnostics.SampleCluster;
 
 namespace EtcdNet.Host.Tests.Diagnostics;

@@ -2,7 +2,6 @@ using System.Text;
 using EtcdNet.Operations.Diagnostics;
 using EtcdNet.Testing;
 using Google.Protobuf;
-using Xunit.Abstractions;
 
 namespace EtcdNet.Host.Tests.Diagnostics;
 

@@ -1,7 +1,6 @@
 using System.Text;
 using EtcdNet.Operations.Diagnostics;
 using EtcdNet.Testing;
-using Xunit.Abstractions;
 
 namespace EtcdNet.Host.Tests.Diagnostics;
 

@@ -6,7 +6,6 @@ using EtcdNet.Hosting.Policies;
 using EtcdNet.Testing;
 using EtcdNet.Testing.Processes;
 using Prometheus;
-using Xunit.Abstractions;
 
 namespace EtcdNet.Host.Tests.Policies;
 

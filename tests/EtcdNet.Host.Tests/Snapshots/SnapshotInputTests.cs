@@ -6,7 +6,6 @@ using EtcdNet.Storage.Bolt;
 using EtcdNet.Storage.Snapshots;
 using EtcdNet.Testing;
 using EtcdNet.Testing.Processes;
-using Xunit.Abstractions;
 using static EtcdNet.Host.Tests.Snapshots.Archives;
 using static EtcdNet.Host.Tests.Snapshots.SampleSnapshot;
 

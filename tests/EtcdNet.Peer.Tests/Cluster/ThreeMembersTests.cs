@@ -1,7 +1,6 @@
 using System.Diagnostics;
 using EtcdNet.Peer.Tests.Support;
 using EtcdNet.Testing.Processes;
-using Xunit.Abstractions;
 
 namespace EtcdNet.Peer.Tests.Cluster;
 

@@ -16,7 +16,7 @@ using Microsoft.Extensions.Logging;
 namespace EtcdNet.Peer.Tests.Endpoints;
 
 /// <summary>Member 1 sends its state only after member 2 has confirmed the request at a registered peer URL.</summary>
-public sealed class StateConfirmationTests : IAsyncLifetime, IDisposable
+public sealed class StateConfirmationTests : IAsyncLifetime
 {
     private static readonly string s_nonce = new('a', PendingRequests.NonceLength);
     private readonly TempDirectory _files = new();
@@ -25,17 +25,13 @@ public sealed class StateConfirmationTests : IAsyncLifetime, IDisposable
     private readonly HttpClient _http = new();
     private TestPeer _donor = null!;
 
-    public async Task InitializeAsync() => _donor = await TestPeer.StartAsync(1, receiver: _state);
+    public async ValueTask InitializeAsync() => _donor = await TestPeer.StartAsync(1, receiver: _state);
 
-    public async Task DisposeAsync()
+    public async ValueTask DisposeAsync()
     {
         await _donor.DisposeAsync();
         foreach (WebApplication server in _servers)
             await server.DisposeAsync();
-    }
-
-    public void Dispose()
-    {
         _http.Dispose();
         _files.Dispose();
     }

@@ -2,7 +2,6 @@ using System.Text.Json;
 using EtcdNet.Peer.Wire;
 using EtcdNet.StateMachine;
 using EtcdNet.Testing;
-using Xunit.Abstractions;
 
 namespace EtcdNet.Peer.Tests.Wire;
 

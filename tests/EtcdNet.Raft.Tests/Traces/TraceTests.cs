@@ -34,7 +34,7 @@ public sealed class TraceTests
     [MemberData(nameof(EtcdTraces))]
     public void Etcd_trace_prints_the_same(string file)
     {
-        Skip.If(
+        Assert.SkipWhen(
             file.Length == 0 && string.IsNullOrEmpty(Environment.GetEnvironmentVariable(Variable)),
             $"needs the traces of etcd-io/raft; set {Variable} to their directory");
         Assert.True(file.Length > 0, $"no traces in {EtcdDirectory()}");

@@ -2,7 +2,6 @@ using System.Collections.Immutable;
 using EtcdNet.Raft;
 using EtcdNet.Simulation.Tests.Replicas;
 using EtcdNet.Testing;
-using Xunit.Abstractions;
 
 namespace EtcdNet.Simulation.Tests.CarelessOperator;
 

@@ -1,6 +1,5 @@
 using EtcdNet.Simulation.Tests.Replicas;
 using EtcdNet.Testing;
-using Xunit.Abstractions;
 
 namespace EtcdNet.Simulation.Tests.Joining;
 

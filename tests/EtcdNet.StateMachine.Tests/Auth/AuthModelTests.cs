@@ -5,7 +5,6 @@ using EtcdNet.StateMachine.Errors;
 using EtcdNet.StateMachine.Tests.Support;
 using EtcdNet.Testing;
 using Google.Protobuf;
-using Xunit.Abstractions;
 using static EtcdNet.StateMachine.Tests.Auth.AuthRequests;
 
 namespace EtcdNet.StateMachine.Tests.Auth;

@@ -5,7 +5,6 @@ using EtcdNet.StateMachine.Inspection;
 using EtcdNet.StateMachine.Tests.Auth;
 using EtcdNet.StateMachine.Tests.Support;
 using EtcdNet.Testing;
-using Xunit.Abstractions;
 using AccessType = EtcdNet.Protocol.Authpb.Permission.Types.Type;
 
 namespace EtcdNet.StateMachine.Tests.Inspection;

@@ -2,7 +2,6 @@ using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.StateMachine.Errors;
 using EtcdNet.StateMachine.Mvcc;
 using EtcdNet.StateMachine.Tests.Support;
-using Xunit.Abstractions;
 
 namespace EtcdNet.StateMachine.Tests.Mvcc;
 

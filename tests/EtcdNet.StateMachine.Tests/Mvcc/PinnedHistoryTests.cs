@@ -3,7 +3,6 @@ using EtcdNet.StateMachine.Errors;
 using EtcdNet.StateMachine.Mvcc;
 using EtcdNet.StateMachine.Tests.Support;
 using EtcdNet.Testing;
-using Xunit.Abstractions;
 
 namespace EtcdNet.StateMachine.Tests.Mvcc;
 

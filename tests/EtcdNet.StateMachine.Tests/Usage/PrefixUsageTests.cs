@@ -5,7 +5,6 @@ using EtcdNet.StateMachine.Inspection;
 using EtcdNet.StateMachine.Tests.Support;
 using EtcdNet.StateMachine.Usage;
 using EtcdNet.Testing;
-using Xunit.Abstractions;
 
 namespace EtcdNet.StateMachine.Tests.Usage;
 

@@ -2,7 +2,6 @@ using EtcdNet.Protocol.Etcdnetpb;
 using EtcdNet.StateMachine.Tests.Support;
 using EtcdNet.StateMachine.Usage;
 using EtcdNet.Testing;
-using Xunit.Abstractions;
 
 namespace EtcdNet.StateMachine.Tests.Usage;
 

@@ -4,7 +4,6 @@ using System.Text.Json;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.StateMachine.V2;
 using EtcdNet.Testing;
-using Xunit.Abstractions;
 using static EtcdNet.StateMachine.Tests.V2.StoreRequests;
 
 namespace EtcdNet.StateMachine.Tests.V2;

@@ -2,7 +2,6 @@ using System.Text;
 using EtcdNet.Storage.Bolt;
 using EtcdNet.Storage.Disk;
 using EtcdNet.Testing;
-using Xunit.Abstractions;
 
 namespace EtcdNet.Storage.Tests.Bolt;
 

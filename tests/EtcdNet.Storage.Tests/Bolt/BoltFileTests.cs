@@ -2,7 +2,6 @@ using System.Text;
 using EtcdNet.Storage.Bolt;
 using EtcdNet.Testing;
 using EtcdNet.Testing.Bolt;
-using Xunit.Abstractions;
 using BoltPair = EtcdNet.Storage.Bolt.BoltPair;
 
 namespace EtcdNet.Storage.Tests.Bolt;

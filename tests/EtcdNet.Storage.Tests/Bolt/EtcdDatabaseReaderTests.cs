@@ -8,7 +8,6 @@ using EtcdNet.Storage.Disk;
 using EtcdNet.Storage.Records;
 using EtcdNet.Testing;
 using Google.Protobuf;
-using Xunit.Abstractions;
 using Member = EtcdNet.StateMachine.Cluster.Member;
 
 namespace EtcdNet.Storage.Tests.Bolt;

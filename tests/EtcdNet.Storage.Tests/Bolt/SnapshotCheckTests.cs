@@ -8,7 +8,6 @@ using EtcdNet.Storage.Snapshots;
 using EtcdNet.Storage.Tests.Support;
 using EtcdNet.Testing;
 using Google.Protobuf;
-using Xunit.Abstractions;
 
 namespace EtcdNet.Storage.Tests.Bolt;
 

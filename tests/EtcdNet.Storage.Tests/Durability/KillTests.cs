@@ -5,7 +5,6 @@ using EtcdNet.Storage.Disk;
 using EtcdNet.Storage.Tests.Support;
 using EtcdNet.Testing;
 using Google.Protobuf;
-using Xunit.Abstractions;
 
 namespace EtcdNet.Storage.Tests.Durability;
 
@@ -73,6 +72,7 @@ public sealed class KillTests(ITestOutputHelper output)
     {
         var start = new ProcessStartInfo("dotnet") { RedirectStandardOutput = true };
         start.ArgumentList.Add(typeof(KillTests).Assembly.Location);
+        start.ArgumentList.Add(Program.Writer);
         start.ArgumentList.Add(directory);
         start.ArgumentList.Add(kind.ToString());
         start.ArgumentList.Add(member);

@@ -4,7 +4,6 @@ using EtcdNet.Storage.Disk;
 using EtcdNet.Storage.Records;
 using EtcdNet.Testing;
 using Google.Protobuf;
-using Xunit.Abstractions;
 
 namespace EtcdNet.Storage.Tests.Durability;
 

@@ -3,7 +3,6 @@ using EtcdNet.Storage.Disk;
 using EtcdNet.Storage.Faster;
 using EtcdNet.Testing;
 using Google.Protobuf;
-using Xunit.Abstractions;
 
 namespace EtcdNet.Storage.Tests.Durability;
 

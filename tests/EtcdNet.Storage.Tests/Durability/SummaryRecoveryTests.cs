@@ -3,7 +3,6 @@ using EtcdNet.StateMachine;
 using EtcdNet.Storage.Faster;
 using EtcdNet.Testing;
 using Google.Protobuf;
-using Xunit.Abstractions;
 
 namespace EtcdNet.Storage.Tests.Durability;
 

@@ -5,7 +5,6 @@ using EtcdNet.Storage.Etcd;
 using EtcdNet.Storage.Tests.Support;
 using EtcdNet.Testing;
 using Google.Protobuf;
-using Xunit.Abstractions;
 
 namespace EtcdNet.Storage.Tests.Etcd;
 

@@ -9,7 +9,6 @@ using EtcdNet.Storage.WriteAhead;
 using EtcdNet.Testing;
 using EtcdNet.Testing.Etcd;
 using Google.Protobuf;
-using Xunit.Abstractions;
 
 namespace EtcdNet.Storage.Tests.Etcd;
 

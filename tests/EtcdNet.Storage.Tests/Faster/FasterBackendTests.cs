@@ -8,7 +8,6 @@ using EtcdNet.Storage.Faster;
 using EtcdNet.Storage.Records;
 using EtcdNet.Storage.Tests.Support;
 using EtcdNet.Testing;
-using Xunit.Abstractions;
 
 namespace EtcdNet.Storage.Tests.Faster;
 

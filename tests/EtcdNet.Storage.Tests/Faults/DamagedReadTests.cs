@@ -5,7 +5,6 @@ using EtcdNet.Storage.Disk;
 using EtcdNet.Storage.Faster;
 using EtcdNet.Storage.Tests.Support;
 using EtcdNet.Testing;
-using Xunit.Abstractions;
 
 namespace EtcdNet.Storage.Tests.Faults;
 

@@ -5,7 +5,6 @@ using EtcdNet.Storage.Tests.Faster;
 using EtcdNet.Storage.Tests.Support;
 using EtcdNet.Storage.WriteAhead;
 using EtcdNet.Testing;
-using Xunit.Abstractions;
 
 namespace EtcdNet.Storage.Tests.Faults;
 

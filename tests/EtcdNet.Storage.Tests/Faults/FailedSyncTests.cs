@@ -3,7 +3,6 @@ using EtcdNet.Storage.Disk;
 using EtcdNet.Storage.Tests.Support;
 using EtcdNet.Storage.WriteAhead;
 using EtcdNet.Testing;
-using Xunit.Abstractions;
 
 namespace EtcdNet.Storage.Tests.Faults;
 

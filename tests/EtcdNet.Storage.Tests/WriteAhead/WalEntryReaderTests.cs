@@ -2,7 +2,6 @@ using EtcdNet.Raft;
 using EtcdNet.Storage.Tests.Support;
 using EtcdNet.Storage.WriteAhead;
 using EtcdNet.Testing;
-using Xunit.Abstractions;
 
 namespace EtcdNet.Storage.Tests.WriteAhead;
 

@@ -5,6 +5,7 @@ using EtcdNet.Testing.Histories;
 using EtcdNet.Testing.Load;
 using EtcdNet.Testing.Processes;
 using Xunit;
+using Xunit.Sdk;
 
 namespace EtcdNet.Testing.Matrix;
 

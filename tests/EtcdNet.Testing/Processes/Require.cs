@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using System.Diagnostics;
 using Xunit;
+using Xunit.Sdk;
 
 namespace EtcdNet.Testing.Processes;
 
@@ -16,10 +17,10 @@ public static class Require
     public static string Program(string name) =>
         (Environment.GetEnvironmentVariable("PATH") ?? "").Split(Path.PathSeparator)
             .Select(directory => Path.Combine(directory, name))
-            .FirstOrDefault(File.Exists) ?? throw new SkipException($"{name} is not installed");
+            .FirstOrDefault(File.Exists) ?? throw SkipException.ForSkip($"{name} is not installed");
 
     /// <summary>Requires that the tests run as root.</summary>
-    public static void Root() => Skip.IfNot(Environment.IsPrivilegedProcess, "needs root");
+    public static void Root() => Assert.SkipUnless(Environment.IsPrivilegedProcess, "needs root");
 
     /// <summary>Requires permission to mount file systems and to create mount namespaces.</summary>
     public static void Mounts() =>
@@ -30,7 +31,7 @@ public static class Require
 
     /// <summary>Requires that a shell script succeeds. Each script runs once per test process.</summary>
     public static void Probe(string reason, string script) =>
-        Skip.IfNot(s_probes.GetOrAdd(script, static text => new Lazy<bool>(() => Succeeds(text))).Value, reason);
+        Assert.SkipUnless(s_probes.GetOrAdd(script, static text => new Lazy<bool>(() => Succeeds(text))).Value, reason);
 
     private static bool Succeeds(string script)
     {

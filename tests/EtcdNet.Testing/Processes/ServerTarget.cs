@@ -52,7 +52,8 @@ public sealed partial record ServerTarget(string Name, string Binary, Version Ve
     public static ServerTarget ReleasedAt(string commit)
     {
         string binary = Path.Combine(Artifacts(), "releases", commit, "etcdnet");
-        Skip.IfNot(File.Exists(binary), $"needs the release {commit}, which tests/run builds from the Git history");
+        Assert.SkipUnless(
+            File.Exists(binary), $"needs the release {commit}, which tests/run builds from the Git history");
         return FromBinary($"etcdnet-{commit}", binary, true);
     }
 
@@ -66,7 +67,7 @@ public sealed partial record ServerTarget(string Name, string Binary, Version Ve
         if (string.IsNullOrEmpty(binary))
         {
             binary = Path.Combine(Artifacts(), $"etcd-3.{minor}", "usr", "bin", "etcd");
-            Skip.IfNot(File.Exists(binary), $"needs etcd 3.{minor}; set {variable} to its path");
+            Assert.SkipUnless(File.Exists(binary), $"needs etcd 3.{minor}; set {variable} to its path");
         }
 
         ServerTarget etcd = s_releases.GetOrAdd(binary, EtcdAt);
@@ -76,13 +77,13 @@ public sealed partial record ServerTarget(string Name, string Binary, Version Ve
     }
 
     /// <summary>Skips a test of EtcdNet's own behavior if the server under test is etcd.</summary>
-    public static void RequireEtcdNet() => Skip.IfNot(UnderTest.IsEtcdNet, "does not apply to etcd");
+    public static void RequireEtcdNet() => Assert.SkipUnless(UnderTest.IsEtcdNet, "does not apply to etcd");
 
     /// <summary>Skips the test unless the server under test is EtcdNet's native executable.</summary>
     public static void RequireNative()
     {
         RequireEtcdNet();
-        Skip.If(File.Exists(UnderTest.Binary + ".dll"), "needs the native executable, which tests/run builds");
+        Assert.SkipWhen(File.Exists(UnderTest.Binary + ".dll"), "needs the native executable, which tests/run builds");
     }
 
     /// <summary>Returns the path of a program beside this etcd, such as etcdctl, or skips the test.</summary>

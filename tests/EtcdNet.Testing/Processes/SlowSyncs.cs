@@ -19,7 +19,7 @@ public sealed class SlowSyncs : IDisposable
         if (built.ExitCode != 0)
             throw new InvalidOperationException($"gcc could not build slowsync.c: {built.Error}");
         CommandResult probe = await Command.RunAsync(Program, [FileOf(0), "true"]);
-        Skip.If(probe.ExitCode != 0, "needs seccomp notifications");
+        Assert.SkipWhen(probe.ExitCode != 0, "needs seccomp notifications");
     }
 
     /// <summary>Returns the command prefix for a member.</summary>

@@ -1,6 +1,5 @@
 using EtcdNet.Transport.Connections.Http2;
 using Microsoft.AspNetCore.Builder;
-using Xunit.Abstractions;
 using Xunit.Sdk;
 using static EtcdNet.Transport.Tests.Connections.WatchedConnection;
 using Check = System.Func<EtcdNet.Transport.Tests.Connections.WatchedConnection, System.Threading.Tasks.Task>;

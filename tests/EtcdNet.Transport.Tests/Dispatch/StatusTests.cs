@@ -7,20 +7,22 @@ using Google.Protobuf;
 namespace EtcdNet.Transport.Tests.Dispatch;
 
 /// <summary>Checks that rejected and failed calls get the same status code and message as in grpc-go.</summary>
-public sealed class StatusTests : IAsyncLifetime, IDisposable
+public sealed class StatusTests : IAsyncLifetime
 {
     private EchoHost _host = null!;
     private GrpcClient _client = null!;
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         _host = await EchoHost.StartAsync(new GrpcServerOptions { MaxReceiveMessageSize = 2_097_152 });
         _client = new GrpcClient(_host.Url);
     }
 
-    public async Task DisposeAsync() => await _host.DisposeAsync();
-
-    public void Dispose() => _client.Dispose();
+    public async ValueTask DisposeAsync()
+    {
+        await _host.DisposeAsync();
+        _client.Dispose();
+    }
 
     private static RangeRequest Key(string key) => new() { Key = ByteString.CopyFromUtf8(key) };
 

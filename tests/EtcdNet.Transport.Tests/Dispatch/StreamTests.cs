@@ -3,20 +3,22 @@ using Google.Protobuf;
 
 namespace EtcdNet.Transport.Tests.Dispatch;
 
-public sealed class StreamTests : IAsyncLifetime, IDisposable
+public sealed class StreamTests : IAsyncLifetime
 {
     private EchoHost _host = null!;
     private GrpcClient _client = null!;
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         _host = await EchoHost.StartAsync();
         _client = new GrpcClient(_host.Url);
     }
 
-    public async Task DisposeAsync() => await _host.DisposeAsync();
-
-    public void Dispose() => _client.Dispose();
+    public async ValueTask DisposeAsync()
+    {
+        await _host.DisposeAsync();
+        _client.Dispose();
+    }
 
     private static WatchRequest Watch(long id) => new() { CreateRequest = new WatchCreateRequest { WatchId = id } };
 

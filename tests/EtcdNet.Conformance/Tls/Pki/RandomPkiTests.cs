@@ -1,6 +1,5 @@
 using EtcdNet.Testing;
 using EtcdNet.Testing.Processes;
-using Xunit.Abstractions;
 
 namespace EtcdNet.Conformance.Tls.Pki;
 

@@ -2,7 +2,6 @@ using System.Text;
 using System.Text.RegularExpressions;
 using EtcdNet.Api.V2.Auth;
 using EtcdNet.Testing;
-using Xunit.Abstractions;
 
 namespace EtcdNet.Host.Tests.Http.V2;
 
