@@ -51,7 +51,7 @@ internal static class ZipSnapshot
     {
         if (entry.IsEncrypted)
             throw new InvalidDataException("the zip archive is encrypted; extract the snapshot first");
-        return new DecompressedStream(Parse(entry.Open), $"{entry.FullName} in the zip archive", entry.Crc32);
+        return new DecompressedStream(Parse(entry.Open), $"{entry.FullName} in the zip archive");
     }
 
     private static T Parse<T>(Func<T> read)
