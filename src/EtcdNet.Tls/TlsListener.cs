@@ -129,6 +129,9 @@ internal sealed class TlsListener(TransportSecurity security, bool comparesAddre
         _ when error.Contains("asn1 encoding routines", StringComparison.Ordinal) =>
             $"x509: certificate signed by unknown authority: a certificate sent with it has the CA's name but a different key ({error})",
         _ when error.Contains("frame size", StringComparison.Ordinal) => "tls: first record does not look like a TLS handshake",
+        // .NET sends this alert if a validation callback throws, as those of members and commands do.
+        _ when error.Contains("alert internal error", StringComparison.Ordinal) =>
+            $"the client ended the handshake, probably because it does not accept this server's certificate ({error})",
         _ => error,
     };
 

@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Net.Sockets;
+using System.Security.Authentication;
 using EtcdNet.Core.Consensus.Peers;
 using EtcdNet.Core.Logging;
 using Prometheus;
@@ -185,7 +186,10 @@ internal sealed class PeerLink
             write(line);
     }
 
-    public static string Root(Exception error) => (error.InnerException ?? error).Message;
+    /// <summary>Returns the cause of a failed request. That of a failed handshake is the innermost exception.</summary>
+    public static string Root(Exception error) =>
+        (error.InnerException is AuthenticationException ? error.GetBaseException() : error.InnerException ?? error)
+        .Message;
 
     /// <summary>Creates a request with the headers that identify this member.</summary>
     public HttpRequestMessage Request(HttpMethod method, Uri url, string path)

@@ -56,11 +56,14 @@ public sealed class TlsListenerTests : IDisposable
         _root.Issue("server", new CertificateWishes { Names = ["10.0.0.1"] });
         await using GrpcHost host = await StartAsync(Security(demands: false, issue: false));
         HttpRequestException name = await Assert.ThrowsAsync<HttpRequestException>(() => AskAsync(host, Security(demands: true, "alice")));
-        Assert.Contains("x509: certificate is valid for 10.0.0.1, not 127.0.0.1 (CN=server", PeerLinkRoot(name), StringComparison.Ordinal);
+        Assert.Contains(
+            "x509: certificate is valid for 10.0.0.1, not 127.0.0.1 (CN=server",
+            name.GetBaseException().Message,
+            StringComparison.Ordinal);
         using var stranger = new TestCertificates();
         HttpRequestException authority = await Assert.ThrowsAsync<HttpRequestException>(
             () => AskAsync(host, new TransportSecurity(new TlsOptions { TrustedCaFile = stranger.Authority }, SslProtocols.None, null, _log.Logger)));
-        Assert.Contains("signed by unknown authority", PeerLinkRoot(authority), StringComparison.Ordinal);
+        Assert.Contains("signed by unknown authority", authority.GetBaseException().Message, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -125,8 +128,6 @@ public sealed class TlsListenerTests : IDisposable
         using var http = new HttpClient(handler) { DefaultRequestVersion = version ?? HttpVersion.Version11, DefaultVersionPolicy = HttpVersionPolicy.RequestVersionExact };
         return await http.GetStringAsync(new Uri($"https://{host.BoundEndPoints[0]}/"));
     }
-
-    private static string PeerLinkRoot(Exception error) => (error.InnerException ?? error).Message;
 
     private Task LoggedAsync(string text) =>
         Deadline.UntilAsync(() => Task.FromResult(_lines.ToString().Contains(text, StringComparison.Ordinal)), TimeSpan.FromSeconds(10), $"{text} in {_lines}");
