@@ -56,8 +56,6 @@ install_packages() {
     need adduser adduser
     need chromium chromium
     need pk12util libnss3-tools
-    need node nodejs
-    need npm npm
     /usr/bin/python3 -c 'import etcd' 2>/dev/null || missing+=(python3-etcd)
     /usr/bin/python3 -c 'import etcd3' 2>/dev/null || missing+=(python3-etcd3)
     /usr/bin/python3 -c 'import etcd3gw' 2>/dev/null || missing+=(python3-etcd3gw)
@@ -151,6 +149,7 @@ conda_install() {
   micromamba create -y -q -p "$target" --override-channels -c conda-forge "${@:2}" >/dev/null 2>&1 || rm -rf "$target"
 }
 
+# Needs Node.js 26, which Debian does not have.
 install_npm_client() {
   local from=tests/EtcdNet.Conformance/clients/node to=artifacts/node
   command -v npm >/dev/null || return 0
@@ -159,7 +158,7 @@ install_npm_client() {
     echo "installing the npm client into $to"
     cp $from/package.json $from/package-lock.json $to/
     rm -f $to/installed.json
-    npm ci --prefix $to --omit=dev --no-audit --no-fund --ignore-scripts --loglevel=error || return 0
+    npm ci --prefix $to --engine-strict --omit=dev --no-audit --no-fund --ignore-scripts --loglevel=error || return 0
     cp $from/package-lock.json $to/installed.json
   fi
 }
