@@ -5,8 +5,8 @@ using Microsoft.Win32.SafeHandles;
 namespace EtcdNet.Storage.Disk;
 
 /// <summary>
-/// Syncs files and directories on Unix systems. .NET cannot open a directory, and in .NET 10
-/// <see cref="RandomAccess.FlushToDisk"/> reports success when fsync or F_FULLFSYNC fails.
+/// Syncs files and directories on Unix systems. .NET cannot open a directory, and
+/// <see cref="RandomAccess.FlushToDisk"/> reports success when fsync fails on a file system that became read-only.
 /// </summary>
 [UnsupportedOSPlatform("windows")]
 internal static partial class PosixSync

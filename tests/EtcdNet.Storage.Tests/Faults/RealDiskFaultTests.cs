@@ -90,7 +90,6 @@ public sealed class RealDiskFaultTests
         Assert.Equal(3UL, Wal.Read(FileDisk.Create(), directory).LastIndex);
     }
 
-    /// <summary>In .NET 10, <see cref="RandomAccess.FlushToDisk"/> would report success here.</summary>
     [Fact]
     public async Task The_portable_disk_reports_a_failed_sync()
     {
