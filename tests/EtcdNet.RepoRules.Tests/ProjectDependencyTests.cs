@@ -46,10 +46,10 @@ public sealed class ProjectDependencyTests
             "EtcdNet.Embedded", ["EtcdNet.Hosting"],
             [
                 "AWSSDK.S3", "AWSSDK.SSO", "AWSSDK.SSOOIDC", "AWSSDK.SecurityToken",
-                "BouncyCastle.Cryptography", "DnsClient", "Google.Protobuf", "Grpc.AspNetCore",
+                "BouncyCastle.Cryptography", "Google.Protobuf", "Grpc.AspNetCore",
                 "Grpc.AspNetCore.Server.Reflection", "Grpc.Net.Client", "Microsoft.FASTER.Core",
-                "Microsoft.IdentityModel.JsonWebTokens", "Serilog", "YamlDotNet", "prometheus-net",
-                "prometheus-net.AspNetCore",
+                "Microsoft.IdentityModel.JsonWebTokens", "OpenTelemetry.Exporter.OpenTelemetryProtocol", "Serilog",
+                "YamlDotNet", "prometheus-net", "prometheus-net.AspNetCore",
             ]
         },
     };

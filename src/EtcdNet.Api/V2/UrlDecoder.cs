@@ -1,7 +1,7 @@
 using System.Buffers;
 using System.Text;
 using System.Text.Unicode;
-using EtcdNet.Api.Gateway;
+using EtcdNet.Runtime;
 using EtcdNet.StateMachine.V2;
 
 namespace EtcdNet.Api.V2;
@@ -33,7 +33,7 @@ internal static class UrlDecoder
     private static byte Unescape(ReadOnlySpan<byte> escape) =>
         escape.Length == 3 && char.IsAsciiHexDigit((char)escape[1]) && char.IsAsciiHexDigit((char)escape[2])
             ? (byte)((Digit(escape[1]) << 4) | Digit(escape[2]))
-            : throw new V2FormException(V2ErrorCodes.InvalidForm, $"invalid URL escape {GoFormat.Quote(escape)}");
+            : throw new V2FormException(V2ErrorCodes.InvalidForm, $"invalid URL escape {TerminalText.Quote(escape)}");
 
     private static int Digit(byte hex) => hex <= '9' ? hex - '0' : (hex | 0x20) - 'a' + 10;
 
