@@ -31,5 +31,6 @@ internal static class PemFile
     /// <summary>Reads all certificates of a file, which may also be a key file.</summary>
     /// <exception cref="TlsFileException">The file has no certificate, or an invalid or misplaced block.</exception>
     public static X509Certificate2[] ReadCertificates(string path) => Read(
-        path, static file => Pem.Certificates(Pem.Blocks(file), static block => block.IsKey || block.IsParameters));
+        path,
+        static file => Pem.Certificates(Pem.RequiredBlocks(file), static block => block.IsKey || block.IsParameters));
 }

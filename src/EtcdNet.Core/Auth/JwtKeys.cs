@@ -142,7 +142,7 @@ public sealed class JwtKeys
     /// <summary>Returns each key of a file, also those of its certificates, as a PEM block of its own.</summary>
     private static PemBlock[] PublicKeys(byte[] file)
     {
-        IReadOnlyList<PemBlock> blocks = Pem.Blocks(file);
+        IReadOnlyList<PemBlock> blocks = Pem.RequiredBlocks(file);
         Pem.RequireOnly(
             blocks, "public keys", static block => IsKey(block) || block.IsCertificate || block.IsParameters);
         X509Certificate2[] certificates =

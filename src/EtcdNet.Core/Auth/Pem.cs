@@ -3,6 +3,7 @@ using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using System.Text;
 using System.Text.RegularExpressions;
+using System.Text.Unicode;
 
 namespace EtcdNet.Core.Auth;
 
@@ -37,9 +38,21 @@ public static partial class Pem
             : blocks;
     }
 
+    /// <summary>Returns the blocks of a file whose certificates or keys must be in PEM format.</summary>
+    /// <exception cref="FormatException">A block is damaged, or the file is binary or PEM in base64.</exception>
+    public static IReadOnlyList<PemBlock> RequiredBlocks(byte[] file) => Blocks(file) switch
+    {
+        [] when file is [0x30, ..] && !Utf8.IsValid(file) => throw new FormatException(
+            "expected PEM, but the file is binary, like DER or PKCS#12; convert it with openssl"),
+        // This is the beginning of a BEGIN line in base64.
+        [] when Text(file).StartsWith("LS0tLS1CRUdJTi", StringComparison.Ordinal) => throw new FormatException(
+            "expected PEM, but the file is PEM in base64, as in a Kubernetes Secret; decode it with \"base64 -d\""),
+        var blocks => blocks,
+    };
+
     /// <summary>Returns the certificates of a file that must contain nothing else.</summary>
     /// <exception cref="FormatException">The file has no certificate, or a block that is not a valid one.</exception>
-    public static X509Certificate2[] Authorities(byte[] file) => Certificates(Blocks(file), static _ => false);
+    public static X509Certificate2[] Authorities(byte[] file) => Certificates(RequiredBlocks(file), static _ => false);
 
     /// <summary>Returns the certificates among the blocks.</summary>
     /// <param name="blocks">The blocks of a file.</param>
@@ -61,7 +74,7 @@ public static partial class Pem
     /// <exception cref="FormatException">The file does not have exactly one unencrypted private key.</exception>
     public static PemBlock PrivateKey(byte[] file)
     {
-        IReadOnlyList<PemBlock> blocks = Blocks(file);
+        IReadOnlyList<PemBlock> blocks = RequiredBlocks(file);
         if (blocks.FirstOrDefault(static block => block.IsKey) is not { } key)
         {
             throw new FormatException("the file contains no unencrypted PEM private key"

@@ -21,6 +21,22 @@ public sealed class PemTests
     ];
 
     [Fact]
+    public void A_key_in_another_format_is_refused_with_that_format()
+    {
+        using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
+        byte[] base64 = Encoding.ASCII.GetBytes(
+            Convert.ToBase64String(Encoding.ASCII.GetBytes(key.ExportPkcs8PrivateKeyPem())));
+        Action<byte[]>[] readers = [static file => Pem.PrivateKey(file), static file => Pem.Authorities(file)];
+        foreach (Action<byte[]> read in readers)
+        {
+            string Refusal(byte[] file) => Assert.Throws<FormatException>(() => read(file)).Message;
+            Assert.Contains("DER or PKCS#12", Refusal(key.ExportPkcs8PrivateKey()), StringComparison.Ordinal);
+            Assert.Contains("base64 -d", Refusal(base64), StringComparison.Ordinal);
+            Assert.Contains("contains no", Refusal([.. "0 is text"u8]), StringComparison.Ordinal);
+        }
+    }
+
+    [Fact]
     public void Files_as_people_save_and_join_them_yield_every_block()
     {
         var random = new Random(TestSeed.Next());
