@@ -27,7 +27,10 @@ internal sealed class S3HttpClientFactory(S3Options options) : HttpClientFactory
         var listing = new ServiceOperationEndpointParameters(new ListObjectsV2Request { BucketName = options.Bucket });
         string bucketUrl = new Uri(clientConfig.DetermineServiceOperationEndpoint(listing).URL).AbsoluteUri;
         var corrected = new LeadingSlashHandler(handler, bucketUrl.TrimEnd('/') + "/", options.Prefix);
-        return new HttpClient(corrected) { Timeout = clientConfig.Timeout ?? Timeout.InfiniteTimeSpan };
+        return new HttpClient(new RedirectGuard(corrected))
+        {
+            Timeout = clientConfig.Timeout ?? Timeout.InfiniteTimeSpan,
+        };
     }
 
     /// <summary>Returns a policy that trusts only <c>AWS_CA_BUNDLE</c>; null if that is not set.</summary>
@@ -50,5 +53,19 @@ internal sealed class S3HttpClientFactory(S3Options options) : HttpClientFactory
             throw new AmazonClientException($"AWS_CA_BUNDLE cannot be read: {path}: {error.Message}", error);
         }
         return policy;
+    }
+
+    /// <summary>Hides redirects from the SDK, which would send the data and the session token to any host.</summary>
+    private sealed class RedirectGuard(HttpMessageHandler inner) : DelegatingHandler(inner)
+    {
+        protected override async Task<HttpResponseMessage> SendAsync(
+            HttpRequestMessage request, CancellationToken cancellationToken)
+        {
+            HttpResponseMessage response = await base.SendAsync(request, cancellationToken).ConfigureAwait(false);
+            if (response.IsSuccessStatusCode || response.Headers.Location is not { } location)
+                return response;
+            using (response)
+                throw new AmazonClientException($"moved to {location} ({(int)response.StatusCode})");
+        }
     }
 }

@@ -9,7 +9,7 @@ namespace EtcdNet.Operations.Backups.S3;
 /// <summary>
 /// Aborts the multipart uploads that a crash or an outage left behind, because their parts take space indefinitely.
 /// Only uploads with this member's name and cluster ID are aborted: other members may be uploading to the same prefix.
-/// Names can collide, so an upload must also predate this process or be an hour old.
+/// Names can collide, so an upload must also predate this process, or be an hour old and of the same history.
 /// </summary>
 /// <param name="connection">The bucket.</param>
 /// <param name="time">The clock.</param>
@@ -133,7 +133,8 @@ internal sealed class StaleUploads(S3Connection connection, TimeProvider time, I
         if (upload.Key is not { } key || !key.StartsWith(connection.Prefix, StringComparison.Ordinal)
             || BackupName.OfFile(key[connection.Prefix.Length..]) is not { } name
             || (name.Member, name.Cluster) != (owner.Member, owner.Cluster)
-            || (initiated > _startedAt && initiated > WallClock.Now(time).UtcDateTime - s_interval))
+            || (initiated > _startedAt
+                && (name.History != owner.History || initiated > WallClock.Now(time).UtcDateTime - s_interval)))
         {
             return false;
         }

@@ -63,7 +63,8 @@ public sealed class S3ConnectionTests
             return S3Store.RespondAsync(context, "", status);
         };
         using S3Target target = TestBucket.Open(store.Url);
-        await Assert.ThrowsAsync<IOException>(() => target.ListAsync(default));
+        IOException error = await Assert.ThrowsAsync<IOException>(() => target.ListAsync(default));
+        Assert.Contains($"moved to {elsewhere.Url}/backups ({status})", error.Message, StringComparison.Ordinal);
         await Assert.ThrowsAsync<IOException>(() => target.DeleteAsync("a.db", default));
         Assert.False(isFollowed);
     }

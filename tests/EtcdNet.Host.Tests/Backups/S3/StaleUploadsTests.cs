@@ -84,9 +84,12 @@ public sealed class StaleUploadsTests
         _time.Advance(TimeSpan.FromMinutes(1));
         await target.SaveAsync(Backup(3), [1]);
         Assert.Equal([Backup(2)], store.OpenUploads);
-        _time.Advance(TimeSpan.FromHours(1));
+        // The upload of an unrelated cluster with the same names is spared for longer.
+        string unrelated = Backup(5, member: "m1.h00000000000000ab");
+        store.StartUpload(unrelated, _time.GetUtcNow());
+        _time.Advance(TimeSpan.FromHours(2));
         await target.SaveAsync(Backup(4), [1]);
-        Assert.Empty(store.OpenUploads);
+        Assert.Equal([unrelated], store.OpenUploads);
     }
 
     [Fact]
