@@ -151,16 +151,19 @@ internal sealed class GatewayResponse(
         long whole = messageBytes < unsplitMax && !StreamsFrames ? Math.Min(expected, unsplitMax) : part;
         // Avoid waiting, because the handler keeps its own reservation until its message has been read.
         if (exchange.Framing != BodyFraming.None)
-            return TryGrow(whole) ?? TryGrow(part);
+        {
+            // A slow client holds the memory for long, so a unary response must leave room for other requests.
+            return TryGrow(whole, needsSpare: StreamsFrames || !_isStream) ?? TryGrow(part, needsSpare: StreamsFrames);
+        }
         if (whole <= json.Written.Length)
             throw new GatewayResponseTooLargeException(unsplitMax);
         await GrowUnsplitAsync(whole + SlackBytes, json.Written.Length).ConfigureAwait(false);
         json.GrowTo(whole + SlackBytes);
         return whole;
 
-        long? TryGrow(long bytes)
+        long? TryGrow(long bytes, bool needsSpare)
         {
-            if (bytes <= json.Written.Length || !memory.TryGrowTo(bytes + SlackBytes, needsSpare: StreamsFrames))
+            if (bytes <= json.Written.Length || !memory.TryGrowTo(bytes + SlackBytes, needsSpare))
                 return null;
             json.GrowTo(bytes + SlackBytes);
             return bytes;

@@ -5,6 +5,7 @@ using System.Net.Sockets;
 using System.Net.WebSockets;
 using System.Text;
 using EtcdNet.Api.Gateway;
+using EtcdNet.Memory;
 using EtcdNet.Observability;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.Mvccpb;
@@ -163,6 +164,17 @@ public sealed class LargeResponseTests
         await using GatewayServer server = await GatewayServer.StartAsync(call => WriteAsync(call, message));
         using HttpResponseMessage response = await server.PostAsync(Range, version).WaitAsync(s_limit);
         Assert.Equal(Json(message).Length, response.Content.Headers.ContentLength);
+        Assert.Equal(Json(message), await response.Content.ReadAsStringAsync());
+    }
+
+    [Fact]
+    public async Task A_response_is_sent_in_parts_while_half_of_the_budget_is_in_use()
+    {
+        IMessage message = Message(Range, count: 50);
+        await using GatewayServer server = await GatewayServer.StartAsync(call => WriteAsync(call, message));
+        new MemoryReservation(server.Memory.Budget.Internal).Charge(server.Memory.Budget.DataBytes / 2);
+        using HttpResponseMessage response = await server.PostAsync(Range, "1.1").WaitAsync(s_limit);
+        Assert.True(response.Headers.TransferEncodingChunked);
         Assert.Equal(Json(message), await response.Content.ReadAsStringAsync());
     }
 
