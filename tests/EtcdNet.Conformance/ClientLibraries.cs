@@ -34,7 +34,8 @@ internal static class ClientLibraries
     {
         string root = Path.Combine(ServerTarget.Artifacts(), "node");
         Assert.SkipUnless(
-            File.Exists(Path.Combine(root, "installed.json")), "needs Node.js 26, with which tests/run installs clients");
+            File.Exists(Path.Combine(root, "installed.json")),
+            "needs Node.js 26, with which tests/run installs clients");
         return Path.Combine(root, "node_modules");
     }
 }

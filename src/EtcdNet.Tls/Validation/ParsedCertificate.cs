@@ -38,7 +38,7 @@ internal sealed class ParsedCertificate : Org.BouncyCastle.X509.X509Certificate
         if (!SignatureAlgorithm.Equals(TbsCertificate.Signature))
             throw new FormatException("inner and outer signature algorithm identifiers do not match");
         (Scheme, _signature) = (CertificateKey.SchemeOf(SignatureAlgorithm), GetSignature());
-        // BouncyCastle would encode the signed part anew, and sort the attributes of a multi-valued RDN.
+        // BouncyCastle would encode the signed part again, and sort the attributes of a multi-valued RDN.
         _signedData = new AsnReader(certificate.RawDataMemory, AsnEncodingRules.DER)
             .ReadSequence().PeekEncodedValue().ToArray();
         if (base.GetX509Extensions() is not { } all)

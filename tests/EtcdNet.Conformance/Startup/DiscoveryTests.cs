@@ -8,7 +8,8 @@ namespace EtcdNet.Conformance.Startup;
 /// <summary>Tests bootstrapping a cluster with v3 discovery, which etcd added in 3.6.</summary>
 public sealed class DiscoveryTests
 {
-    public DiscoveryTests() => Assert.SkipUnless(ServerTarget.UnderTest.AtLeast(3, 6), "does not apply to etcd before 3.6");
+    public DiscoveryTests() =>
+        Assert.SkipUnless(ServerTarget.UnderTest.AtLeast(3, 6), "does not apply to etcd before 3.6");
 
     [Fact]
     public async Task Members_come_to_the_cluster_that_a_real_etcd_founds_from_the_same_keys()

@@ -18,7 +18,8 @@ internal sealed class FullLane : IDisposable
         {
             var started = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
             _ = Task.Run(() => full.BlockAsync(lane, started));
-            await started.Task.WaitAsync(Deadline.Limit);
+            // The caller may still be on a thread of another lane, where medium work would run without queuing.
+            await started.Task.WaitAsync(Deadline.Limit).ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
         }
         return full;
     }

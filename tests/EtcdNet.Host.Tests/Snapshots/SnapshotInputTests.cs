@@ -40,7 +40,8 @@ public sealed class SnapshotInputTests(ITestOutputHelper output) : IDisposable
         ["gzip header"] = (static () => Gzip(Saved)[..10], "is truncated, or its content is empty"),
         ["damaged gzip"] = (static () => Flip(Gzip(Saved), ^6), "the gzip data is damaged"),
         ["half of a zip"] = (static () => Half(Zip(("s.db", Saved))), "the zip archive is truncated"),
-        ["damaged zip"] = (static () => Flip(s_accepted["stored zip"](), 100_000), "s.db in the zip archive is damaged"),
+        ["damaged zip"] =
+            (static () => Flip(s_accepted["stored zip"](), 100_000), "s.db in the zip archive is damaged"),
         ["empty zip"] = (static () => Zip(("b/", [])), "the zip archive is empty"),
         ["two snapshots"] = (static () => Zip(("a.db", Saved), ("b.db", Saved)), "snapshots (a.db, b.db)"),
         ["no snapshot"] = (static () => Zip(("a", s_text), ("b", s_text)), "holds no snapshot, only a, b"),
