@@ -1,4 +1,5 @@
 using System.Formats.Asn1;
+using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using Org.BouncyCastle.Asn1;
 using Org.BouncyCastle.Asn1.X509;
@@ -25,7 +26,7 @@ internal sealed class ParsedCertificate : Org.BouncyCastle.X509.X509Certificate
     private X509Extensions? _builderExtensions;
 
     private ParsedCertificate(X509Certificate2 certificate)
-        : base(WithNames(Asn1Sequence.GetInstance(certificate.RawData)))
+        : base(WithHashedNames(certificate))
     {
         Certificate = certificate;
         Subject = Convert.ToHexString(certificate.SubjectName.RawData);
@@ -45,7 +46,9 @@ internal sealed class ParsedCertificate : Org.BouncyCastle.X509.X509Certificate
             return;
         Purposes = ExtendedKeyUsage.FromExtensions(all)?.GetAllUsages() ?? [];
         SubjectKeyId = SubjectKeyIdentifier.FromExtensions(all)?.GetKeyIdentifier();
-        AuthorityKeyId = AuthorityKeyIdentifier.FromExtensions(all)?.KeyIdentifier?.GetOctets();
+        // BouncyCastle rejects an identifier that has a serial number but no issuer.
+        AuthorityKeyId = certificate.Extensions.OfType<X509AuthorityKeyIdentifierExtension>().FirstOrDefault()
+            ?.KeyIdentifier?.ToArray();
         if ((_encodedNames = all.GetExtensionValue(X509Extensions.SubjectAlternativeName)) is not null)
             AlternativeNames = GeneralNames.ReadAlternativeNames(_encodedNames.GetOctets());
         if (all.GetExtensionValue(X509Extensions.NameConstraints) is { } constraints)
@@ -128,15 +131,20 @@ internal sealed class ParsedCertificate : Org.BouncyCastle.X509.X509Certificate
     }
 
     /// <summary>
-    /// Replaces an empty issuer or subject, as cert-manager's self-signed certificates can have, because BouncyCastle
-    /// rejects it. Signatures and names are still compared in their original encoding.
+    /// Replaces the issuer and the subject with hashes of their encodings. BouncyCastle rejects the empty names that
+    /// cert-manager can issue, and normalizes a name for each comparison, which takes seconds for a long one.
     /// </summary>
-    private static X509CertificateStructure WithNames(Asn1Sequence certificate)
+    private static X509CertificateStructure WithHashedNames(X509Certificate2 certificate)
     {
-        Asn1Encodable[] fields = [.. Asn1Sequence.GetInstance(certificate[0])
-            .Select(static field => field is Asn1Sequence { Count: 0 } ? new X509Name("CN=empty") : field)];
-        return X509CertificateStructure.GetInstance(
-            new DerSequence(new DerSequence(fields), certificate[1], certificate[2]));
+        var parts = Asn1Sequence.GetInstance(certificate.RawData);
+        Asn1Encodable[] fields = [.. Asn1Sequence.GetInstance(parts[0])];
+        // The fields are an optional version, the serial number, the algorithm, the issuer, the dates and the subject.
+        int issuer = fields[0] is Asn1TaggedObject ? 3 : 2;
+        (fields[issuer], fields[issuer + 2]) = (Hash(certificate.IssuerName), Hash(certificate.SubjectName));
+        return X509CertificateStructure.GetInstance(new DerSequence(new DerSequence(fields), parts[1], parts[2]));
+
+        static X509Name Hash(X500DistinguishedName name) =>
+            new($"CN={Convert.ToHexStringLower(SHA256.HashData(name.RawData))}");
     }
 
     private bool IsHandled(DerObjectIdentifier oid) => oid.Id switch

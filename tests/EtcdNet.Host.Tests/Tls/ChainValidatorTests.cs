@@ -106,6 +106,27 @@ public sealed class ChainValidatorTests : IDisposable
     }
 
     [Fact]
+    public void The_path_builder_compares_only_short_names()
+    {
+        var name = new X500DistinguishedName($"CN={new string('a', 40_000)}");
+        ParsedCertificate parsed = ParsedCertificate.Parse(Issue(_root, new() { Subject = name }), out _)!;
+        Assert.InRange(parsed.SubjectDN.GetEncoded().Length, 1, 100);
+        Assert.InRange(parsed.IssuerDN.GetEncoded().Length, 1, 100);
+    }
+
+    [Fact]
+    public void An_authority_key_identifier_may_have_a_serial_number_without_an_issuer()
+    {
+        using ECDsa key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
+        var request = new CertificateRequest("CN=a", key, HashAlgorithmName.SHA256);
+        request.CertificateExtensions.Add(new X509Extension("2.5.29.35", [0x30, 6, 0x80, 1, 7, 0x82, 1, 1], false));
+        DateTimeOffset now = DateTimeOffset.UtcNow;
+        using X509Certificate2 certificate = request.Create(
+            request.SubjectName, X509SignatureGenerator.CreateForECDsa(key), now, now.AddDays(1), [1]);
+        Assert.Equal([7], ParsedCertificate.Parse(certificate, out _)?.AuthorityKeyId);
+    }
+
+    [Fact]
     public void Names_may_be_longer_than_X520_allows()
     {
         var subject = new X500DistinguishedName($"CN=system:node:{new string('a', 200)}, O=system:nodes");
