@@ -4,6 +4,7 @@ using System.Security.Cryptography.X509Certificates;
 using System.Text;
 using System.Text.RegularExpressions;
 using System.Text.Unicode;
+using EtcdNet.Protocol.Wire;
 
 namespace EtcdNet.Core.Auth;
 
@@ -108,9 +109,9 @@ public static partial class Pem
     {
         if (label == "ENCRYPTED PRIVATE KEY" || body.Contains("4,ENCRYPTED", StringComparison.Ordinal))
             throw new FormatException("the private key is encrypted; store it without a password");
-        byte[] data = new byte[body.Length];
-        return Convert.TryFromBase64String(body, data, out int length)
-            ? new PemBlock(label, data[..length], line)
+        byte[] digits = Encoding.Latin1.GetBytes(body.Replace(" ", "").Replace("\t", ""));
+        return GoBase64.TryDecode(digits, out ReadOnlyMemory<byte> data)
+            ? new PemBlock(label, data.ToArray(), line)
             : throw new FormatException($"line {line}: the {label} block is not valid base64");
     }
 

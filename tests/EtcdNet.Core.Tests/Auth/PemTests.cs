@@ -21,6 +21,10 @@ public sealed class PemTests
     ];
 
     [Fact]
+    public void The_unused_bits_of_the_last_digit_are_ignored() =>
+        Assert.Equal("a"u8, Pem.Blocks(Encoding.ASCII.GetBytes(Block.Replace("AQID", "YR ==")))[0].Data);
+
+    [Fact]
     public void A_key_in_another_format_is_refused_with_that_format()
     {
         using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);

@@ -15,9 +15,8 @@ internal static class V2BasicCredentials
     {
         if (!header.StartsWith(Scheme, StringComparison.OrdinalIgnoreCase))
             return null;
-        byte[] bytes = new byte[header.Length];
-        return Convert.TryFromBase64Chars(header.AsSpan(Scheme.Length), bytes, out int length)
-            && RawText.Of(bytes.AsSpan(0, length)).Split(':', 2) is [var name, var password] && RawText.IsUtf8(name)
+        return GoBase64.TryDecode(RawText.BytesOf(header[Scheme.Length..].Trim()).Span, out ReadOnlyMemory<byte> bytes)
+            && RawText.Of(bytes.Span).Split(':', 2) is [var name, var password] && RawText.IsUtf8(name)
                 ? (name, password)
                 : null;
     }

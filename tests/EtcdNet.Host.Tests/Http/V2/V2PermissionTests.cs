@@ -81,6 +81,7 @@ public sealed class V2PermissionTests(ITestOutputHelper output)
     [Theory]
     [InlineData("Basic YTpiOmM=", "a", "b:c")]
     [InlineData("basic YTo=", "a", "")]
+    [InlineData("Basic cm9vdDpwdx==", "root", "pw")]
     [InlineData("Basic YQ==", null, null)]
     [InlineData("Basic /zph", null, null)]
     [InlineData("Basic !", null, null)]
