@@ -187,9 +187,13 @@ internal sealed class PeerLink
     }
 
     /// <summary>Returns the cause of a failed request. That of a failed handshake is the innermost exception.</summary>
-    public static string Root(Exception error) =>
-        (error.InnerException is AuthenticationException ? error.GetBaseException() : error.InnerException ?? error)
-        .Message;
+    public static string Root(Exception error) => error.GetBaseException().Message switch
+    {
+        var cause when cause.Contains(" alert ", StringComparison.Ordinal) =>
+            $"the peer ended the TLS handshake, probably because it rejects this member's certificate ({cause})",
+        var cause when error.InnerException is AuthenticationException => cause,
+        _ => (error.InnerException ?? error).Message,
+    };
 
     /// <summary>Creates a request with the headers that identify this member.</summary>
     public HttpRequestMessage Request(HttpMethod method, Uri url, string path)

@@ -64,7 +64,7 @@ internal sealed class Prober(PeerLink link, PeerMetrics metrics, HttpClient unpo
     {
         SocketException { SocketErrorCode: SocketError.HostNotFound or SocketError.TryAgain or SocketError.NoData } =>
             "dns",
-        // With TLS 1.3, a peer that rejects this member's certificate only closes the connection.
+        // With TLS 1.3, a peer that rejects this member's certificate ends the connection after the handshake.
         AuthenticationException or IOException when url.Scheme == Uri.UriSchemeHttps => "tls",
         { InnerException: { } inner } => Classify(inner, url),
         _ => "connect",
