@@ -34,7 +34,7 @@ internal static class FileValue
     public static string Instead(Flag flag) => flag.Kind switch
     {
         FlagKind.Bool => "write true or false",
-        FlagKind.Int or FlagKind.UInt or FlagKind.UInt32 => "write a whole number without a unit",
+        FlagKind.Int or FlagKind.UInt or FlagKind.UInt32 => "write a whole number with digits only",
         FlagKind.Duration => "write a number with a unit, like 100ms, 30s or 24h",
         FlagKind.Urls => "write URLs like http://127.0.0.1:2379, separated by commas",
         FlagKind.List => "write strings separated by commas",

@@ -7,10 +7,10 @@ namespace EtcdNet.Host.Tests.Configuration;
 public sealed class FileRefusalTests
 {
     [Theory]
-    [InlineData("Quota-Backend-Bytes: 4GB", "line 1: Quota-Backend-Bytes: invalid value \"4GB\": parse error; write a whole number without a unit")]
-    [InlineData("name: x\nheartbeat-interval: 100.5", "line 2: heartbeat-interval: invalid value \"100.5\": parse error; write a whole number without a unit")]
+    [InlineData("Quota-Backend-Bytes: 4GB", "line 1: Quota-Backend-Bytes: invalid value \"4GB\": parse error; write a whole number with digits only")]
+    [InlineData("name: x\nheartbeat-interval: 100.5", "line 2: heartbeat-interval: invalid value \"100.5\": parse error; write a whole number with digits only")]
     [InlineData("snapshot-count: 50.000",
-        "line 1: snapshot-count: invalid value \"50.000\": parse error; write a whole number without a unit")]
+        "line 1: snapshot-count: invalid value \"50.000\": parse error; write a whole number with digits only")]
     [InlineData("pre-vote: maybe", "line 1: pre-vote: invalid value \"maybe\": parse error; write true or false")]
     [InlineData("corrupt-check-time: 5 minutes", "line 1: corrupt-check-time: invalid value \"5 minutes\": parse error; write a number with a unit, like 100ms, 30s or 24h")]
     [InlineData("initial-cluster-state: fresh", "line 1: initial-cluster-state: invalid value \"fresh\": invalid value; it must be one of new, existing")]
