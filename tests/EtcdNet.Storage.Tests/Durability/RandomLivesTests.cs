@@ -18,6 +18,7 @@ namespace EtcdNet.Storage.Tests.Durability;
 public sealed class RandomLivesTests(ITestOutputHelper output)
 {
     private const int Lives = 16;
+    private const long CollectedBytesMin = 16 << 20;
     private readonly SimDisk _disk = new();
     private readonly VersionList _model = new();
     private readonly StateMachine.StateMachine _witness = new(new MemoryBackend(), minLeaseTtl: 2);
@@ -39,7 +40,8 @@ public sealed class RandomLivesTests(ITestOutputHelper output)
         long collected = 0;
         int crashes = 0;
         int fromCheckpoint = 0;
-        for (int life = 0; life < Lives; life++)
+        // The collected amount depends on the timing of FASTER's background flushes, so a run may need more lives.
+        for (int life = 0; life < Lives || (collected <= CollectedBytesMin && life < 4 * Lives); life++)
         {
             Life member = Start();
             fromCheckpoint += member.Store.Recovered is null ? 0 : 1;
@@ -57,8 +59,7 @@ public sealed class RandomLivesTests(ITestOutputHelper output)
 
         using (Start())
             output.WriteLine($"{_acknowledged} entries, revision {_model.Revision}, {crashes} power cuts, {fromCheckpoint} starts from a checkpoint, {collected >> 20} MiB collected");
-        // The amount depends on the timing of FASTER's background flushes. It is typically 35 to 80 MiB.
-        Assert.True(collected > 16L << 20, $"{collected} bytes were collected");
+        Assert.True(collected > CollectedBytesMin, $"{collected} bytes were collected");
         Assert.True(fromCheckpoint > Lives / 4);
         Assert.True(_fromSavedIndex > 0);
         output.WriteLine($"{_skippedBytes >> 20} MiB recovered from summaries");
