@@ -5,12 +5,12 @@ namespace EtcdNet.RepoRules.Tests;
 /// <summary>The flags, variables and identifiers that a page names in backticks exist in the repository.</summary>
 public sealed partial class PageNameTests
 {
-    /// <summary>Names that belong to Windows, apt, systemd, AWS, Docker, Helm and etcd's Go client.</summary>
+    /// <summary>Names from Windows, apt, systemd, AWS, Docker, Helm, etcd's Go client and unused libraries.</summary>
     private static readonly string[] s_foreign =
     [
         "FlushFileBuffers", "kill-whom", "ListBucket", "PutObject", "GetObject", "DeleteObject", "GenerateDataKey",
         "AbortIncompleteMultipartUpload", "pull", "DialKeepAliveTime", "DialKeepAliveTimeout", "set-literal",
-        "allow-downgrades",
+        "allow-downgrades", "TransferUtility", "FormReader", "X509CrlParser", "UseWebSockets", "prefx",
     ];
 
     [Fact]

@@ -45,8 +45,13 @@ public sealed class SecureClientTests
         CommandResult python = await Command.RunAsync(
             ClientLibraries.Python("etcd3"), [Path.Combine(clients, "python", "secure.py"), .. arguments]);
         Assert.Equal("get 1\nwatch 2\n", python.Output + python.Error);
-        // Node.js warns when the TLS server name is an IP address.
-        var environment = new Dictionary<string, string> { ["NODE_PATH"] = ClientLibraries.NodeModules(), ["NODE_NO_WARNINGS"] = "1" };
+        // The client uses the host as the TLS server name, and Node.js rejects an IP address there.
+        arguments[0] = $"localhost:{new Uri(server.Url).Port}";
+        var environment = new Dictionary<string, string>
+        {
+            ["NODE_PATH"] = ClientLibraries.NodeModules(),
+            ["NODE_NO_WARNINGS"] = "1",
+        };
         CommandResult node = await Command.RunAsync("node", [Path.Combine(clients, "node", "secure.cjs"), .. arguments], environment: environment);
         Assert.Equal("get 1\nwatch 2\n", node.Output + node.Error);
     }
