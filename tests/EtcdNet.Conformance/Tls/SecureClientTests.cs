@@ -37,7 +37,10 @@ public sealed class SecureClientTests
     public async Task Python_etcd3_and_npm_etcd3()
     {
         using var root = new TestCertificates();
-        await using SecureServer server = await SecureServer.StartAsync(ServerTarget.UnderTest, root, "--trusted-ca-file", root.Authority, "--client-cert-auth");
+        (string named, string namedKey) = root.Issue("named", new() { Names = ["127.0.0.1", "localhost"] });
+        await using SecureServer server = await SecureServer.StartAsync(
+            ServerTarget.UnderTest, root, "--trusted-ca-file", root.Authority, "--client-cert-auth",
+            "--cert-file", named, "--key-file", namedKey);
         (string certificate, string key) = root.Issue("alice");
         string clients = Path.Combine(AppContext.BaseDirectory, "clients");
         string[] arguments = [server.Url["https://".Length..], root.Authority, certificate, key];
