@@ -41,6 +41,12 @@ public sealed class MixedReplicaTests
         await cluster.AddLearnerAsync(replica);
         await replica.StartAsync();
         await cluster.AssertServesAsync(replica);
+        // In its first seconds, a new cluster has no version that could limit an addition that etcd proposes.
+        using var http = new HttpClient();
+        await Deadline.UntilAsync(
+            async () => (await http.GetStringAsync(new Uri(cluster.Voters[0].Server.ClientUrl, "/version")))
+                .Contains("\"etcdcluster\":\"3.5.0\"", StringComparison.Ordinal),
+            TimeSpan.FromSeconds(60));
 
         var second = new MemberAddRequest { IsLearner = true, PeerURLs = { ServerPlace.OnLoopback("none").PeerUrl } };
         foreach (ClusterMember asked in cluster.Members)
