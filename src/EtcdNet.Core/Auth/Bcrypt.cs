@@ -61,12 +61,12 @@ internal static class Bcrypt
     /// </summary>
     public static bool Verify(string password, ReadOnlySpan<byte> hash)
     {
-        byte[] salt = new byte[SaltBytes + 2];
+        byte[] salt = new byte[SaltBytes];
         // etcd treats all bcrypt variants ($2a$, $2b$ and so on) alike.
         return CostOf(hash) is >= CostMin and <= CostMax and int cost
             && !password.Contains('\0') && TryDecode(hash[SaltStart..ChecksumStart], salt)
             && CryptographicOperations.FixedTimeEquals(
-                Encoding.ASCII.GetBytes(Checksum(password, salt[..SaltBytes], cost)), hash[ChecksumStart..]);
+                Encoding.ASCII.GetBytes(Checksum(password, salt, cost)), hash[ChecksumStart..]);
     }
 
     // OpenBsdBCrypt would also format the hash, but it accepts only passwords that are text.
@@ -79,10 +79,9 @@ internal static class Bcrypt
     private static string Encode(ReadOnlySpan<byte> bytes) =>
         Translate(Base64Url.EncodeToString(bytes), Base64UrlDigits, Digits);
 
-    // As in etcd, the unused bits of the last digit may be set. Two more digits turn them into bytes that are ignored.
     private static bool TryDecode(ReadOnlySpan<byte> text, Span<byte> bytes) =>
         Base64Url.DecodeFromChars(
-            Translate(Encoding.Latin1.GetString(text) + "..", Digits, Base64UrlDigits), bytes, out _, out _)
+            Translate(Encoding.Latin1.GetString(text), Digits, Base64UrlDigits), bytes, out _, out _)
         == OperationStatus.Done;
 
     // Any other character becomes one that is not a digit.

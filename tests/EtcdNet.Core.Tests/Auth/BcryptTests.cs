@@ -13,8 +13,6 @@ public sealed class BcryptTests
     [Theory]
     [InlineData("U*U", "$2a$05$CCCCCCCCCCCCCCCCCCCCC.E5YPO9kmyuRGyh0XouQYb4YMJKvyOeW")]
     [InlineData("", "$2a$05$CCCCCCCCCCCCCCCCCCCCC.7uG0VCzI2bS7j6ymqJi9CdcdxiRTWNy")]
-    // The first vector, with unused bits set in the last digit of the salt.
-    [InlineData("U*U", "$2a$05$CCCCCCCCCCCCCCCCCCCCCCE5YPO9kmyuRGyh0XouQYb4YMJKvyOeW")]
     public void Known_hashes_are_recognised(string password, string hash)
     {
         Assert.True(Bcrypt.Verify(password, Encoding.ASCII.GetBytes(hash)));
