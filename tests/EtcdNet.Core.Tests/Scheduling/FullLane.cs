@@ -6,6 +6,19 @@ namespace EtcdNet.Core.Tests.Scheduling;
 [CollectionDefinition(nameof(FillsLanes), DisableParallelization = true)]
 public sealed class FillsLanes;
 
+/// <summary>Starts each test in the thread pool. xunit starts it where the last one ended, possibly a lane.</summary>
+public abstract class StartsInPool : IAsyncLifetime
+{
+    public async ValueTask InitializeAsync() =>
+        await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
+
+    public ValueTask DisposeAsync()
+    {
+        GC.SuppressFinalize(this);
+        return ValueTask.CompletedTask;
+    }
+}
+
 /// <summary>Occupies all threads of a lane until it is disposed.</summary>
 internal sealed class FullLane : IDisposable
 {

@@ -48,7 +48,7 @@ public sealed class ManyKeys : IAsyncLifetime
 
 /// <summary>Tests that long calls wait in the lane for their length, and that shorter calls pass them.</summary>
 [Collection(nameof(FillsLanes))]
-public sealed class LongCallTests(ManyKeys keys) : IClassFixture<ManyKeys>
+public sealed class LongCallTests(ManyKeys keys) : StartsInPool, IClassFixture<ManyKeys>
 {
     private const int MediumCount = LongWork.ShortItemsMax + 1;
 

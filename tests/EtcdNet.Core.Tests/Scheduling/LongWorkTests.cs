@@ -4,7 +4,7 @@ namespace EtcdNet.Core.Tests.Scheduling;
 
 /// <summary>Tests the lanes for long work.</summary>
 [Collection(nameof(FillsLanes))]
-public sealed class LongWorkTests
+public sealed class LongWorkTests : StartsInPool
 {
     [Fact]
     public async Task Work_runs_outside_the_pool_on_few_threads_and_keeps_its_context()

@@ -12,7 +12,7 @@ namespace EtcdNet.Host.Tests.Http;
 
 /// <summary>Tests requests that wait in a lane of <see cref="LongWork"/>, through a member's listener.</summary>
 [Collection(nameof(FillsLanes))]
-public sealed class QueuedResponseTests
+public sealed class QueuedResponseTests : StartsInPool
 {
     [Fact]
     public async Task A_v2_listing_is_denied_if_its_permission_is_revoked_while_it_waits()
