@@ -30,7 +30,7 @@ x-etcd: &etcd
     resources:
       limits:
         cpus: "${ETCD_CPU_LIMIT:-2}"
-        memory: ${ETCD_MEMORY_LIMIT:-1G}
+        memory: ${ETCD_MEMORY_LIMIT:-1280M}
 x-etcd-environment: &environment
   TZ: ${TZ:-UTC}
   ETCD_DATA_DIR: /var/lib/etcd

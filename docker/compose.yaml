@@ -77,6 +77,6 @@ services:
       resources:
         limits:
           cpus: "${ETCD_CPU_LIMIT:-2}"
-          memory: ${ETCD_MEMORY_LIMIT:-1G}
+          memory: ${ETCD_MEMORY_LIMIT:-1280M}
 volumes:
   etcd-data:
