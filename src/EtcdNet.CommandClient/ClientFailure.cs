@@ -1,5 +1,6 @@
 using System.Net.Sockets;
 using System.Security.Authentication;
+using EtcdNet.Client;
 using EtcdNet.Configuration.Options;
 using EtcdNet.StateMachine.Errors;
 using Grpc.Core;
@@ -28,7 +29,7 @@ internal static class ClientFailure
         string flag = "--" + options?.FlagPrefix;
         if (error is RpcException call)
         {
-            if (IsNotGrpc(call))
+            if (CallErrors.IsNotGrpc(call))
                 return NotGrpc(flag);
             if (call.StatusCode == StatusCode.DeadlineExceeded)
                 return $"no response in time. {TimeoutAdvice(options)}";
@@ -45,17 +46,9 @@ internal static class ClientFailure
             ?? chain[^1].Message;
     }
 
-    /// <summary>
-    /// Whether a call failed because of the connection or the member's state, instead of being rejected. Another member
-    /// may succeed, and a write may have been applied.
-    /// </summary>
-    public static bool IsUnavailable(RpcException error) =>
-        error.Status.DebugException is not null || IsNotGrpc(error)
-        || error.StatusCode is StatusCode.Unavailable or StatusCode.DeadlineExceeded or StatusCode.Cancelled;
-
     /// <summary>Whether a call may have reached a waiting member, which serves only HTTP/1.1.</summary>
     public static bool MayBeWaiting(RpcException error) =>
-        IsNotGrpc(error) || error.Status.DebugException?.GetBaseException()
+        CallErrors.IsNotGrpc(error) || error.Status.DebugException?.GetBaseException()
             is not (null or TimeoutException or OperationCanceledException);
 
     /// <summary>Returns what to do about a request that timed out.</summary>
@@ -75,10 +68,6 @@ internal static class ClientFailure
             return $". Use a user whose roles allow this request; {flag}user or the client certificate selects it";
         return "";
     }
-
-    // Grpc.Net.Client has no status code or exception type for an HTTP response that is not gRPC.
-    private static bool IsNotGrpc(RpcException error) =>
-        error.Status.Detail.StartsWith("Bad gRPC response", StringComparison.Ordinal);
 
     private static string NotGrpc(string flag) => $"the server does not speak gRPC, so {WrongPortAdvice(flag)}";
 

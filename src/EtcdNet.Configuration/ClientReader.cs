@@ -1,5 +1,6 @@
 using EtcdNet.Configuration.Flags;
 using EtcdNet.Configuration.Options;
+using EtcdNet.Protocol;
 
 namespace EtcdNet.Configuration;
 
@@ -48,19 +49,9 @@ internal sealed class ClientReader(FlagValues values, string prefix)
 
     private string Text(string name) => values.Text(prefix + name);
 
-    private EtcdUrl Endpoint(string text)
-    {
-        string url = text.TrimEnd('/');
-        // Match "unix:/" instead of "unix://", because a Unix socket URL may have a single slash after its scheme.
-        if (WantsTls && url.StartsWith("unix:/", StringComparison.OrdinalIgnoreCase))
-            url = $"unixs{url["unix".Length..]}";
-        else if (!url.Contains("://", StringComparison.Ordinal) && !url.StartsWith("unix:/", StringComparison.OrdinalIgnoreCase) && !url.StartsWith("unixs:/", StringComparison.OrdinalIgnoreCase))
-            url = $"{(WantsTls ? "https" : "http")}://{url}";
-        if (EtcdUrl.TryParseList(url, out IReadOnlyList<EtcdUrl> parsed) is { } error)
-            throw new ConfigurationException($"--{prefix}endpoints: {error}");
-        return EndpointAddress.Of(parsed[0]) is null ? throw new ConfigurationException(
-            $"--{prefix}endpoints: invalid host in {text}") : parsed[0];
-    }
+    private EtcdUrl Endpoint(string text) => EndpointAddress.TryParse(text, WantsTls, out EtcdUrl url) is { } error
+        ? throw new ConfigurationException($"--{prefix}endpoints: {error}")
+        : url;
 
     private (string User, string Password) Credentials()
     {

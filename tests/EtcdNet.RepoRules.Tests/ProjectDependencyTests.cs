@@ -33,7 +33,8 @@ public sealed class ProjectDependencyTests
             "EtcdNet.Observability", ["EtcdNet.Configuration", "EtcdNet.Platform", "EtcdNet.Transport"],
             ["OpenTelemetry.Exporter.OpenTelemetryProtocol"]
         },
-        { "EtcdNet.CommandClient", ["EtcdNet.Tls"], ["Grpc.Net.Client"] },
+        { "EtcdNet.Client", ["EtcdNet.Protocol"], ["Google.Protobuf", "Grpc.Net.Client", "Grpc.Tools"] },
+        { "EtcdNet.CommandClient", ["EtcdNet.Client", "EtcdNet.Tls"], [] },
         {
             "EtcdNet.Api", ["EtcdNet.Observability", "EtcdNet.Tls"],
             ["Grpc.AspNetCore.Server.Reflection", "prometheus-net.AspNetCore"]

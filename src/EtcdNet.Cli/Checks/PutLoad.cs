@@ -1,6 +1,5 @@
 using System.Diagnostics;
-using EtcdNet.Cli.Client;
-using EtcdNet.CommandClient;
+using EtcdNet.Client;
 using EtcdNet.Protocol.Etcdserverpb;
 using Google.Protobuf;
 using Grpc.Core;

@@ -3,6 +3,7 @@ using EtcdNet.Configuration;
 using EtcdNet.Configuration.Flags;
 using EtcdNet.Configuration.Options;
 using EtcdNet.Operations.Diagnostics;
+using EtcdNet.Protocol;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Runtime;
 using Grpc.Core;

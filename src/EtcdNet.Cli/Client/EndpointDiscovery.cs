@@ -1,5 +1,6 @@
 using EtcdNet.Configuration;
 using EtcdNet.Platform;
+using EtcdNet.Protocol;
 using Serilog;
 
 namespace EtcdNet.Cli.Client;

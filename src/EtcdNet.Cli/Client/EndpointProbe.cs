@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Net.Security;
 using System.Security.Cryptography.X509Certificates;
+using EtcdNet.Client;
 using EtcdNet.CommandClient;
 using EtcdNet.Configuration;
 using EtcdNet.Configuration.Options;
@@ -48,7 +49,7 @@ internal sealed class EndpointProbe : IDisposable
                 _certificate = CertificateExpiry.Of(leaf);
             return verify(sender, certificate, chain, errors);
         };
-        _connection = new ClientConnection(url, options, _tls);
+        _connection = new ClientConnection(url, new CommandSettings(options), _tls);
     }
 
     public EtcdUrl Url { get; }
@@ -184,7 +185,7 @@ internal sealed class EndpointProbe : IDisposable
         using CancellationTokenSource limit = Limit(_options.RequestTimeout, CancellationToken.None);
         ClientOptions options = _options with { CertFile = "", KeyFile = "" };
         Task<bool?> v2 = HttpProbe.CanReadV2Async(Url, ClientTls.Load(options), limit.Token);
-        using var anonymous = new ClientConnection(Url, options, ClientTls.Load(options));
+        using var anonymous = new ClientConnection(Url, new CommandSettings(options), ClientTls.Load(options));
         try
         {
             await anonymous.CallAsync(EtcdMethods.Range, Read(true), limit.Token).ConfigureAwait(false);
@@ -235,7 +236,7 @@ internal sealed class EndpointProbe : IDisposable
     {
         using CancellationTokenSource limit = Limit(timeout, CancellationToken.None);
         using var member =
-            new ClusterClient(_options with { Endpoints = [_connection.Endpoint], Password = "" }) { Token = Headers };
+            new ClusterClient(new CommandSettings(_options with { Endpoints = [_connection.Endpoint], Password = "" })) { Token = Headers };
         var client = new UsageClient(member, new UsageRequest { Depth = 1, Top = 1 });
         try
         {

@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using System.Net.Security;
+using EtcdNet.Client;
 using EtcdNet.CommandClient;
 using EtcdNet.Configuration;
 using EtcdNet.Configuration.Options;
@@ -36,7 +37,7 @@ internal sealed class HealthCheck(ClientOptions options, SslClientAuthentication
         bool serves = false;
         try
         {
-            using var connection = new ClientConnection(endpoint, options, tls);
+            using var connection = new ClientConnection(endpoint, new CommandSettings(options), tls);
             await connection.AuthenticateAsync(limit.Token).ConfigureAwait(false);
             await IgnoreRejectionAsync(ReadAsync(connection, limit.Token)).ConfigureAwait(false);
             serves = true;

@@ -10,6 +10,7 @@ using EtcdNet.CommandClient;
 using EtcdNet.Configuration;
 using EtcdNet.Operations.Diagnostics;
 using EtcdNet.Peer.Transport;
+using EtcdNet.Protocol;
 using EtcdNet.Runtime;
 using EtcdNet.Tls;
 using Grpc.Core;

@@ -1,4 +1,4 @@
-using EtcdNet.CommandClient;
+using EtcdNet.Client;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.StateMachine.Errors;
 using Grpc.Core;
@@ -19,7 +19,7 @@ internal sealed class ResumingWatch(ClusterClient client, WatchCreateRequest ran
 
     private long _nextRevision = range.StartRevision;
     private AsyncDuplexStreamingCall<WatchRequest, WatchResponse>? _call;
-    private EtcdUrl? _endpoint;
+    private ClientConnection? _member;
 
     /// <summary>
     /// Returns the next response: a creation, events, progress, or a cancellation, which is the last. Once the watch
@@ -49,7 +49,7 @@ internal sealed class ResumingWatch(ClusterClient client, WatchCreateRequest ran
         ? $"watch was canceled ({EtcdError.Compacted.Message}): revision {_nextRevision} is no longer available. "
             + $"Read the current keys, or watch with --rev {canceled.CompactRevision} or later"
         : $"watch was canceled: {canceled.CancelReason}"
-            + ClientFailure.RejectionAdvice(canceled.CancelReason, client.Options));
+            + client.Options.RejectionAdvice(canceled.CancelReason));
 
     /// <summary>Ends the stream.</summary>
     public void Dispose()
@@ -81,7 +81,7 @@ internal sealed class ResumingWatch(ClusterClient client, WatchCreateRequest ran
         AsyncDuplexStreamingCall<WatchRequest, WatchResponse> call = member.OpenWatch(cancellation);
         await SendAsync(call, new() { CreateRequest = create }, cancellation).ConfigureAwait(false);
         Dispose();
-        (_call, _endpoint) = (call, member.Endpoint);
+        (_call, _member) = (call, member);
         return await ReadAsync(call.ResponseStream, cancellation).ConfigureAwait(false);
     }
 
@@ -97,13 +97,13 @@ internal sealed class ResumingWatch(ClusterClient client, WatchCreateRequest ran
             cancellation.ThrowIfCancellationRequested();
             // Advice about TLS and addresses does not apply to a connection that has worked.
             string message = error.Status.DebugException is not null
-                ? $"{_endpoint}: the connection was lost"
-                : ClientFailure.Describe(error, _endpoint!, client.Options);
-            if (!ClientFailure.IsUnavailable(error) && error.StatusCode != StatusCode.Unauthenticated)
+                ? $"{_member!.Endpoint}: the connection was lost"
+                : client.Options.Describe(error, _member!.Endpoint);
+            if (!CallErrors.IsUnavailable(error) && error.StatusCode != StatusCode.Unauthenticated)
                 throw new ClientCallException(error.StatusCode, message) { Cause = error };
             interrupted($"{message}. Resuming from revision {_nextRevision}");
             Dispose();
-            client.LeaveMember();
+            client.Leave(_member);
             await Task.Delay(s_pause, cancellation).ConfigureAwait(false);
             return null;
         }
@@ -113,7 +113,7 @@ internal sealed class ResumingWatch(ClusterClient client, WatchCreateRequest ran
     {
         if (!await from.MoveNext(cancellation).ConfigureAwait(false))
             throw new RpcException(new Status(StatusCode.Unavailable, "the server ended the watch"));
-        return client.Options.LogsIn && ClusterClient.NeedsLogin(from.Current.CancelReason)
+        return client.Options.LogsIn && CallErrors.NeedsLogin(from.Current.CancelReason)
             ? throw new RpcException(new Status(StatusCode.Unauthenticated, from.Current.CancelReason))
             : from.Current;
     }

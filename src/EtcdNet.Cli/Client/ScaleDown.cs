@@ -1,9 +1,11 @@
 using System.Diagnostics;
 using System.Net.Security;
+using EtcdNet.Client;
 using EtcdNet.CommandClient;
 using EtcdNet.Configuration;
 using EtcdNet.Configuration.Options;
 using EtcdNet.Operations.Diagnostics;
+using EtcdNet.Protocol;
 using EtcdNet.Protocol.Etcdserverpb;
 using Grpc.Core;
 using Metadata = Grpc.Core.Metadata;
@@ -156,7 +158,7 @@ internal sealed class ScaleDown(ClientOptions options, int size, Action<string> 
 
     private async Task<Contact> CheckAsync(EtcdUrl url)
     {
-        var connection = new ClientConnection(url, options, _tls);
+        var connection = new ClientConnection(url, new CommandSettings(options), _tls);
         StatusResponse? status = null;
         try
         {

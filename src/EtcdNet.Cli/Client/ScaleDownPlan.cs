@@ -1,5 +1,5 @@
 using System.Globalization;
-using EtcdNet.CommandClient;
+using EtcdNet.Client;
 using EtcdNet.Protocol.Etcdserverpb;
 using Grpc.Core;
 

@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using System.Net.Security;
+using EtcdNet.Client;
 using EtcdNet.CommandClient;
 using EtcdNet.Configuration.Options;
 using EtcdNet.Core.Calls;
@@ -199,7 +200,7 @@ internal sealed class SnapshotDownload(EtcdUrl endpoint, ClientOptions options, 
         try
         {
             SslClientAuthenticationOptions tls = Tls ?? ClientTls.Load(options);
-            using var connection = new ClientConnection(endpoint, options, tls);
+            using var connection = new ClientConnection(endpoint, new CommandSettings(options), tls);
             await PrepareAsync(connection, tls).ConfigureAwait(false);
             log.With(("endpoint", endpoint.Text)).Information("fetching snapshot");
             using var limit = new CallTimeout(

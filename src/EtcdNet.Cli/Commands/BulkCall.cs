@@ -1,7 +1,7 @@
 using System.Runtime.InteropServices;
-using EtcdNet.Cli.Client;
 using EtcdNet.Cli.Terminal;
 using EtcdNet.Cli.Undo;
+using EtcdNet.Client;
 using EtcdNet.CommandClient;
 using EtcdNet.Configuration.Flags;
 using EtcdNet.Configuration.Options;
@@ -42,7 +42,7 @@ internal sealed record BulkCall(
         async Task<int> RunAsync(CommandCall call)
         {
             ClientOptions options = await ClientCommand.ReadOptionsAsync(call, flags).ConfigureAwait(false);
-            using var client = new ClusterClient(options with { ResponseBytesMax = KeyScan.ResponseBytesMax });
+            using var client = new ClusterClient(new CommandSettings(options with { ResponseBytesMax = KeyScan.ResponseBytesMax }));
             client.WaitForLimits = ClusterClient.BulkWait;
             var progress = new ProgressMeter();
             using var display = new ProgressDisplay(call.Terminal.ErrorStream, progress, TimeProvider.System);

@@ -1,5 +1,7 @@
 using EtcdNet.Cli.Client;
 using EtcdNet.Cli.Terminal;
+using EtcdNet.Client;
+using EtcdNet.CommandClient;
 using EtcdNet.Configuration;
 using EtcdNet.Configuration.Flags;
 using EtcdNet.Configuration.Options;
@@ -50,7 +52,7 @@ internal static class ClientCommand
 
     /// <summary>Returns a client, which connects at its first call.</summary>
     public static ClusterClient CreateClient(CommandCall call, ClientOptions options) =>
-        new(options) { WaitForMembers = call.Dialect.WaitOf(call, options) };
+        new(new CommandSettings(options)) { WaitForMembers = call.Dialect.WaitOf(call, options) };
 
     /// <summary>Reads the flags and <c>ETCDCTL_*</c> variables, and prompts for a missing password.</summary>
     /// <exception cref="ConfigurationException">A setting is invalid.</exception>

@@ -1,5 +1,4 @@
-using EtcdNet.Cli.Client;
-using EtcdNet.CommandClient;
+using EtcdNet.Client;
 using EtcdNet.Protocol.Etcdserverpb;
 using Google.Protobuf;
 

@@ -1,6 +1,6 @@
 using System.Text;
 using EtcdNet.Cli.Commands.Etcdctl;
-using EtcdNet.CommandClient;
+using EtcdNet.Client;
 using EtcdNet.Configuration;
 using EtcdNet.Configuration.Flags;
 using EtcdNet.Configuration.Options;

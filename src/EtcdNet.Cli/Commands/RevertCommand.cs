@@ -1,6 +1,6 @@
 using EtcdNet.Cli.Terminal;
 using EtcdNet.Cli.Undo;
-using EtcdNet.CommandClient;
+using EtcdNet.Client;
 using EtcdNet.Configuration.Flags;
 using EtcdNet.Observability;
 using EtcdNet.Operations.Backups;

@@ -1,5 +1,7 @@
 using EtcdNet.Cli.Client;
 using EtcdNet.Cli.Terminal;
+using EtcdNet.Client;
+using EtcdNet.CommandClient;
 using EtcdNet.Configuration;
 using EtcdNet.Configuration.Flags;
 using EtcdNet.Configuration.Options;
@@ -54,7 +56,7 @@ internal static class SaveCommand
         if (call.Dialect.WaitsForMembers)
             await client.RunAsync(Task.FromResult).ConfigureAwait(false);
         TimeSpan? timeout = call.Flags.IsGiven("command-timeout") ? options.RequestTimeout : null;
-        var download = new SnapshotDownload(endpoint, client.Options, log)
+        var download = new SnapshotDownload(endpoint, CommandSettings.OptionsOf(client), log)
         {
             Tls = client.LoadTls(),
             Progress = progress,

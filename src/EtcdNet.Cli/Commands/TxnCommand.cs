@@ -1,6 +1,5 @@
 using System.Text.RegularExpressions;
-using EtcdNet.Cli.Client;
-using EtcdNet.CommandClient;
+using EtcdNet.Client;
 using EtcdNet.Configuration;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.Wire;

@@ -1,5 +1,7 @@
 using EtcdNet.Cli.Client;
 using EtcdNet.Cli.Terminal;
+using EtcdNet.Client;
+using EtcdNet.CommandClient;
 using EtcdNet.Configuration;
 using EtcdNet.Configuration.Flags;
 using EtcdNet.Configuration.Options;
@@ -75,7 +77,7 @@ internal static class UsageCommand
     private static async Task<UsageResponse> QueryAsync(CommandCall call, UsageRequest request)
     {
         ClientOptions options = await ClientCommand.ReadOptionsAsync(call, Definition.Flags).ConfigureAwait(false);
-        using var cluster = new ClusterClient(options) { WaitForLimits = ClusterClient.BulkWait };
+        using var cluster = new ClusterClient(new CommandSettings(options)) { WaitForLimits = ClusterClient.BulkWait };
         var client = new UsageClient(cluster, request);
         // A scan of many large values can take longer than the default timeout.
         TimeSpan? timeout = call.Flags.IsGiven("command-timeout") ? options.RequestTimeout : null;

@@ -1,4 +1,5 @@
 using EtcdNet.Cli.Client;
+using EtcdNet.Client;
 using EtcdNet.Configuration;
 using EtcdNet.Configuration.Flags;
 using EtcdNet.Protocol.Etcdserverpb;

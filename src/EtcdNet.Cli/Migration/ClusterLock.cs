@@ -1,3 +1,4 @@
+using EtcdNet.Client;
 using EtcdNet.CommandClient;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.StateMachine.Errors;

@@ -1,9 +1,11 @@
 using System.Net.Security;
 using EtcdNet.Cli.Client;
+using EtcdNet.Client;
 using EtcdNet.CommandClient;
 using EtcdNet.Configuration;
 using EtcdNet.Configuration.Options;
 using EtcdNet.Operations.Diagnostics;
+using EtcdNet.Protocol;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Runtime;
 using EtcdNet.Storage.Bolt;
@@ -150,7 +152,7 @@ internal sealed class MigrationCluster : IMigrationCluster, IAsyncDisposable
     private async Task<ClientConnection> ConnectAsync(
         MemberReport? member, ClientOptions options, CancellationToken cancellation)
     {
-        var connection = new ClientConnection(UrlOf(member), options, _tls);
+        var connection = new ClientConnection(UrlOf(member), new CommandSettings(options), _tls);
         try
         {
             await connection.AuthenticateAsync(cancellation).ConfigureAwait(false);

@@ -1,5 +1,4 @@
-using EtcdNet.Cli.Client;
-using EtcdNet.CommandClient;
+using EtcdNet.Client;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.Mvccpb;
 using EtcdNet.StateMachine.Errors;
@@ -175,7 +174,7 @@ internal sealed class LiveKeys(ClusterClient client, ProgressMeter progress)
         }
         catch (ClientCallException error) when (error.StatusCode
             is StatusCode.InvalidArgument or StatusCode.ResourceExhausted or StatusCode.PermissionDenied
-            && !ClusterClient.IsThrottled(error) && !Is(error, EtcdError.NoSpace))
+            && !CallErrors.IsThrottled(error) && !Is(error, EtcdError.NoSpace))
         {
             if (batch is [var only])
             {

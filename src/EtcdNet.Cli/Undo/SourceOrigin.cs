@@ -1,4 +1,4 @@
-using EtcdNet.CommandClient;
+using EtcdNet.Client;
 using EtcdNet.Protocol.Mvccpb;
 using Google.Protobuf;
 using Grpc.Core;

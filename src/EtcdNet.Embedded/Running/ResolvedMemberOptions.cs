@@ -2,6 +2,7 @@ using System.Net;
 using System.Net.Sockets;
 using EtcdNet.Configuration.Flags;
 using EtcdNet.Core.Membership;
+using EtcdNet.Protocol;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
 

@@ -1,4 +1,5 @@
 using System.Net.Security;
+using EtcdNet.Client;
 using EtcdNet.CommandClient;
 using EtcdNet.Configuration.Options;
 using EtcdNet.Protocol.Etcdserverpb;
@@ -11,7 +12,7 @@ namespace EtcdNet.Hosting.Discovery;
 /// </summary>
 internal sealed class DiscoveryClient(EtcdUrl endpoint, DiscoveryOptions options, SslClientAuthenticationOptions tls) : IDisposable
 {
-    private readonly ClientConnection _connection = new(endpoint, options, tls);
+    private readonly ClientConnection _connection = new(endpoint, new CommandSettings(options), tls);
 
     /// <summary>
     /// Obtains an auth token. Calls carry no token if there is no user or authentication is disabled.

@@ -5,6 +5,7 @@ using System.Text;
 using EtcdNet.Core.Membership;
 using EtcdNet.Peer.Endpoints;
 using EtcdNet.Peer.Transport;
+using EtcdNet.Protocol;
 using EtcdNet.Protocol.Etcdnetpb;
 using Google.Protobuf;
 using Microsoft.AspNetCore.Http;

@@ -3,6 +3,7 @@ using System.Net.Security;
 using System.Net.Sockets;
 using System.Runtime.CompilerServices;
 using EtcdNet.Core.Membership;
+using EtcdNet.Protocol;
 
 namespace EtcdNet.Peer.Transport;
 

@@ -1,5 +1,6 @@
 using System.Text;
 using EtcdNet.Core.Membership;
+using EtcdNet.Protocol;
 
 namespace EtcdNet.Peer.Transport;
 

@@ -4,6 +4,7 @@ using System.Net.Sockets;
 using System.Text;
 using EtcdNet.Cli.Commands;
 using EtcdNet.Cli.Commands.Etcdctl;
+using EtcdNet.Client;
 using EtcdNet.CommandClient;
 using EtcdNet.Configuration.Flags;
 using EtcdNet.Core.Consensus;

@@ -1,6 +1,6 @@
 using System.Text.Unicode;
-using EtcdNet.Cli.Client;
 using EtcdNet.Cli.Terminal;
+using EtcdNet.Client;
 using EtcdNet.CommandClient;
 using EtcdNet.Configuration.Flags;
 using EtcdNet.Configuration.Options;
@@ -17,7 +17,7 @@ internal sealed record AdminCall(CommandCall Call, ClusterClient Client)
 {
     public FlagValues Flags => Call.Flags;
 
-    public ClientOptions Options => Client.Options;
+    public ClientOptions Options => CommandSettings.OptionsOf(Client);
 
     /// <summary>Returns a positional argument as text, in which U+FFFD replaces invalid UTF-8.</summary>
     public string this[int index] => ArgumentEncoding.BytesOf(Call, index).ToStringUtf8();

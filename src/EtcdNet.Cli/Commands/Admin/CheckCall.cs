@@ -1,7 +1,6 @@
 using System.Diagnostics;
 using EtcdNet.Cli.Checks;
-using EtcdNet.Cli.Client;
-using EtcdNet.CommandClient;
+using EtcdNet.Client;
 using EtcdNet.Configuration;
 using EtcdNet.Protocol.Etcdserverpb;
 using Google.Protobuf;

@@ -1,6 +1,5 @@
 using System.Diagnostics;
-using EtcdNet.Cli.Client;
-using EtcdNet.CommandClient;
+using EtcdNet.Client;
 using EtcdNet.Configuration;
 using EtcdNet.Configuration.Flags;
 using EtcdNet.Core.Calls;
@@ -166,7 +165,7 @@ internal class EndpointCommands(AdminCall call)
     {
         Failures.Add(error.Message);
         // etcd does not serve while it defragments, and this member may still be doing so.
-        if (call.Call.Name != "defrag" || !ClientFailure.IsUnavailable(error))
+        if (call.Call.Name != "defrag" || !CallErrors.IsUnavailable(error))
             return true;
         Failures.Add("Any later endpoints were skipped, because this member may still be blocked.");
         return false;

@@ -1,6 +1,6 @@
 using EtcdNet.Cli.Client;
 using EtcdNet.Cli.Commands.Etcdctl;
-using EtcdNet.CommandClient;
+using EtcdNet.Client;
 using EtcdNet.Protocol.Etcdserverpb;
 using Grpc.Core;
 

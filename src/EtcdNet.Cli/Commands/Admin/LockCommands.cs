@@ -1,6 +1,6 @@
 using System.Diagnostics;
 using EtcdNet.Cli.Client;
-using EtcdNet.CommandClient;
+using EtcdNet.Client;
 using EtcdNet.Configuration.Flags;
 using EtcdNet.Platform;
 using EtcdNet.Protocol.Etcdserverpb;

@@ -1,5 +1,5 @@
 using EtcdNet.Cli.Commands.Etcdctl;
-using EtcdNet.CommandClient;
+using EtcdNet.Client;
 using EtcdNet.Protocol.Etcdserverpb;
 
 namespace EtcdNet.Cli.Commands.Admin;

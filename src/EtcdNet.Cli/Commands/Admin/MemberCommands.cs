@@ -3,7 +3,7 @@ using System.Text.RegularExpressions;
 using EtcdNet.Cli.Client;
 using EtcdNet.Cli.Commands.Etcdctl;
 using EtcdNet.Cli.Terminal;
-using EtcdNet.CommandClient;
+using EtcdNet.Client;
 using EtcdNet.Configuration.Flags;
 using EtcdNet.Operations.Diagnostics;
 using EtcdNet.Protocol.Etcdserverpb;

@@ -1,4 +1,4 @@
-using EtcdNet.CommandClient;
+using EtcdNet.Client;
 using EtcdNet.Configuration.Flags;
 using Grpc.Core;
 

@@ -1,6 +1,5 @@
-using EtcdNet.Cli.Client;
 using EtcdNet.Cli.Commands.Admin;
-using EtcdNet.CommandClient;
+using EtcdNet.Client;
 using EtcdNet.Protocol.Etcdserverpb;
 
 namespace EtcdNet.Cli.Commands.Etcdctl;

@@ -3,7 +3,7 @@ using System.Net;
 using System.Net.Sockets;
 using System.Text;
 
-namespace EtcdNet.Core.Membership;
+namespace EtcdNet.Protocol;
 
 /// <summary>
 /// A listen or advertise URL: <c>http</c> or <c>https</c> with a host and port, or <c>unix</c> or <c>unixs</c>. Members

@@ -5,13 +5,14 @@ using EtcdNet.Protocol.Wire;
 using Google.Protobuf;
 using Grpc.Core;
 
-namespace EtcdNet.CommandClient;
+namespace EtcdNet.Client;
 
-/// <summary>The gRPC methods that the commands and discovery call.</summary>
+/// <summary>The gRPC methods that the client, the commands and discovery call.</summary>
 internal static class EtcdMethods
 {
-    private const string Kv = "etcdserverpb.KV";
-    private const string Lease = "etcdserverpb.Lease";
+    public const string Kv = "etcdserverpb.KV";
+    public const string Lease = "etcdserverpb.Lease";
+
     private const string Cluster = "etcdserverpb.Cluster";
     private const string Maintenance = "etcdserverpb.Maintenance";
     private const string Auth = "etcdserverpb.Auth";
@@ -74,17 +75,24 @@ internal static class EtcdMethods
 
     /// <summary>Returns the marshaller of the messages that a function creates.</summary>
     public static Marshaller<T> MarshallerOf<T>(Func<T> create)
-        where T : class, IMessage => new(Serialize, bytes =>
+        where T : class, IMessage => new(Serialize, context =>
         {
             T message = create();
-            message.MergeFrom(bytes);
+            message.MergeFrom(context.PayloadAsReadOnlySequence());
             return message;
         });
 
-    private static byte[] Serialize(IMessage message) =>
-        message is AuthenticateRequest or AuthUserAddRequest or AuthUserChangePasswordRequest
-            ? RawText.Serialize(message)
-            : message.ToByteArray();
+    private static void Serialize(IMessage message, SerializationContext context)
+    {
+        if (message is AuthenticateRequest or AuthUserAddRequest or AuthUserChangePasswordRequest)
+        {
+            context.Complete(RawText.Serialize(message));
+            return;
+        }
+        context.SetPayloadLength(message.CalculateSize());
+        message.WriteTo(context.GetBufferWriter());
+        context.Complete();
+    }
 }
 
 /// <summary>

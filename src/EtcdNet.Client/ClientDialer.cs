@@ -1,30 +1,29 @@
 using System.Net.Security;
-using EtcdNet.CommandClient;
-using EtcdNet.Configuration;
-using EtcdNet.Configuration.Options;
 using EtcdNet.Protocol.Etcdserverpb;
 using Grpc.Core;
 
-namespace EtcdNet.Cli.Client;
+namespace EtcdNet.Client;
 
-/// <summary>Selects the endpoint of a client command.</summary>
+/// <summary>Selects the endpoint of a client.</summary>
 internal static class ClientDialer
 {
     private static readonly TimeSpan s_limitMax = TimeSpan.FromDays(24);
 
-    /// <summary>Returns an authenticated connection to the first endpoint that responds.</summary>
+    /// <summary>Returns a connection to the first of the candidates that responds.</summary>
     /// <exception cref="ClientCallException">No endpoint responds, or the credentials are rejected.</exception>
     public static async Task<ClientConnection> ConnectAsync(
-        ClientOptions options, SslClientAuthenticationOptions tls, CancellationToken cancellation)
+        ClientSettings options, EtcdUrl[] candidates, SslClientAuthenticationOptions tls,
+        CancellationToken cancellation)
     {
         var failures = new List<string>();
         RpcException? last = null;
-        for (int i = 0; i < options.Endpoints.Count; i++)
+        for (int i = 0; i < candidates.Length; i++)
         {
-            EtcdUrl endpoint = options.Endpoints[i];
+            EtcdUrl endpoint = candidates[i];
             using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-            // The last endpoint also gets the request timeout, because no endpoint is left to try.
-            if (i + 1 < options.Endpoints.Count && options.DialTimeout > TimeSpan.Zero)
+            // An endpoint also gets the request timeout if no other one will be tried.
+            bool isLast = options.ChecksMembers ? options.Endpoints.Count == 1 : i + 1 == candidates.Length;
+            if (!isLast && options.DialTimeout > TimeSpan.Zero)
                 limit.CancelAfter(options.DialTimeout < s_limitMax ? options.DialTimeout : s_limitMax);
             var connection = new ClientConnection(endpoint, options, tls);
             try
@@ -39,17 +38,15 @@ internal static class ClientDialer
                 // Wrong credentials are wrong for every member.
                 if (error.StatusCode == StatusCode.InvalidArgument)
                 {
-                    throw new ClientCallException(error.StatusCode, ClientFailure.Describe(error, endpoint, options))
+                    throw new ClientCallException(error.StatusCode, options.Describe(error, endpoint))
                     {
                         Cause = error,
                         IsLogin = true,
                     };
                 }
                 last = error;
-                failures.Add(limit.IsCancellationRequested
-                    ? $"{endpoint}: no response within {GoValue.FormatDuration(options.DialTimeout)} "
-                        + $"(--{options.FlagPrefix}dial-timeout)"
-                    : ClientFailure.Describe(error, endpoint, options));
+                failures.Add(
+                    limit.IsCancellationRequested ? options.DescribeSilence(endpoint) : options.Describe(error, endpoint));
             }
         }
         throw new ClientCallException(
@@ -59,15 +56,15 @@ internal static class ClientDialer
             Cause = last,
             IsLogin = options.LogsIn,
             // Some rejections of a login, such as that of a user without a password, have no status code.
-            IsTransient = last is not { StatusCode: StatusCode.Unknown } || ClientFailure.IsUnavailable(last),
+            IsTransient = last is not { StatusCode: StatusCode.Unknown } || CallErrors.IsUnavailable(last),
         };
     }
 
     /// <summary>Makes a call that changes nothing, so that a later write is not the first contact.</summary>
     private static async Task ProbeAsync(
-        ClientConnection connection, ClientOptions options, CancellationToken cancellation)
+        ClientConnection connection, ClientSettings options, CancellationToken cancellation)
     {
-        if (options.LogsIn)
+        if (options.LogsIn && !options.ChecksMembers)
         {
             await connection.AuthenticateAsync(cancellation).ConfigureAwait(false);
             return;
@@ -76,9 +73,11 @@ internal static class ClientDialer
         {
             await connection.CallAsync(EtcdMethods.Status, new StatusRequest(), cancellation).ConfigureAwait(false);
         }
-        catch (RpcException error) when (!ClientFailure.IsUnavailable(error))
+        catch (RpcException error) when (!CallErrors.IsUnavailable(error))
         {
             // A rejection also shows that the member responds.
         }
+        // The first call logs in, because checking a password can take longer than the dial timeout.
+        connection.Expire(connection.Headers);
     }
 }

@@ -1,6 +1,6 @@
 using Grpc.Core;
 
-namespace EtcdNet.CommandClient;
+namespace EtcdNet.Client;
 
 /// <summary>A failed client call whose status detail is a complete message for the user.</summary>
 internal sealed class ClientCallException(StatusCode code, string message)
@@ -14,4 +14,13 @@ internal sealed class ClientCallException(StatusCode code, string message)
 
     /// <summary>Whether the call can be repeated safely, and may succeed once a member is available.</summary>
     public bool IsTransient { get; init; }
+
+    /// <summary>Whether the call is a write that may have been applied.</summary>
+    public bool IsOutcomeUnknown { get; init; }
+
+    /// <summary>Returns the exception for the callers of the package.</summary>
+    public EtcdClientException ToPublic() =>
+        IsOutcomeUnknown ? new UnknownOutcomeException(StatusCode, Message, Cause)
+        : Cause?.Status.Detail == CallErrors.Compacted ? new CompactedException(0, Message)
+        : new EtcdClientException(StatusCode, Message, Cause);
 }

@@ -1,10 +1,30 @@
 using System.Text;
 
-namespace EtcdNet.Configuration;
+namespace EtcdNet.Protocol;
 
 /// <summary>Converts etcd endpoints to addresses for an HTTP client.</summary>
-internal static class EndpointAddress
+public static class EndpointAddress
 {
+    /// <summary>Adds a missing scheme to an endpoint, as etcd's clients do. With TLS, unix becomes unixs.</summary>
+    public static string Complete(string text, bool isTls)
+    {
+        string url = text.TrimEnd('/');
+        // Match "unix:/" instead of "unix://", because a Unix socket URL may have a single slash after its scheme.
+        if (url.StartsWith("unix:/", StringComparison.OrdinalIgnoreCase))
+            return isTls ? $"unixs{url["unix".Length..]}" : url;
+        return url.Contains("://", StringComparison.Ordinal) || url.StartsWith("unixs:/", StringComparison.OrdinalIgnoreCase)
+            ? url
+            : $"{(isTls ? "https" : "http")}://{url}";
+    }
+
+    /// <summary>Parses an endpoint, whose scheme may be missing. Returns an error message or null.</summary>
+    public static string? TryParse(string text, bool isTls, out EtcdUrl url)
+    {
+        string? error = EtcdUrl.TryParseList([Complete(text, isTls)], out IReadOnlyList<EtcdUrl> parsed);
+        url = error is null ? parsed[0] : null!;
+        return error ?? (Of(url) is null ? $"invalid host in {text}" : null);
+    }
+
     /// <summary>
     /// Returns the endpoint's HTTP or HTTPS address, or null if the host name is invalid. For a Unix socket, the host
     /// is the socket's file name if that is a valid ASCII host name, and otherwise <c>localhost</c>.

@@ -1,6 +1,6 @@
 using Grpc.Core;
 
-namespace EtcdNet.CommandClient;
+namespace EtcdNet.Client;
 
 /// <summary>Makes streaming calls fail only with <see cref="RpcException"/>, as unary calls do.</summary>
 internal static class StreamingCalls
