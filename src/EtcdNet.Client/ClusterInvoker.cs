@@ -47,7 +47,7 @@ internal sealed class ClusterInvoker(ClusterClient cluster) : CallInvoker
         is RangeRequest or LeaseTimeToLiveRequest or LeaseLeasesRequest or MemberListRequest or StatusRequest
         or HashRequest or HashKVRequest or AlarmRequest { Action: AlarmRequest.Types.AlarmAction.Get }
         or AuthStatusRequest or AuthUserGetRequest or AuthUserListRequest or AuthRoleGetRequest or AuthRoleListRequest
-        or Protocol.V3Electionpb.LeaderRequest;
+        or Protocol.V3electionpb.LeaderRequest;
 
     private static Status StatusOf(Task? call) => call is { IsCompletedSuccessfully: true } ? Status.DefaultSuccess
         : (call?.Exception?.InnerException as RpcException)?.Status
