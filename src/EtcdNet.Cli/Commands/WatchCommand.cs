@@ -1,4 +1,3 @@
-using EtcdNet.Cli.Client;
 using EtcdNet.Client;
 using EtcdNet.Configuration;
 using EtcdNet.Configuration.Flags;
@@ -14,7 +13,6 @@ namespace EtcdNet.Cli.Commands;
 internal class WatchCommand(CommandCall call)
 {
     protected const string BadCount = "bad number of arguments";
-    private const long RequestedProgressId = -1;
 
     private readonly KeyPrinter _printer = new(call);
     private readonly Lock _output = new();
@@ -69,8 +67,8 @@ internal class WatchCommand(CommandCall call)
             return await InteractAsync().ConfigureAwait(false);
         (WatchCreateRequest range, string[] program) = Parse(call);
         using ClusterClient client = await ClientCommand.CreateClientAsync(call).ConfigureAwait(false);
-        using var watch = new ResumingWatch(client, range, call.Warn);
-        WatchResponse first = await watch.NextAsync(default).ConfigureAwait(false);
+        using var watch = new ResumingWatch(client, range, call.Warn, default);
+        WatchResponse first = await watch.NextAsync().ConfigureAwait(false);
         await FollowAsync(watch, first, range, program).ConfigureAwait(false);
         return _printer.IsClosed
             ? 0
@@ -86,7 +84,10 @@ internal class WatchCommand(CommandCall call)
     protected virtual int EndOfInput() => 0;
 
     /// <summary>Fails for a canceled watch, or returns a last response to print.</summary>
-    protected virtual WatchResponse OnCanceled(ResumingWatch watch, WatchResponse last) => throw watch.ErrorOf(last);
+    protected virtual WatchResponse OnCanceled(ResumingWatch watch, WatchResponse last) =>
+        throw (last.CompactRevision == 0 ? watch.ErrorOf(last) : new ClientCallException(Grpc.Core.StatusCode.Aborted,
+            $"watch was canceled ({CallErrors.Compacted}): revision {watch.NextRevision} is no longer available. "
+            + $"Read the current keys, or watch with --rev {last.CompactRevision} or later"));
 
     protected virtual long RevisionOf(Event change, ResponseHeader header) => change.Kv.ModRevision;
 
@@ -110,13 +111,13 @@ internal class WatchCommand(CommandCall call)
         {
             if (line == "progress")
             {
-                await Task.WhenAll(watches.Select(static each => each.RequestProgressAsync())).ConfigureAwait(false);
+                watches.ForEach(static each => each.RequestProgress());
             }
             else if (TryParse(line) is var (range, program))
             {
                 ClusterClient client = template.Fork();
-                var watch = new ResumingWatch(client, range, call.Warn);
-                WatchResponse first = await watch.NextAsync(default).ConfigureAwait(false);
+                var watch = new ResumingWatch(client, range, call.Warn, default);
+                WatchResponse first = await watch.NextAsync().ConfigureAwait(false);
                 watches.Add(watch);
                 _ = FollowAsync(watch, first, range, program).ContinueWith(followed =>
                 {
@@ -147,10 +148,10 @@ internal class WatchCommand(CommandCall call)
     /// <summary>Prints responses until the output is closed or the watch is canceled.</summary>
     private async Task FollowAsync(ResumingWatch watch, WatchResponse next, WatchCreateRequest range, string[] program)
     {
-        for (; !next.Canceled; next = await watch.NextAsync(default).ConfigureAwait(false))
+        for (; !next.Canceled; next = await watch.NextAsync().ConfigureAwait(false))
         {
             bool isProgress = next is { Created: false, Events.Count: 0 };
-            if (next.Created || (isProgress && !range.ProgressNotify && next.WatchId != RequestedProgressId))
+            if (next.Created || (isProgress && !range.ProgressNotify && next.WatchId != WatchStream.AllWatchers))
                 continue;
             lock (_output)
             {

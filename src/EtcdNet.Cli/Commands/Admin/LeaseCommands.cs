@@ -1,4 +1,3 @@
-using EtcdNet.Cli.Client;
 using EtcdNet.Cli.Commands.Etcdctl;
 using EtcdNet.Client;
 using EtcdNet.Protocol.Etcdserverpb;

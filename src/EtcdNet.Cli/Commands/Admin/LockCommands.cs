@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using EtcdNet.Cli.Client;
 using EtcdNet.Client;
 using EtcdNet.Configuration.Flags;
 using EtcdNet.Platform;
@@ -65,14 +64,20 @@ internal static class LockCommands
             throw call.Call.Wrong("elect needs either PROPOSAL or --listen",
                 listens ? "proposal given but -l is set" : "no proposal argument but -l not set");
         }
-        if (!listens)
-            return HoldAsync(call, DefaultTtl, ArgumentEncoding.BytesOf(call.Call, 1), [], stop);
+        return listens
+            ? ListenAsync(call, stop)
+            : HoldAsync(call, DefaultTtl, ArgumentEncoding.BytesOf(call.Call, 1), [], stop);
+    }
+
+    private static async Task ListenAsync(AdminCall call, CancellationToken stop)
+    {
         var printer = new KeyPrinter(call.Call);
-        return QueueOf(call).ObserveAsync(leader =>
+        await foreach (RangeResponse leader in QueueOf(call).ObserveAsync(stop).ConfigureAwait(false))
         {
             printer.Print(leader);
-            return !printer.IsClosed;
-        }, stop);
+            if (printer.IsClosed)
+                return;
+        }
     }
 
     private static async Task HoldAsync(
@@ -80,12 +85,12 @@ internal static class LockCommands
     {
         LockQueue queue = QueueOf(call);
         LeaseSession session = await LeaseSession
-            .StartAsync(call.Client, ttl, StopsCommand(call), call.Call.Warn, stop).ConfigureAwait(false);
-        await using (session.ConfigureAwait(false))
+            .StartAsync(call.Client, ttl, StopsCommand(call), call.Call.Warn, renewals: null, stop).ConfigureAwait(false);
+        try
         {
             using var waiting = CancellationTokenSource.CreateLinkedTokenSource(stop, session.Ended);
-            call.Client.WaitForMembers = TimeSpan.MaxValue;
-            RangeResponse own = await queue.AcquireAsync(session.Id, value, waiting.Token).ConfigureAwait(false);
+            KeyValue key = await queue.JoinAsync(session.Id, value, waiting.Token).ConfigureAwait(false);
+            RangeResponse own = await queue.WaitForTurnAsync(key, waiting.Token).ConfigureAwait(false);
             if (own.Kvs.Count == 0)
                 throw Expired(call);
             await session.ConfirmAsync(waiting.Token).ConfigureAwait(false);
@@ -97,6 +102,11 @@ internal static class LockCommands
             new KeyPrinter(call.Call).Print(own);
             if (!await session.OutlastsAsync(Task.Delay(Timeout.Infinite, stop)).ConfigureAwait(false))
                 throw Expired(call);
+        }
+        finally
+        {
+            call.Client.WaitForLimits = call.Options.RequestTimeout;
+            await session.DisposeAsync().ConfigureAwait(false);
         }
     }
 
@@ -118,7 +128,7 @@ internal static class LockCommands
         call.Client.WaitForMembers = call.Options.RequestTimeout;
         try
         {
-            if (await QueueOf(call).ConfirmAsync(key, CancellationToken.None).ConfigureAwait(false) is null)
+            if (!await QueueOf(call).ConfirmAsync(key, CancellationToken.None).ConfigureAwait(false))
                 throw new IOException("the command succeeded, but the lock was lost while it ran");
         }
         catch (ClientCallException error)

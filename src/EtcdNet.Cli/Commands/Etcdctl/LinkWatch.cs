@@ -1,4 +1,4 @@
-using EtcdNet.Cli.Client;
+using EtcdNet.Client;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.Mvccpb;
 using EtcdNet.StateMachine.Errors;

@@ -1,11 +1,10 @@
 using System.Diagnostics;
-using EtcdNet.Client;
 using EtcdNet.Protocol.Etcdserverpb;
 
-namespace EtcdNet.Cli.Client;
+namespace EtcdNet.Client;
 
 /// <summary>Renews a lease three times per TTL, or five times if its holder needs notice of the end.</summary>
-/// <param name="client">The client, which must send nothing else meanwhile.</param>
+/// <param name="client">A client for renewals only, because a slow one makes it leave its member.</param>
 /// <param name="id">The ID of the lease.</param>
 internal sealed class LeaseKeeper(ClusterClient client, long id)
 {

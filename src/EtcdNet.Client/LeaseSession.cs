@@ -1,9 +1,8 @@
 using System.Diagnostics;
-using EtcdNet.Client;
 using EtcdNet.Protocol.Etcdserverpb;
 using Grpc.Core;
 
-namespace EtcdNet.Cli.Client;
+namespace EtcdNet.Client;
 
 /// <summary>A lease that is renewed in the background until the session is disposed, which revokes it.</summary>
 internal sealed class LeaseSession : IAsyncDisposable
@@ -18,16 +17,15 @@ internal sealed class LeaseSession : IAsyncDisposable
     private readonly Task _renewing;
 
     private LeaseSession(
-        ClusterClient client, LeaseGrantResponse lease, long sentAt, bool needsNotice, Action<string> warn)
+        ClusterClient client, LeaseGrantResponse lease, long sentAt, bool needsNotice, Action<string> warn,
+        ClusterClient? shared)
     {
         (_client, Id, _warn) = (client, lease.ID, warn);
-        ClusterClient renewals = needsNotice && client.Options.Endpoints.Count > 1
-            ? client.ForkWithDialTimeout(LeaseKeeper.LimitDial(client.Options.DialTimeout, lease.TTL))
-            : client.Fork();
+        ClusterClient renewals = shared ?? (needsNotice ? ForkForNotice(client, lease.TTL) : client.Fork());
         _keeper = new LeaseKeeper(renewals, Id) { NeedsNotice = needsNotice };
         _keeper.Confirm(lease.TTL, sentAt);
         Notice = _keeper.Notice;
-        _renewing = RenewAsync(renewals);
+        _renewing = RenewAsync(renewals, isShared: shared is not null);
     }
 
     public long Id { get; }
@@ -38,18 +36,27 @@ internal sealed class LeaseSession : IAsyncDisposable
     /// <inheritdoc cref="LeaseKeeper.Remaining"/>
     public TimeSpan Remaining => _keeper.Remaining;
 
-    /// <summary>Is canceled when the cluster reports that the lease no longer exists.</summary>
+    /// <summary>Is canceled when the cluster reports that the lease no longer exists, or the renewals stop.</summary>
     public CancellationToken Ended => _ended.Token;
 
-    /// <summary>Grants a lease. The grant is safe to repeat, because an unused lease just expires.</summary>
+    /// <summary>Creates a client for renewals, on which an endpoint that does not respond leaves time for another.</summary>
+    public static ClusterClient ForkForNotice(ClusterClient client, long ttl) => client.Options.Endpoints.Count > 1
+        ? client.ForkWithDialTimeout(LeaseKeeper.LimitDial(client.Options.DialTimeout, ttl))
+        : client.Fork();
+
+    /// <summary>
+    /// Grants a lease. The grant is safe to repeat, because an unused lease just expires. The session has its own
+    /// connection for renewals, unless <c>renewals</c> is one that it shares with other sessions.
+    /// </summary>
     public static Task<LeaseSession> StartAsync(
-        ClusterClient client, long ttl, bool needsNotice, Action<string> warn, CancellationToken cancellation) =>
+        ClusterClient client, long ttl, bool needsNotice, Action<string> warn, ClusterClient? renewals,
+        CancellationToken cancellation) =>
         client.RunAsync(async member =>
         {
             long sentAt = Stopwatch.GetTimestamp();
             LeaseGrantResponse lease =
                 await member.CallAsync(EtcdMethods.LeaseGrant, new() { TTL = ttl }, cancellation).ConfigureAwait(false);
-            return new LeaseSession(client, lease, sentAt, needsNotice, warn);
+            return new LeaseSession(client, lease, sentAt, needsNotice, warn, renewals);
         }, cancellation);
 
     /// <summary>Waits until the lease is known to last for a while, which after an outage takes a renewal.</summary>
@@ -71,18 +78,25 @@ internal sealed class LeaseSession : IAsyncDisposable
         return task.IsCompleted;
     }
 
+    /// <summary>Stops the renewals.</summary>
+    public void Stop() => _ = _ended.CancelAsync();
+
     /// <summary>Revokes the lease, unless it may have expired: its holder must then exit without delay.</summary>
     public async ValueTask DisposeAsync()
     {
-        await _ended.CancelAsync().ConfigureAwait(false);
+        Stop();
         await _renewing.ConfigureAwait(false);
-        _ended.Dispose();
         if (Remaining <= Notice)
             return;
-        _client.WaitForLimits = _client.WaitForMembers = _client.Options.RequestTimeout;
         try
         {
-            await _client.ReadAsync(EtcdMethods.LeaseRevoke, new() { ID = Id }).ConfigureAwait(false);
+            await _client.RunAsync(
+                member => member.CallAsync(EtcdMethods.LeaseRevoke, new() { ID = Id }, default),
+                _client.Options.RequestTimeout, default).ConfigureAwait(false);
+        }
+        catch (ObjectDisposedException)
+        {
+            // The client was disposed first, so the lease has to expire.
         }
         catch (ClientCallException error)
         {
@@ -92,7 +106,7 @@ internal sealed class LeaseSession : IAsyncDisposable
     }
 
     // Renewals continue through any outage, because a new leader extends all leases.
-    private async Task RenewAsync(ClusterClient renewals)
+    private async Task RenewAsync(ClusterClient renewals, bool isShared)
     {
         bool isFailing = false;
         try
@@ -100,14 +114,15 @@ internal sealed class LeaseSession : IAsyncDisposable
             renewals.WaitForMembers = TimeSpan.Zero;
             await _keeper.RunAsync(_ => Note(null), Note, Ended).ConfigureAwait(false);
         }
-        catch (OperationCanceledException)
+        catch (Exception error) when (error is OperationCanceledException or ObjectDisposedException)
         {
-            // The session is being disposed.
+            // The session or its client is being disposed.
         }
         finally
         {
-            renewals.Dispose();
-            await _ended.CancelAsync().ConfigureAwait(false);
+            if (!isShared)
+                renewals.Dispose();
+            Stop();
         }
 
         bool Note(ClientCallException? error)
