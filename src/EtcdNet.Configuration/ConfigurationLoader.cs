@@ -38,6 +38,9 @@ internal sealed class ConfigurationLoader(
     /// <summary>The container image that the server runs in, if any.</summary>
     public ContainerImage? Image { get; init; } = ContainerImage.Detect(environment);
 
+    /// <summary>The account of an embedded member, which replaces that of the environment variables.</summary>
+    public RootAccount? Root { get; init; }
+
     /// <summary>Reads and validates the configuration.</summary>
     /// <exception cref="ConfigurationException">The configuration is invalid.</exception>
     public EtcdOptions Load()
@@ -64,7 +67,7 @@ internal sealed class ConfigurationLoader(
         Image?.Validate(options.DataDir, hasConfigurationFile: Path.Length > 0, log);
         IgnoredSetting[] ignored = [.. _ignoredKeys, .. IgnoredFlagsAndVariables()];
         RestrictionValidator.CheckIgnored(ignored, Values, Path);
-        RootAccount? root = RootReader.Read(environment, log);
+        RootAccount? root = Root ?? RootReader.Read(environment, log);
         if (root is null && RootReader.Switch(environment, RootReader.AllowNoneVariable) != true)
             RestrictionValidator.CheckRootPassword(ignored);
         options = options with { Member = options.Member with { Root = root } };

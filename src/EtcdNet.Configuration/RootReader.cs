@@ -48,6 +48,13 @@ internal static class RootReader
             }
             return null;
         }
+        return Create(user, password, source, isOptional: Switch(environment, AllowNoneVariable) == true);
+    }
+
+    /// <summary>Returns the account for a password that came from the given source. An empty user is root.</summary>
+    /// <exception cref="ConfigurationException">The user or the password is invalid.</exception>
+    public static RootAccount Create(string user, string password, string source, bool isOptional = false)
+    {
         if (Encoding.UTF8.GetByteCount(password) > PasswordBytesMax || password.Contains('\0'))
         {
             throw new ConfigurationException(
@@ -62,7 +69,7 @@ internal static class RootReader
         return new RootAccount(user.Length == 0 ? AuthStore.RootName : user, password)
         {
             Source = source,
-            IsOptional = Switch(environment, AllowNoneVariable) == true,
+            IsOptional = isOptional,
         };
     }
 

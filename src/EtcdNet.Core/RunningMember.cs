@@ -14,9 +14,11 @@ using EtcdNet.Core.V2;
 using EtcdNet.Core.Wiring;
 using EtcdNet.Memory;
 using EtcdNet.Protocol.Raftpb;
+using EtcdNet.StateMachine.Cluster;
 using EtcdNet.StateMachine.Errors;
 using EtcdNet.Storage.Disk;
 using EtcdNet.Storage.WriteAhead;
+using Google.Protobuf;
 using Serilog;
 
 namespace EtcdNet.Core;
@@ -217,6 +219,16 @@ public sealed class RunningMember : IAsyncDisposable
     /// </exception>
     public async ValueTask ChangeMemberAsync(ConfChange change, CancellationToken cancellation) =>
         await _core.Proposer.ProposeConfChangeAsync(change, cancellation).ConfigureAwait(false);
+
+    /// <summary>Replaces this member's peer URLs in the member list.</summary>
+    /// <inheritdoc cref="ChangeMemberAsync" path="/exception"/>
+    public ValueTask MoveAsync(IReadOnlyList<string> peerUrls, CancellationToken cancellation)
+    {
+        var self = new Member { Id = History.Record.MemberId, PeerUrls = [.. peerUrls] };
+        ByteString context = ByteString.CopyFrom(MemberJson.WriteContext(self));
+        return ChangeMemberAsync(
+            new() { Type = ConfChangeType.ConfChangeUpdateNode, NodeId = self.Id, Context = context }, cancellation);
+    }
 
     /// <summary>
     /// Starts the threads. Completes when a leader is known and the member has applied its log and published its name

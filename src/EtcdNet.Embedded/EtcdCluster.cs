@@ -1,3 +1,4 @@
+using EtcdNet.Client;
 using EtcdNet.Embedded.Running;
 
 namespace EtcdNet;
@@ -44,9 +45,9 @@ public sealed class EtcdCluster : IAsyncDisposable
         try
         {
             for (int number = 1; number <= size; number++)
-                plans.Add(PlanOf(number, configure));
+                plans.Add(PlanOf(number, size, configure));
             string all = string.Join(',', plans.Select(static plan => $"{plan.Name}={plan.PeerUrl}"));
-            plans.ForEach(plan => plan.InitialCluster = all);
+            plans.ForEach(plan => plan.InitialCluster = size > 1 ? all : null);
             return new EtcdCluster(plans, await StartAllAsync(plans, cancellationToken).ConfigureAwait(false));
         }
         catch
@@ -55,6 +56,11 @@ public sealed class EtcdCluster : IAsyncDisposable
             throw;
         }
     }
+
+    /// <summary>Returns a new client of all members, as <c>root</c> if they have a root password.</summary>
+    /// <param name="configure">Changes the client's options, for example to add certificates.</param>
+    public EtcdClient CreateClient(Action<EtcdClientOptions>? configure = null) =>
+        _plans[0].CreateClient(ClientUrls, configure);
 
     /// <summary>
     /// Stops a member abruptly, like <c>kill -9</c>. Its connections break without notice, and its data is kept.
@@ -116,11 +122,11 @@ public sealed class EtcdCluster : IAsyncDisposable
         }
     }
 
-    private static ResolvedMemberOptions PlanOf(int number, Action<EtcdMemberOptions>? configure)
+    private static ResolvedMemberOptions PlanOf(int number, int size, Action<EtcdMemberOptions>? configure)
     {
         var options = new EtcdMemberOptions { Name = $"m{number}" };
         configure?.Invoke(options);
-        var plan = new ResolvedMemberOptions(options);
+        var plan = new ResolvedMemberOptions(options, hasPeers: size > 1);
         if (plan.PeerUrl is not null)
             return plan;
         plan.Dispose();

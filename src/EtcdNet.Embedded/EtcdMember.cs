@@ -1,3 +1,4 @@
+using EtcdNet.Client;
 using EtcdNet.Embedded.Running;
 
 namespace EtcdNet;
@@ -6,7 +7,7 @@ namespace EtcdNet;
 /// <example>
 /// <code>
 /// await using EtcdMember member = await EtcdMember.StartAsync();
-/// var client = new EtcdClient(member.ClientUrl);
+/// using EtcdClient client = member.CreateClient();
 /// </code>
 /// </example>
 public sealed class EtcdMember : IAsyncDisposable
@@ -65,6 +66,11 @@ public sealed class EtcdMember : IAsyncDisposable
             throw;
         }
     }
+
+    /// <summary>Returns a new client of this member, as <c>root</c> if it has a root password.</summary>
+    /// <param name="configure">Changes the client's options, for example to add certificates.</param>
+    public EtcdClient CreateClient(Action<EtcdClientOptions>? configure = null) =>
+        _plan.CreateClient([ClientUrl], configure);
 
     /// <summary>Stops the member gracefully. It is safe to call this after the member has stopped.</summary>
     public ValueTask DisposeAsync()

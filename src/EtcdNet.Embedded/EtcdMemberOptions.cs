@@ -27,7 +27,21 @@ public sealed class EtcdMemberOptions
     public string? PeerUrl { get; set; }
 
     /// <summary>
-    /// Gets additional etcd flags by name, such as <c>["auto-compaction-retention"] = "1h"</c>. Environment variables
+    /// Gets or sets the password of the user <c>root</c>, with which the member enables authentication before it serves
+    /// clients. It does not change the password of a store that already has authentication. With the default,
+    /// <see langword="null"/>, a new store is open to every process that reaches <see cref="ClientUrl"/>.
+    /// </summary>
+    public string? RootPassword { get; set; }
+
+    /// <summary>
+    /// Gets or sets how long old revisions are kept. <see cref="TimeSpan.Zero"/> turns automatic compaction off. The
+    /// default, <see langword="null"/>, means five minutes, unless <see cref="Flags"/> configure the compaction or name
+    /// a cluster, whose other members may need a longer history.
+    /// </summary>
+    public TimeSpan? AutoCompactionRetention { get; set; }
+
+    /// <summary>
+    /// Gets additional etcd flags by name, such as <c>["quota-backend-bytes"] = "1000000"</c>. Environment variables
     /// (<c>ETCD_*</c>) are ignored.
     /// </summary>
     public IDictionary<string, string> Flags { get; } = new Dictionary<string, string>(StringComparer.Ordinal);

@@ -34,6 +34,13 @@ public sealed class ProjectDependencyTests
             ["OpenTelemetry.Exporter.OpenTelemetryProtocol"]
         },
         { "EtcdNet.Client", ["EtcdNet.Protocol"], ["Google.Protobuf", "Grpc.Net.Client", "Grpc.Tools"] },
+        {
+            "EtcdNet.Client.Extensions", ["EtcdNet.Client"],
+            [
+                "Microsoft.Extensions.Configuration", "Microsoft.Extensions.Diagnostics.HealthChecks",
+                "Microsoft.Extensions.ServiceDiscovery",
+            ]
+        },
         { "EtcdNet.CommandClient", ["EtcdNet.Client", "EtcdNet.Tls"], [] },
         {
             "EtcdNet.Api", ["EtcdNet.Observability", "EtcdNet.Tls"],
@@ -42,9 +49,9 @@ public sealed class ProjectDependencyTests
         { "EtcdNet.Hosting", ["EtcdNet.Api", "EtcdNet.CommandClient"], [] },
         { "EtcdNet.Cli", ["EtcdNet.Hosting"], ["DiffPlex", "Microsoft.Extensions.Hosting.Systemd", "Spectre.Console"] },
         { "EtcdNet.Host", ["EtcdNet.Cli"], [] },
-        // The NuGet package contains all libraries, so it must list their dependencies.
+        // The NuGet package contains the server's libraries, so it must list their dependencies.
         {
-            "EtcdNet.Embedded", ["EtcdNet.Hosting"],
+            "EtcdNet.Embedded", ["EtcdNet.Client", "EtcdNet.Hosting"],
             [
                 "AWSSDK.S3", "AWSSDK.SSO", "AWSSDK.SSOOIDC", "AWSSDK.SecurityToken",
                 "BouncyCastle.Cryptography", "Google.Protobuf", "Grpc.AspNetCore",

@@ -1,6 +1,7 @@
 using EtcdNet.Configuration;
 using EtcdNet.Configuration.Flags;
 using EtcdNet.Configuration.Options;
+using EtcdNet.Core.Auth;
 using Serilog;
 
 namespace EtcdNet.Embedded.Running;
@@ -44,6 +45,14 @@ internal static class MemberConfiguration
             ArgumentParser.Parse([$"--{bare}={value}"], values);
         }
         ArgumentParser.Parse([.. plan.Arguments()], values);
-        return new ConfigurationLoader(values, s_noVariables, log).Load();
+        RootAccount? root = plan.RootPassword switch
+        {
+            null => null,
+            "" => throw new ConfigurationException($"{nameof(plan.RootPassword)} is empty"),
+            string password => RootReader.Create(user: "", password, nameof(plan.RootPassword)),
+        };
+        EtcdOptions options = new ConfigurationLoader(values, s_noVariables, log) { Root = root }.Load();
+        // The generated flag of a sole member changes with its port, which is no sign of another cluster's data.
+        return plan.StartsAlone ? options with { NamesInitialCluster = false } : options;
     }
 }

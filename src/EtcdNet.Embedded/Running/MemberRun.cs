@@ -5,6 +5,7 @@ using EtcdNet.Configuration.Options;
 using EtcdNet.Core;
 using EtcdNet.Hosting;
 using EtcdNet.Observability;
+using EtcdNet.StateMachine.Errors;
 
 namespace EtcdNet.Embedded.Running;
 
@@ -56,7 +57,11 @@ internal sealed class MemberRun : IMemberHost, IAsyncDisposable
         EtcdOptions options = Load(plan, sink);
         var run = new MemberRun(plan, options, ServerLog.ToSink(sink, options));
         await using (cancellation.UnsafeRegister(static stop => ((CancellationTokenSource)stop!).Cancel(), run._stop))
+        {
             await Task.WhenAny(run._serving.Task, run.Completion).ConfigureAwait(false);
+            if (run._serving.Task.IsCompletedSuccessfully)
+                await run.KeepPeerUrlAsync(plan, run._serving.Task.Result).ConfigureAwait(false);
+        }
         await run._log.FlushAsync().WaitAsync(ServerLog.DrainTimeout, cancellation)
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (run._serving.Task.IsCompletedSuccessfully && !cancellation.IsCancellationRequested)
@@ -100,6 +105,21 @@ internal sealed class MemberRun : IMemberHost, IAsyncDisposable
 
     /// <inheritdoc/>
     void IMemberHost.Serving(RunningMember member) => _serving.TrySetResult(member);
+
+    /// <summary>Keeps the member list true: a sole member stores its new URL, and any other notes its port.</summary>
+    private async Task KeepPeerUrlAsync(ResolvedMemberOptions plan, RunningMember member)
+    {
+        try
+        {
+            plan.SavePeerPort();
+            if (plan.StartsAlone && member.LatestMembers.Members is [var only] && !only.PeerUrls.Contains(PeerUrl))
+                await member.MoveAsync([PeerUrl], _stop.Token).ConfigureAwait(false);
+        }
+        catch (Exception error) when (error is EtcdException or IOException or OperationCanceledException)
+        {
+            _log.Logger.Warning("cannot store the peer URL until the next start: {Reason:l}", error.Message);
+        }
+    }
 
     private static EtcdOptions Load(ResolvedMemberOptions plan, LoggerSink sink)
     {

@@ -19,10 +19,10 @@ internal sealed class ReservedPort : IDisposable
     private Socket? _socket;
     private bool _isDisposed;
 
-    /// <exception cref="SocketException">The address is not local, or it has no free port.</exception>
-    public ReservedPort(IPAddress address)
+    /// <exception cref="SocketException">The address is not local, or the port is not free.</exception>
+    public ReservedPort(IPAddress address, int port)
     {
-        _socket = Bind(new IPEndPoint(address, 0));
+        _socket = Bind(new IPEndPoint(address, port));
         _address = (IPEndPoint)_socket.LocalEndPoint!;
     }
 

@@ -1,5 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
+using EtcdNet.Client;
 using EtcdNet.Configuration.Flags;
 using EtcdNet.Core.Membership;
 using EtcdNet.Protocol;
@@ -16,21 +17,38 @@ internal sealed class ResolvedMemberOptions : IDisposable
 {
     private const string FreeLoopbackPort = "http://127.0.0.1:0";
 
+    private static readonly TimeSpan s_defaultRetention = TimeSpan.FromMinutes(5);
+
     private readonly List<ReservedPort> _ports = [];
     private readonly Dictionary<string, string> _flags;
     private readonly bool _isTemporary;
+    private readonly TimeSpan? _retention;
 
-    /// <exception cref="EtcdMemberException">A URL cannot be used.</exception>
-    public ResolvedMemberOptions(EtcdMemberOptions options)
+    // Members must find each other at their stored URLs, so this file keeps a free peer port for the next start.
+    private readonly string? _peerPortFile;
+
+    /// <param name="options">The options.</param>
+    /// <param name="hasPeers">Whether the member is one of several in an <see cref="EtcdCluster"/>.</param>
+    /// <exception cref="EtcdMemberException">A URL cannot be used, or an option conflicts with a flag.</exception>
+    public ResolvedMemberOptions(EtcdMemberOptions options, bool hasPeers = false)
     {
-        Name = options.Name;
+        (Name, RootPassword) = (options.Name, options.RootPassword);
         Loggers = options.LoggerFactory ?? NullLoggerFactory.Instance;
         _flags = new Dictionary<string, string>(options.Flags, StringComparer.Ordinal);
+        string? compaction = FindFlag(static name => name.StartsWith("auto-compaction-", StringComparison.Ordinal));
+        _retention = options.AutoCompactionRetention is { } retention
+            ? compaction is null ? retention : throw Conflict(nameof(options.AutoCompactionRetention), compaction)
+            : compaction is null && !NamesCluster ? s_defaultRetention : null;
         try
         {
-            ClientUrl = UrlOf(options.ClientUrl, nameof(options.ClientUrl), "listen-client-urls", "advertise-client-urls");
-            PeerUrl = UrlOf(options.PeerUrl, nameof(options.PeerUrl), "listen-peer-urls", "initial-advertise-peer-urls");
             _isTemporary = string.IsNullOrEmpty(options.DataDirectory);
+            if (hasPeers && !_isTemporary)
+                _peerPortFile = Path.GetFullPath(Path.Combine(options.DataDirectory!, "peer-port"));
+            ClientUrl = UrlOf(
+                options.ClientUrl, nameof(options.ClientUrl), 0, "listen-client-urls", "advertise-client-urls");
+            PeerUrl = UrlOf(
+                options.PeerUrl, nameof(options.PeerUrl), ReadPeerPort(), "listen-peer-urls",
+                "initial-advertise-peer-urls");
             DataDirectory = _isTemporary ? Directory.CreateTempSubdirectory("etcdnet-").FullName : Path.GetFullPath(options.DataDirectory!);
         }
         catch
@@ -54,6 +72,8 @@ internal sealed class ResolvedMemberOptions : IDisposable
 
     public string DataDirectory { get; }
 
+    public string? RootPassword { get; }
+
     public ILoggerFactory Loggers { get; }
 
     /// <summary>The ports that were chosen for the member.</summary>
@@ -65,13 +85,35 @@ internal sealed class ResolvedMemberOptions : IDisposable
     /// <summary>The flags that the application set in its options.</summary>
     public IEnumerable<KeyValuePair<string, string>> OwnFlags => _flags;
 
-    /// <summary>
-    /// Returns the command-line arguments for the name, the data directory, the URLs and the initial cluster.
-    /// </summary>
+    /// <summary>Whether the options describe a cluster of only this member, at <see cref="PeerUrl"/>.</summary>
+    public bool StartsAlone => PeerUrl is not null && InitialCluster is null && !NamesCluster;
+
+    private bool NamesCluster => FindFlag(static name => name is "initial-cluster" or "etcdnet-join"
+        || name.StartsWith("discovery", StringComparison.Ordinal)) is not null;
+
+    public EtcdClient CreateClient(IEnumerable<string> urls, Action<EtcdClientOptions>? configure)
+    {
+        var options = new EtcdClientOptions { Endpoints = [.. urls] };
+        if (RootPassword is not null)
+            (options.User, options.Password) = ("root", RootPassword);
+        configure?.Invoke(options);
+        return new EtcdClient(options, Loggers.CreateLogger<EtcdClient>());
+    }
+
+    /// <summary>Notes the peer port for the next start. The member must have created its directory.</summary>
+    public void SavePeerPort()
+    {
+        if (_peerPortFile is not null && new Uri(PeerUrl!).Port is var port && port != ReadPeerPort())
+            File.WriteAllText(_peerPortFile, $"{port}\n");
+    }
+
+    /// <summary>Returns the command-line arguments for the options other than the flags and the password.</summary>
     public IEnumerable<string> Arguments()
     {
         yield return $"--name={Name}";
         yield return $"--data-dir={DataDirectory}";
+        if (_retention is { } retention)
+            yield return $"--auto-compaction-retention={retention.Ticks / TimeSpan.TicksPerMicrosecond}us";
         if (ClientUrl is not null)
         {
             yield return $"--listen-client-urls={ClientUrl}";
@@ -81,7 +123,7 @@ internal sealed class ResolvedMemberOptions : IDisposable
             yield break;
         yield return $"--listen-peer-urls={PeerUrl}";
         yield return $"--initial-advertise-peer-urls={PeerUrl}";
-        if (!_flags.Keys.Any(static name => name.TrimStart('-') is "initial-cluster" || name.TrimStart('-').StartsWith("discovery", StringComparison.Ordinal)))
+        if (!NamesCluster)
             yield return $"--initial-cluster={InitialCluster ?? $"{Name}={PeerUrl}"}";
     }
 
@@ -93,14 +135,23 @@ internal sealed class ResolvedMemberOptions : IDisposable
             Directory.Delete(DataDirectory, recursive: true);
     }
 
+    private static EtcdMemberException Conflict(string option, string flag) =>
+        new($"{option} and the flag {flag} conflict; set only one of them");
+
+    private string? FindFlag(Func<string, bool> matches) =>
+        _flags.Keys.FirstOrDefault(name => matches(name.Trim().TrimStart('-')));
+
+    private int ReadPeerPort() =>
+        File.Exists(_peerPortFile) && ushort.TryParse(File.ReadAllText(_peerPortFile), out ushort port) ? port : 0;
+
     /// <summary>
-    /// Resolves a URL option, and reserves a free port for port 0. Returns null if flags configure the URL.
+    /// Resolves a URL option. For port 0, it reserves the previous port or else a free one. Returns null if flags
+    /// configure the URL.
     /// </summary>
-    private string? UrlOf(string? option, string optionName, params string[] flags)
+    private string? UrlOf(string? option, string optionName, int previousPort, params string[] flags)
     {
-        string? flag = _flags.Keys.FirstOrDefault(name => flags.Contains(name.TrimStart('-')));
-        if (flag is not null)
-            return string.IsNullOrEmpty(option) ? null : throw new EtcdMemberException($"{optionName} and the flag {flag} conflict; set only one of them");
+        if (FindFlag(name => flags.Contains(name)) is { } flag)
+            return string.IsNullOrEmpty(option) ? null : throw Conflict(optionName, flag);
         if (EtcdUrl.TryParseList([string.IsNullOrEmpty(option) ? FreeLoopbackPort : option], out IReadOnlyList<EtcdUrl> urls) is { } error)
             throw new EtcdMemberException($"{optionName}: {Redactor.Of(error)}");
         EtcdUrl url = urls[0];
@@ -108,13 +159,14 @@ internal sealed class ResolvedMemberOptions : IDisposable
             return url.Text;
         try
         {
-            var port = new ReservedPort(url.Address ?? IPAddress.Loopback);
+            var port = new ReservedPort(url.Address ?? IPAddress.Loopback, previousPort);
             _ports.Add(port);
             return url.Text[..^1] + port.Number;
         }
         catch (SocketException unavailable)
         {
-            throw new EtcdMemberException($"{optionName}: {url.Text} has no free port: {unavailable.Message}", unavailable);
+            string problem = previousPort == 0 ? "has no free port" : $"needs its previous port {previousPort}";
+            throw new EtcdMemberException($"{optionName}: {url.Text} {problem}: {unavailable.Message}", unavailable);
         }
     }
 }

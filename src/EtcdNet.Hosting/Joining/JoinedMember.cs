@@ -5,10 +5,8 @@ using EtcdNet.Core.Metrics;
 using EtcdNet.Operations.Joining;
 using EtcdNet.Peer.Bootstrap;
 using EtcdNet.Protocol.Etcdnetpb;
-using EtcdNet.Protocol.Raftpb;
 using EtcdNet.StateMachine.Cluster;
 using EtcdNet.StateMachine.Errors;
-using Google.Protobuf;
 using Microsoft.AspNetCore.Http;
 using Prometheus;
 
@@ -122,12 +120,9 @@ internal sealed class JoinedMember : IAsyncDisposable
 
     private async Task MoveAsync(string[] urls, CancellationToken cancellation)
     {
-        var self = new Member { Id = _member.History.Record.MemberId, PeerUrls = urls };
-        ByteString context = ByteString.CopyFrom(MemberJson.WriteContext(self));
-        ConfChange change = new() { Type = ConfChangeType.ConfChangeUpdateNode, NodeId = self.Id, Context = context };
         try
         {
-            await _member.ChangeMemberAsync(change, cancellation).ConfigureAwait(false);
+            await _member.MoveAsync(urls, cancellation).ConfigureAwait(false);
             _movesTo = null;
             _session.Log.With(("peer-urls", urls)).Warning("updated the peer URLs of the cluster's only member");
         }

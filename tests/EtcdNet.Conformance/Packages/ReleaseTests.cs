@@ -34,6 +34,7 @@ public sealed class ReleaseTests
         [
             $"etcdnet_{version}_*.deb", "*-linux-*.tar.gz", "*-image-*.tar.gz", "*.dbg.gz", "DEPENDENCIES.txt",
             $"EtcdNet.{version}.nupkg", $"EtcdNet.Daemon.{version}.nupkg", "TESTS.txt",
+            $"EtcdNet.Client.{version}.nupkg", $"EtcdNet.Client.Extensions.{version}.nupkg",
         ];
         foreach (string pattern in patterns)
             Assert.Contains($"{Path.GetFileName(Assert.Single(Directory.GetFiles(release, pattern)))}: ", verified);

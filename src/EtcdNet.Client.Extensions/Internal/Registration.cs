@@ -1,0 +1,38 @@
+using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Logging;
+
+namespace EtcdNet.Client.Extensions.Internal;
+
+/// <summary>Keeps a URL in the key <c>FOLDER/LEASE</c>, but only while the application's server listens.</summary>
+internal sealed class Registration(EtcdClient client, string folder, string url, TimeSpan? ttl, ILogger logger)
+    : BackgroundService, IHostedLifecycleService
+{
+    private readonly TaskCompletionSource _started = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+    public Task StartingAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+
+    public Task StartedAsync(CancellationToken cancellationToken)
+    {
+        _started.TrySetResult();
+        return Task.CompletedTask;
+    }
+
+    public Task StoppingAsync(CancellationToken cancellationToken) => StopAsync(cancellationToken);
+
+    public Task StoppedAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+
+    protected override Task ExecuteAsync(CancellationToken stoppingToken) =>
+        Repetition.RunAsync($"the registration in {folder}", RegisterAsync, logger, stoppingToken);
+
+    private async Task RegisterAsync(CancellationToken stopping)
+    {
+        await _started.Task.WaitAsync(stopping).ConfigureAwait(false);
+        await using Session session = await client.OpenSessionAsync(ttl, stopping).ConfigureAwait(false);
+        await session.PutAsync($"{folder}{session.LeaseId:x}", url, stopping).ConfigureAwait(false);
+        logger.LogInformation("registered {Url} in {Folder}", url, folder);
+        using var ended = CancellationTokenSource.CreateLinkedTokenSource(stopping, session.Lost);
+        await Task.Delay(Timeout.Infinite, ended.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        if (session.Lost.IsCancellationRequested)
+            logger.LogWarning("lost the registration of {Url} in {Folder}", url, folder);
+    }
+}
