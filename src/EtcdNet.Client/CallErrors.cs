@@ -9,6 +9,7 @@ internal static class CallErrors
     public const string LeaderChanged = "etcdserver: leader changed";
     public const string Learner = "etcdserver: rpc not supported for learner";
     public const string NoLeader = "etcdserver: no leader";
+    public const string NoSpace = "etcdserver: mvcc: database space exceeded";
     public const string NotEnoughStarted = "etcdserver: re-configuration failed due to not enough started members";
     public const string Unhealthy = "etcdserver: unhealthy cluster";
     public const string UserEmpty = "etcdserver: user name is empty";

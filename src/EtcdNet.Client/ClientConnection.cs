@@ -114,7 +114,10 @@ internal sealed class ClientConnection : IDisposable
         if (!_token.IsExpired)
             return isWrite ? CheckAsync() : Task.CompletedTask;
         lock (_gate)
-            return _login.IsCompleted && _token.IsExpired ? _login = Task.Run(() => AuthenticateAsync(default)) : _login;
+        {
+            bool isFirst = _login.IsCompleted && _token.IsExpired;
+            return isFirst ? _login = Task.Run(() => AuthenticateAsync(default)) : _login;
+        }
     }
 
     /// <summary>Whether a call makes a member without a leader reject it, instead of waiting for one.</summary>

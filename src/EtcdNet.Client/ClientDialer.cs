@@ -45,8 +45,9 @@ internal static class ClientDialer
                     };
                 }
                 last = error;
-                failures.Add(
-                    limit.IsCancellationRequested ? options.DescribeSilence(endpoint) : options.Describe(error, endpoint));
+                failures.Add(limit.IsCancellationRequested
+                    ? options.DescribeSilence(endpoint)
+                    : options.Describe(error, endpoint));
             }
         }
         throw new ClientCallException(

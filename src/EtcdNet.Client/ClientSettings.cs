@@ -26,7 +26,7 @@ internal abstract record ClientSettings
     public int? ResponseBytesMax { get; init; }
 
     /// <summary>The name and the password; null for no login.</summary>
-    public (string User, string Password)? Login { internal get; init; }
+    public (string User, string Password)? Login { get; init; }
 
     public bool LogsIn => Login is not null;
 

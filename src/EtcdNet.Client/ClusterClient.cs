@@ -59,8 +59,8 @@ internal sealed class ClusterClient(ClientSettings options) : IDisposable
     /// <summary>Creates one of many clients. Consecutive numbers prefer consecutive endpoints.</summary>
     public ClusterClient ForkFrom(int number)
     {
-        EtcdUrl[] all = _endpoints;
-        return ForkWith(options with { Endpoints = [.. all[(number % all.Length)..], .. all[..(number % all.Length)]] });
+        (EtcdUrl[] all, int first) = (_endpoints, number % options.Endpoints.Count);
+        return ForkWith(options with { Endpoints = [.. all[first..], .. all[..first]] });
     }
 
     /// <summary>Reads the TLS files, which may have been renewed. Throws only if they have never been usable.</summary>
@@ -139,7 +139,8 @@ internal sealed class ClusterClient(ClientSettings options) : IDisposable
 
     private static string Advice(string detail, bool isUnknown) => detail switch
     {
-        CallErrors.Unhealthy => ". Members must be connected for 5 s before a change: check 'etcdnet status', and retry",
+        CallErrors.Unhealthy =>
+            ". Members must be connected for 5 s before a change: check 'etcdnet status', and retry",
         CallErrors.NotEnoughStarted =>
             ". Check 'etcdnet member list', and first start or remove any member that is unstarted",
         _ => isUnknown ? "\n" + UnknownOutcome : "",
@@ -241,16 +242,19 @@ internal sealed class ClusterClient(ClientSettings options) : IDisposable
                 (token, isSent) = (member.Headers, true);
                 return await operation(member).ConfigureAwait(false);
             }
-            catch (Exception failure) when (failure is RpcException || (failure is ObjectDisposedException && member.IsClosed))
+            catch (Exception failure) when (
+                failure is RpcException || (failure is ObjectDisposedException && member.IsClosed))
             {
                 var error = failure as RpcException ?? new RpcException(Status.DefaultCancelled);
                 string detail = error.Status.Detail;
                 // Members reject a write of keys or leases for the lack of a leader before they propose it.
-                bool isRedirected = CallErrors.IsRedirection(detail) || (write is not null && detail == CallErrors.NoLeader
-                    && member.RequiresLeader(write, null));
+                bool isRedirected = CallErrors.IsRedirection(detail)
+                    || (write is not null && detail == CallErrors.NoLeader && member.RequiresLeader(write, null));
                 bool isUnavailable = !isRedirected && CallErrors.IsUnavailable(error);
+                // etcd applies the write that exceeds its quota, and then reports the lack of space.
                 bool isUnknown = write is not null && isSent && !CallErrors.IsUnsent(error)
-                    && (isUnavailable || error.StatusCode is StatusCode.Unknown or StatusCode.Internal);
+                    && (isUnavailable || error.StatusCode is StatusCode.Unknown or StatusCode.Internal
+                        || (options.ChecksMembers && detail == CallErrors.NoSpace));
                 if (isUnknown && cancellation.IsCancellationRequested)
                 {
                     throw new OperationCanceledException(
@@ -264,7 +268,7 @@ internal sealed class ClusterClient(ClientSettings options) : IDisposable
                 if ((needsLogin || (write is null && detail == CallErrors.LeaderChanged)) && repeats++ < RepeatsMax)
                     continue;
                 if (isRedirected || isUnavailable)
-                    Leave(member, error.Status.DebugException?.GetBaseException().Message ?? $"{error.StatusCode}: {detail}");
+                    Leave(member, error.Status.DebugException?.GetBaseException().Message ?? detail);
                 untried = untried.Contains(member.Endpoint) ? [.. untried.Except([member.Endpoint])] : untried[1..];
                 bool mayRepeat = isRedirected || (isUnavailable && !isUnknown);
                 if (untried.Length > 0 && mayRepeat

@@ -11,13 +11,14 @@ internal sealed class ClusterInvoker(ClusterClient cluster) : CallInvoker
 
     public override TResponse BlockingUnaryCall<TRequest, TResponse>(
         Method<TRequest, TResponse> method, string? host, CallOptions options, TRequest request) =>
-        cluster.SendAsync(method, request, options, !IsRead(request)).GetAwaiter().GetResult();
+        SendAsync(method, request, options, default).GetAwaiter().GetResult();
 
     public override AsyncUnaryCall<TResponse> AsyncUnaryCall<TRequest, TResponse>(
         Method<TRequest, TResponse> method, string? host, CallOptions options, TRequest request)
     {
-        Task<TResponse> response = cluster.SendAsync(method, request, options, !IsRead(request));
-        return new(response, s_noHeaders, () => StatusOf(response), static () => [], static () => { });
+        var disposed = new CancellationTokenSource();
+        Task<TResponse> response = SendAsync(method, request, options, disposed.Token);
+        return new(response, s_noHeaders, () => StatusOf(response), static () => [], disposed.Cancel);
     }
 
     public override AsyncServerStreamingCall<TResponse> AsyncServerStreamingCall<TRequest, TResponse>(
@@ -49,9 +50,35 @@ internal sealed class ClusterInvoker(ClusterClient cluster) : CallInvoker
         or AuthStatusRequest or AuthUserGetRequest or AuthUserListRequest or AuthRoleGetRequest or AuthRoleListRequest
         or Protocol.V3electionpb.LeaderRequest;
 
-    private static Status StatusOf(Task? call) => call is { IsCompletedSuccessfully: true } ? Status.DefaultSuccess
-        : (call?.Exception?.InnerException as RpcException)?.Status
-            ?? (call is { IsCompleted: true } ? Status.DefaultCancelled : throw new InvalidOperationException("The call is not complete."));
+    private static Status StatusOf(Task? call) => call switch
+    {
+        { IsCompletedSuccessfully: true } => Status.DefaultSuccess,
+        { IsCompleted: true } => (call.Exception?.InnerException as RpcException)?.Status ?? Status.DefaultCancelled,
+        _ => throw new InvalidOperationException("The call is not complete."),
+    };
+
+    // The caller's deadline acts as a cancellation, because it does not show that the member has failed.
+    private async Task<TResponse> SendAsync<TRequest, TResponse>(
+        Method<TRequest, TResponse> method, TRequest request, CallOptions options, CancellationToken disposed)
+        where TRequest : class
+        where TResponse : class
+    {
+        using var limit = CancellationTokenSource.CreateLinkedTokenSource(options.CancellationToken, disposed);
+#pragma warning disable RS0030 // gRPC gives a deadline as a date.
+        if (options.Deadline - DateTime.UtcNow is { TotalDays: < 49 } left)
+#pragma warning restore RS0030
+            limit.CancelAfter(left.Ticks > 0 ? left : TimeSpan.Zero);
+        var own = new CallOptions(options.Headers, options.Deadline is null ? null : DateTime.MaxValue, limit.Token);
+        try
+        {
+            return await cluster.SendAsync(method, request, own, !IsRead(request)).ConfigureAwait(false);
+        }
+        catch (OperationCanceledException error)
+        {
+            bool isLate = !options.CancellationToken.IsCancellationRequested && !disposed.IsCancellationRequested;
+            throw new RpcException(new(isLate ? StatusCode.DeadlineExceeded : StatusCode.Cancelled, error.Message));
+        }
+    }
 
     /// <summary>A stream that can be used while the client is still connecting.</summary>
     private sealed class DeferredStream<TRequest, TResponse>

@@ -46,19 +46,21 @@ public sealed partial class EtcdClient
             throw new ArgumentException("An empty prefix would delete all keys.", nameof(prefix));
         var request = new DeleteRangeRequest();
         (request.Key, request.RangeEnd) = prefix.PrefixRange();
-        return (await SendAsync(EtcdMethods.DeleteRange, request, true, cancellationToken).ConfigureAwait(false)).Deleted;
+        return (await SendAsync(EtcdMethods.DeleteRange, request, true, cancellationToken)
+            .ConfigureAwait(false)).Deleted;
     }
 
     /// <summary>Executes a transaction, whose parts <see cref="Txn"/> can create.</summary>
     public Task<TxnResponse> TransactAsync(TxnRequest request, CancellationToken cancellationToken = default) =>
         SendAsync(EtcdMethods.Txn, request, IsWrite(request), cancellationToken);
 
-    /// <summary>Replaces a value without losing a concurrent write, and keeps its lease. Returns the new entry.</summary>
+    /// <summary>Replaces a value without losing a concurrent write, and keeps the lease.</summary>
     /// <param name="key">The key.</param>
     /// <param name="change">
     /// Computes the value from the entry, which is null for a new key. It runs again after each conflict.
     /// </param>
     /// <param name="cancellationToken">Cancels the update.</param>
+    /// <returns>The new entry.</returns>
     public async Task<Entry> UpdateAsync(
         Bytes key, Func<Entry?, Bytes> change, CancellationToken cancellationToken = default)
     {
@@ -74,7 +76,7 @@ public sealed partial class EtcdClient
                 cancellationToken).ConfigureAwait(false);
             long now = result.Header.Revision;
             if (result.Succeeded)
-                return old is null ? new(key, value, now, now, 1, 0) : old with { Value = value, ModRevision = now, Version = old.Version + 1 };
+                return new(key, value, old?.CreateRevision ?? now, now, (old?.Version ?? 0) + 1, old?.Lease ?? 0);
             old = result.Responses[0].ResponseRange.Kvs is [var pair] ? Entry.Of(pair) : null;
             if (conflicts < 2)
                 continue;

@@ -25,7 +25,7 @@ public sealed partial class EtcdClient : IDisposable, IAsyncDisposable
         {
             WaitForLimits = options.RequestTimeout,
             WaitForMembers = options.RequestTimeout,
-            Left = (endpoint, reason) => _logger.LogWarning("Leaving etcd member {Endpoint}: {Reason}", endpoint, reason),
+            Left = (endpoint, why) => _logger.LogWarning("Leaving etcd member {Endpoint}: {Reason}", endpoint, why),
         };
         Cluster.LoadTls();
     }

@@ -18,7 +18,7 @@ public sealed class EtcdClientOptions
     /// <summary>The password of <see cref="User"/>.</summary>
     public string? Password { get; set; }
 
-    /// <summary>The client certificate and its intermediates (PEM). Each connection reads the TLS files again.</summary>
+    /// <summary>The client certificate and its intermediates (PEM). Reconnecting reads the TLS files again.</summary>
     public string? CertificateFile { get; set; }
 
     /// <summary>The private key of <see cref="CertificateFile"/> (PEM).</summary>
@@ -47,11 +47,12 @@ public sealed class EtcdClientOptions
         if (Read("DISCOVERY_SRV") is not null)
             throw new NotSupportedException("ETCDCTL_DISCOVERY_SRV is not supported: set ETCDCTL_ENDPOINTS instead");
         if (Read("INSECURE_SKIP_TLS_VERIFY")?.ToLowerInvariant() is not (null or "0" or "f" or "false"))
-            throw new NotSupportedException("ETCDCTL_INSECURE_SKIP_TLS_VERIFY is not supported: set ETCDCTL_CACERT instead");
+            throw new NotSupportedException("ETCDCTL_INSECURE_SKIP_TLS_VERIFY is not supported: set ETCDCTL_CACERT");
         bool isTls = Read("INSECURE_TRANSPORT")?.ToLowerInvariant() is not (null or "1" or "t" or "true");
         string[] endpoints = (Read("ENDPOINTS") ?? "127.0.0.1:2379")
             .Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries);
-        string?[] login = Read("PASSWORD") is { } password ? [Read("USER"), password] : [.. Read("USER")?.Split(':', 2) ?? []];
+        string?[] login = Read("PASSWORD") is { } password ? [Read("USER"), password]
+            : [.. Read("USER")?.Split(':', 2) ?? []];
         return new()
         {
             Endpoints = [.. endpoints.Select(text => isTls ? EndpointAddress.Complete(text, isTls) : text)],

@@ -45,7 +45,7 @@ internal sealed class PendingCalls : IDisposable
             _calls.Remove(call);
     }
 
-    /// <summary>Rejects new calls and ends the reads. Writes continue, so that their outcome can become known.</summary>
+    /// <summary>Rejects new calls and ends the reads. Writes continue, so that their outcome is known.</summary>
     /// <param name="status">The error of the calls that this ends.</param>
     /// <param name="grace">How much longer writes may take; null for the rest of their timeout.</param>
     public void Close(Status status, TimeSpan? grace)
@@ -106,6 +106,6 @@ internal sealed class PendingCalls : IDisposable
         public bool IsOverdue { get; set; }
 
         /// <summary>The result of the call if it is overdue.</summary>
-        public Status Error { get; set; } = new(StatusCode.DeadlineExceeded, "");
+        public Status Error { get; set; } = new(StatusCode.DeadlineExceeded, "no response in time");
     }
 }

@@ -10,7 +10,7 @@ using Grpc.Core;
 
 namespace EtcdNet.CommandClient;
 
-/// <summary>The settings of the commands and discovery: the server's TLS and dialer, and advice that names flags.</summary>
+/// <summary>The settings of commands and discovery: the server's TLS and dialer, and advice naming flags.</summary>
 internal sealed record CommandSettings : ClientSettings
 {
     // The keepalive minimums are those of grpc-go, because servers close connections that ping too often.

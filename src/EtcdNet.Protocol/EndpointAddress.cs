@@ -12,7 +12,8 @@ public static class EndpointAddress
         // Match "unix:/" instead of "unix://", because a Unix socket URL may have a single slash after its scheme.
         if (url.StartsWith("unix:/", StringComparison.OrdinalIgnoreCase))
             return isTls ? $"unixs{url["unix".Length..]}" : url;
-        return url.Contains("://", StringComparison.Ordinal) || url.StartsWith("unixs:/", StringComparison.OrdinalIgnoreCase)
+        return url.Contains("://", StringComparison.Ordinal)
+            || url.StartsWith("unixs:/", StringComparison.OrdinalIgnoreCase)
             ? url
             : $"{(isTls ? "https" : "http")}://{url}";
     }

@@ -235,8 +235,8 @@ internal sealed class EndpointProbe : IDisposable
     public async Task<double?> MeasureHistoryAsync(bool mayReplay, TimeSpan timeout)
     {
         using CancellationTokenSource limit = Limit(timeout, CancellationToken.None);
-        using var member =
-            new ClusterClient(new CommandSettings(_options with { Endpoints = [_connection.Endpoint], Password = "" })) { Token = Headers };
+        var settings = new CommandSettings(_options with { Endpoints = [_connection.Endpoint], Password = "" });
+        using var member = new ClusterClient(settings) { Token = Headers };
         var client = new UsageClient(member, new UsageRequest { Depth = 1, Top = 1 });
         try
         {

@@ -42,7 +42,8 @@ internal sealed record BulkCall(
         async Task<int> RunAsync(CommandCall call)
         {
             ClientOptions options = await ClientCommand.ReadOptionsAsync(call, flags).ConfigureAwait(false);
-            using var client = new ClusterClient(new CommandSettings(options with { ResponseBytesMax = KeyScan.ResponseBytesMax }));
+            using var client =
+                new ClusterClient(new CommandSettings(options with { ResponseBytesMax = KeyScan.ResponseBytesMax }));
             client.WaitForLimits = ClusterClient.BulkWait;
             var progress = new ProgressMeter();
             using var display = new ProgressDisplay(call.Terminal.ErrorStream, progress, TimeProvider.System);

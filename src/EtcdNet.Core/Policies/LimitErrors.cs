@@ -30,10 +30,6 @@ public static class LimitErrors
     public static bool IsLimit(EtcdException error) =>
         error.Code == GrpcStatus.ResourceExhausted && error.Message.StartsWith(MessageStart, StringComparison.Ordinal);
 
-    /// <summary>Returns whether a message names a rate limit, so that the request can succeed later.</summary>
-    public static bool NamesRate(string message) => message.Contains(MessageStart + Requests, StringComparison.Ordinal)
-        || message.Contains(MessageStart + Bytes, StringComparison.Ordinal);
-
     internal static EtcdError Exceeded(string limit, long value, string subject) =>
         new(GrpcStatus.ResourceExhausted, $"{MessageStart}{limit} is {value} for {subject}");
 }

@@ -235,7 +235,7 @@ public sealed class ClientFailoverTests
     }
 
     /// <summary>Starts a mock with two ports. It responds to Status itself and passes on all other calls.</summary>
-    private static async Task<WebApplication> StartAsync(RequestDelegate handle)
+    internal static async Task<WebApplication> StartAsync(RequestDelegate handle)
     {
         WebApplicationBuilder builder = WebApplication.CreateSlimBuilder();
         builder.Logging.ClearProviders();
@@ -264,14 +264,14 @@ public sealed class ClientFailoverTests
     private static string[] FlagsOf(WebApplication mock) =>
         ["--endpoints", string.Join(',', mock.Urls), "--dial-timeout=1m", "--command-timeout=1m"];
 
-    private static async Task SendAsync(HttpContext context, IMessage message)
+    internal static async Task SendAsync(HttpContext context, IMessage message)
     {
         byte[] frame = [0, 0, 0, 0, 0, .. message.ToByteArray()];
         BinaryPrimitives.WriteInt32BigEndian(frame.AsSpan(1), frame.Length - 5);
         await context.Response.Body.WriteAsync(frame);
     }
 
-    private static void End(HttpContext context, string status, string message)
+    internal static void End(HttpContext context, string status, string message)
     {
         context.Response.AppendTrailer("grpc-status", status);
         context.Response.AppendTrailer("grpc-message", message);
