@@ -46,6 +46,10 @@ public sealed partial class PackageFeed : IAsyncLifetime
         }
         """;
 
+    /// <summary>This call would be ambiguous if the compiler saw System.Linq.Async, which FASTER needs.</summary>
+    private const string LinqExample =
+        """static class Keys { static object Count(EtcdNet.Client.EtcdClient c) => c.ListAsync("").CountAsync(); }""";
+
     private readonly TempDirectory _folder = new();
     private readonly XElement _solution = new("Solution");
 
@@ -122,7 +126,7 @@ public sealed partial class PackageFeed : IAsyncLifetime
     private void AddProjects()
     {
         string tests = Assert.Single(Blocks(Readme, "xml"));
-        Add("Tests", XElement.Parse(tests), Blocks(Readme, "csharp", "Use it in tests"));
+        Add("Tests", XElement.Parse(tests), [.. Blocks(Readme, "csharp", "Use it in tests"), LinqExample]);
         XElement former = XElement.Parse(tests);
         string formerClient = XDocument.Load(Path.Combine(Root, "Directory.Build.props")).Descendants("PackageVersion")
             .Single(static package => package.Attribute("Include")!.Value == "dotnet-etcd").Attribute("Version")!.Value;

@@ -5,12 +5,15 @@ using Microsoft.Extensions.Logging;
 namespace EtcdNet.Client.Extensions.Internal;
 
 /// <summary>Campaigns in an election, and runs the hosted service with the given key during each term.</summary>
-internal sealed class LeaderService(
+internal sealed partial class LeaderService(
     EtcdClient client, string name, TimeSpan? ttl, IServiceProvider services, object key, ILogger logger)
     : BackgroundService
 {
     protected override Task ExecuteAsync(CancellationToken stoppingToken) =>
         Repetition.RunAsync($"the leader service {name}", LeadAsync, logger, stoppingToken);
+
+    [LoggerMessage(LogLevel.Information, "leading {Election} with the fencing token {Token}")]
+    private static partial void LogLeading(ILogger logger, string election, long token);
 
     private async Task LeadAsync(CancellationToken stopping)
     {
@@ -23,7 +26,7 @@ internal sealed class LeaderService(
         scope.ServiceProvider.GetRequiredService<Term>().Leadership = leadership;
         // The scope disposes what it has resolved in reverse order, and must release the leadership last.
         scope.ServiceProvider.GetRequiredService<Ownership>();
-        logger.LogInformation("leading {Election} with the fencing token {Token}", name, leadership.FencingToken);
+        LogLeading(logger, name, leadership.FencingToken);
         try
         {
             var service = scope.ServiceProvider.GetRequiredKeyedService<IHostedService>(key);

@@ -4,7 +4,8 @@ using Microsoft.Extensions.Logging;
 namespace EtcdNet.Client.Extensions.Internal;
 
 /// <summary>Keeps a URL in the key <c>FOLDER/LEASE</c>, but only while the application's server listens.</summary>
-internal sealed class Registration(EtcdClient client, string folder, string url, TimeSpan? ttl, ILogger logger)
+internal sealed partial class Registration(
+    EtcdClient client, string folder, string url, TimeSpan? ttl, ILogger logger)
     : BackgroundService, IHostedLifecycleService
 {
     private readonly TaskCompletionSource _started = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -24,12 +25,15 @@ internal sealed class Registration(EtcdClient client, string folder, string url,
     protected override Task ExecuteAsync(CancellationToken stoppingToken) =>
         Repetition.RunAsync($"the registration in {folder}", RegisterAsync, logger, stoppingToken);
 
+    [LoggerMessage(LogLevel.Information, "registered {Url} in {Folder}")]
+    private static partial void LogRegistered(ILogger logger, string url, string folder);
+
     private async Task RegisterAsync(CancellationToken stopping)
     {
         await _started.Task.WaitAsync(stopping).ConfigureAwait(false);
         await using Session session = await client.OpenSessionAsync(ttl, stopping).ConfigureAwait(false);
         await session.PutAsync($"{folder}{session.LeaseId:x}", url, stopping).ConfigureAwait(false);
-        logger.LogInformation("registered {Url} in {Folder}", url, folder);
+        LogRegistered(logger, url, folder);
         using var ended = CancellationTokenSource.CreateLinkedTokenSource(stopping, session.Lost);
         await Task.Delay(Timeout.Infinite, ended.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (session.Lost.IsCancellationRequested)
