@@ -59,6 +59,7 @@ extra_job release-cluster Cluster.Tests 4 hang=15m only=tier=release
 extra_job release-conformance Conformance 8 only=tier=release
 extra_job long-frames Conformance 12 hang=20m ETCDNET_FRAME_SEEDS=2000 Protocol.Frames.
 extra_job long-aging Cluster.Tests 15 hang=40m ETCDNET_AGING_ROUNDS=200 Growth.Aging.
+extra_job long-client Cluster.Tests 12 hang=20m ETCDNET_CLIENT_ROUNDS=24 ClientLibrary.Faults.
 extra_job long-crashes Conformance 8 hang=20m ETCDNET_KILL_ROUNDS=200 Crash.KillRoundsTests.
 # These rows affect all members, and one saturates the processors. Other jobs could stall the leader long enough for an
 # election, which fails the test.

@@ -2,6 +2,7 @@ using EtcdNet.Benchmarks;
 using EtcdNet.Benchmarks.Costs;
 using EtcdNet.Benchmarks.Kubernetes;
 using EtcdNet.Benchmarks.Large;
+using EtcdNet.Benchmarks.Libraries;
 using EtcdNet.Benchmarks.Limits;
 using EtcdNet.Benchmarks.Profiles;
 using EtcdNet.Benchmarks.Raft;
@@ -16,6 +17,8 @@ switch (args is [var word, ..] ? word : "rows")
         return await RegressionCheck.RunAsync();
     case "kubernetes":
         return await KubernetesComparison.RunAsync(args[1..]);
+    case "client":
+        return await ClientComparison.RunAsync(args[1..]);
     case "costs":
         return await CostProfile.RunAsync(args[1..]);
     case "start":
@@ -75,7 +78,7 @@ switch (args is [var word, ..] ? word : "rows")
             "arbiter [FAILURES [role|priority]] | " +
             "regression | capacity [MIB] | flood | usage [KEYS] | rejoin [MEGABYTES] | " +
             $"{KubernetesOptions.Usage} | {LargeComparison.Usage} | profile FILE | raft | " +
-            "replicas [ROUNDS [ROW...]] | " +
+            "replicas [ROUNDS [ROW...]] | client [ROW...] | " +
             $"limits [all|{LimitsComparison.Words} [ROUNDS [etcdnet]]]]");
         return 2;
 }

@@ -117,6 +117,14 @@ public sealed class NamespaceNetwork : IAsyncDisposable
     /// </summary>
     public Task PlugAsync(int member, bool isIn) => IpAsync("-n", SpaceOf(member), "link", "set", "eth0", isIn ? "up" : "down");
 
+    /// <summary>
+    /// Drops the packets that a member sends to clients, so that it executes requests whose responses are lost. This
+    /// lasts until the next partition, packet loss or <see cref="HealAsync"/>.
+    /// </summary>
+    public Task MuteAsync(int member) => RunAsync(
+        member, "nft", "add table inet mute; add chain inet mute sent { type filter hook output priority 0; }; "
+        + $"add rule inet mute sent ip daddr {_prefix}.254 drop");
+
     /// <summary>Removes all partitions and packet loss.</summary>
     public Task HealAsync()
     {

@@ -1,0 +1,21 @@
+using EtcdNet.Client;
+
+namespace EtcdNet.Benchmarks.Libraries;
+
+/// <summary>The package EtcdNet.Client.</summary>
+internal sealed class EtcdNetLibrary(string url) : IClientLibrary
+{
+    private readonly EtcdClient _client = new(url);
+
+    public Task PutAsync(string key, string value) => _client.PutAsync(key, value);
+
+    public async Task<string> GetAsync(string key) => (await _client.GetAsync(key))!.Value.ToString();
+
+    public void Watch(string prefix, Action<int> received) => _ = Task.Run(async () =>
+    {
+        await foreach (Change change in _client.WatchAsync(prefix, 1))
+            received(change.Entry.Value.Memory.Length);
+    });
+
+    public void Dispose() => _client.Dispose();
+}
