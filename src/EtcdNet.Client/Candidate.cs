@@ -21,7 +21,7 @@ internal sealed class Candidate(Session session, Bytes name, LockQueue queue)
 
     private CancellationToken Ended => session.Lease.Ended;
 
-    /// <summary>Waits for the lock. The caller has entered the session, and this method ensures that it exits.</summary>
+    /// <summary>Waits for the lock. The caller has called <see cref="Session.Enter"/>, and this exits.</summary>
     public async Task<Ownership> AcquireAsync(ByteString value, CancellationToken cancellation)
     {
         using var waiting = CancellationTokenSource.CreateLinkedTokenSource(cancellation, Ended);

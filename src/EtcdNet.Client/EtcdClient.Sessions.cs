@@ -8,7 +8,7 @@ public sealed partial class EtcdClient
 
     private readonly Lock _renewalsGate = new();
 
-    /// <summary>The connection of all renewals, which must not queue behind other calls or make them fail over.</summary>
+    /// <summary>The connection of all renewals, which must neither wait for other calls nor end them.</summary>
     private ClusterClient Renewals
     {
         get
@@ -36,7 +36,8 @@ public sealed partial class EtcdClient
         try
         {
             LeaseSession lease = await LeaseSession
-                .StartAsync(Cluster, seconds, needsNotice: true, Warn, Renewals, cancellationToken).ConfigureAwait(false);
+                .StartAsync(Cluster, seconds, needsNotice: true, Warn, Renewals, cancellationToken)
+                .ConfigureAwait(false);
             return new(this, lease, Warn);
         }
         catch (ClientCallException error)

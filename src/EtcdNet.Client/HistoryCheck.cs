@@ -44,20 +44,20 @@ internal sealed class HistoryCheck(ResponseHeader seen, KeyValue? lastPut = null
         if (_clusterId != 0 && created.ClusterId != _clusterId)
             return false;
         // The member may only be behind the others.
-        if (created.Revision < _revision
-            && (await read(new() { Key = watched.Key, CountOnly = true }).ConfigureAwait(false)).Header.Revision < _revision)
-        {
+        var current = new RangeRequest { Key = watched.Key, CountOnly = true };
+        if (created.Revision < _revision && (await read(current).ConfigureAwait(false)).Header.Revision < _revision)
             return false;
-        }
         return await HasAsync(lastPut, lastPut).ConfigureAwait(false)
             && await HasAsync(_lastDeletion, null).ConfigureAwait(false);
 
         async Task<bool> HasAsync(KeyValue? change, KeyValue? result)
         {
+            if (change is null)
+                return true;
             try
             {
-                return change is null || Equals(result, (await read(new() { Key = change.Key, Revision = change.ModRevision })
-                    .ConfigureAwait(false)).Kvs.FirstOrDefault());
+                var then = new RangeRequest { Key = change.Key, Revision = change.ModRevision };
+                return Equals(result, (await read(then).ConfigureAwait(false)).Kvs.FirstOrDefault());
             }
             catch (ClientCallException error) when (error.StatusCode == StatusCode.OutOfRange)
             {

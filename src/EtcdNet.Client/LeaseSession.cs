@@ -39,7 +39,7 @@ internal sealed class LeaseSession : IAsyncDisposable
     /// <summary>Is canceled when the cluster reports that the lease no longer exists, or the renewals stop.</summary>
     public CancellationToken Ended => _ended.Token;
 
-    /// <summary>Creates a client for renewals, on which an endpoint that does not respond leaves time for another.</summary>
+    /// <summary>Creates a client for renewals, on which a silent endpoint leaves time for another.</summary>
     public static ClusterClient ForkForNotice(ClusterClient client, long ttl) => client.Options.Endpoints.Count > 1
         ? client.ForkWithDialTimeout(LeaseKeeper.LimitDial(client.Options.DialTimeout, ttl))
         : client.Fork();

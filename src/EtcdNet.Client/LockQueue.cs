@@ -24,7 +24,7 @@ internal sealed class LockQueue(ClusterClient client, ByteString name, Action<st
 
     private ByteString End => Append("0");
 
-    /// <summary>Returns a transaction that runs an operation only if a key has not been deleted since it was read.</summary>
+    /// <summary>Returns a transaction that runs an operation only if a key has not been deleted.</summary>
     public static TxnRequest IfExists(KeyValue own, RequestOp operation) =>
         new() { Compare = { IsCreatedAt(own.Key, own.CreateRevision) }, Success = { operation } };
 
@@ -91,14 +91,16 @@ internal sealed class LockQueue(ClusterClient client, ByteString name, Action<st
     public Task WaitForLossAsync(KeyValue own, CancellationToken cancellation) =>
         FollowKeyAsync(own.Key, found => Task.FromResult(found?.CreateRevision == own.CreateRevision), cancellation);
 
-    /// <summary>Passes on a key, or null if it is absent, and again after changes, until the receiver returns false.</summary>
-    public async Task FollowKeyAsync(ByteString key, Func<KeyValue?, Task<bool>> receive, CancellationToken cancellation)
+    /// <summary>Passes on a key or null, now and after changes, until the receiver returns false.</summary>
+    public async Task FollowKeyAsync(
+        ByteString key, Func<KeyValue?, Task<bool>> receive, CancellationToken cancellation)
     {
         while (true)
         {
             try
             {
-                var now = await PersistAsync(EtcdMethods.Range, new() { Key = key }, cancellation).ConfigureAwait(false);
+                RangeResponse now =
+                    await PersistAsync(EtcdMethods.Range, new() { Key = key }, cancellation).ConfigureAwait(false);
                 if (!await receive(now.Kvs.FirstOrDefault()).ConfigureAwait(false))
                     return;
                 await WaitForChangeAsync(key, now.Header, cancellation).ConfigureAwait(false);
@@ -180,7 +182,7 @@ internal sealed class LockQueue(ClusterClient client, ByteString name, Action<st
         await watch.NextAsync().ConfigureAwait(false) is not { CompactRevision: 0 } response ? null
         : response.Canceled ? throw watch.ErrorOf(response) : response;
 
-    /// <summary>Waits until a key may have changed since a read. After an interruption, a new read is the best check.</summary>
+    /// <summary>Waits until a key may have changed since a read, which includes any interruption.</summary>
     private async Task WaitForChangeAsync(ByteString key, ResponseHeader read, CancellationToken cancellation)
     {
         using ResumingWatch watch = Watch(key, ByteString.Empty, read, null, cancellation);

@@ -2,7 +2,7 @@ using System.Diagnostics.CodeAnalysis;
 
 namespace EtcdNet.Client;
 
-/// <summary>A token whose callbacks, which are the user's, can neither block nor fail the code that cancels it.</summary>
+/// <summary>A token for users, whose callbacks can neither block nor fail the code that cancels it.</summary>
 [SuppressMessage("Design", "CA1001", Justification = "The source has no timer, and its token must remain usable.")]
 internal sealed class LossSignal(Action<string> warn)
 {

@@ -33,7 +33,7 @@ internal sealed class ResumingWatch(
     /// </summary>
     public HistoryCheck? History { get; init; }
 
-    /// <summary>Whether the client waits for members indefinitely, as it does once the watch has been created.</summary>
+    /// <summary>Whether the client waits for members indefinitely, as it does after the creation.</summary>
     public bool HasStarted { get; set; }
 
     /// <summary>The first revision that has not been delivered.</summary>
@@ -46,7 +46,7 @@ internal sealed class ResumingWatch(
     public static bool IsFinal(StatusCode code) =>
         code is StatusCode.PermissionDenied or StatusCode.InvalidArgument or StatusCode.Aborted;
 
-    /// <summary>Returns the next response: a creation, events, progress, or a cancellation, which is the last.</summary>
+    /// <summary>Returns the next response: a creation, events, progress, or a final cancellation.</summary>
     /// <exception cref="ClientCallException">The watch cannot start, or the member rejects the stream.</exception>
     public async ValueTask<WatchResponse> NextAsync()
     {
@@ -148,7 +148,8 @@ internal sealed class ResumingWatch(
         // Progress notifications keep the revision of a quiet range ahead of compaction.
         create.ProgressNotify = true;
         Dispose();
-        WatchFeed feed = _feed = WatchStream.Add(member, create, client.Options.LogsIn, History is not null, cancellation);
+        WatchFeed feed = _feed =
+            WatchStream.Add(member, create, client.Options.LogsIn, History is not null, cancellation);
         _canceling = cancellation.Register(feed.Dispose);
         return feed.ReadAsync().AsTask();
     }

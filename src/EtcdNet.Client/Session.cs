@@ -100,7 +100,7 @@ public sealed class Session : IAsyncDisposable
         await _disposal.Value.ConfigureAwait(false);
     }
 
-    /// <summary>Returns the candidate for a name, which exists until each caller has called <see cref="Exit"/>.</summary>
+    /// <summary>Returns the candidate for a name, and keeps it until the matching <see cref="Exit"/>.</summary>
     internal Candidate Enter(Bytes name)
     {
         lock (_signals)

@@ -7,7 +7,7 @@ namespace EtcdNet.Client;
 
 /// <summary>
 /// The stream that the watches of a connection share. It never waits for a reader: a watcher whose feed is full is
-/// canceled. It never reconnects either, which is the job of <see cref="ResumingWatch"/>. It ends with its last watcher.
+/// canceled. It ends with its last watcher, and leaves it to <see cref="ResumingWatch"/> to reconnect.
 /// </summary>
 internal sealed class WatchStream
 {
@@ -33,6 +33,7 @@ internal sealed class WatchStream
     private readonly bool _logsIn;
     private readonly bool _tracksProgress;
     private int _openFeeds;
+    private volatile Version? _version;
 
     private WatchStream(ClientConnection member, bool logsIn, bool tracksProgress)
     {
@@ -54,7 +55,7 @@ internal sealed class WatchStream
     {
         lock (s_current)
         {
-            if (s_current.TryGetValue(member, out WatchStream? stream) && stream.TryAdd(create, cancellation) is { } feed)
+            if (s_current.TryGetValue(member, out var stream) && stream.TryAdd(create, cancellation) is { } feed)
                 return feed;
             s_current.AddOrUpdate(member, stream = new(member, logsIn, tracksProgress));
             feed = stream.Enqueue(create, cancellation);
@@ -127,18 +128,17 @@ internal sealed class WatchStream
     /// <summary>Asks for progress regularly. Moves the watchers to the next stream when this one is retired.</summary>
     private async Task TrackProgressAsync()
     {
-        Version? version = null;
         do
         {
             await _retired.Task.WaitAsync(s_progressInterval).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            if (_tracksProgress && version is null && _feeds.Count > 0)
+            if (_tracksProgress && _version is null && _feeds.Count > 0)
             {
                 Task<StatusResponse> status = Member.CallAsync(EtcdMethods.Status, new(), default);
                 await ((Task)status).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
                 if (status.IsCompletedSuccessfully)
-                    version = Version.TryParse(status.Result.Version.Split('-')[0], out version) ? version : new();
+                    _version = Version.TryParse(status.Result.Version.Split('-')[0], out var parsed) ? parsed : new();
             }
-            if (version >= s_orderedProgress)
+            if (_version >= s_orderedProgress)
                 RequestProgress();
         }
         while (!_retired.Task.IsCompleted);
@@ -186,7 +186,8 @@ internal sealed class WatchStream
                 DispatchProgress(response);
                 return null;
             }
-            if (response.Created ? !_creating.TryDequeue(out var feed) : !_feeds.TryGetValue(response.WatchId, out feed))
+            WatchFeed? feed;
+            if (response.Created ? !_creating.TryDequeue(out feed) : !_feeds.TryGetValue(response.WatchId, out feed))
                 return null;
             if (response is { Created: true, Canceled: false })
             {
@@ -211,7 +212,7 @@ internal sealed class WatchStream
             if (!_tracksProgress)
                 WatchFeed.Wake(feed.Add(progress));
             // etcd can send a progress response after the creation of a watcher that it does not cover.
-            else if (progress.Header.Revision > feed.Creation?.Revision)
+            else if (_version >= s_orderedProgress && progress.Header.Revision > feed.Creation?.Revision)
                 feed.CompleteThrough = progress.Header.Revision;
         }
     }

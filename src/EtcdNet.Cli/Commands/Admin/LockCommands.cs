@@ -85,7 +85,8 @@ internal static class LockCommands
     {
         LockQueue queue = QueueOf(call);
         LeaseSession session = await LeaseSession
-            .StartAsync(call.Client, ttl, StopsCommand(call), call.Call.Warn, renewals: null, stop).ConfigureAwait(false);
+            .StartAsync(call.Client, ttl, StopsCommand(call), call.Call.Warn, renewals: null, stop)
+            .ConfigureAwait(false);
         try
         {
             using var waiting = CancellationTokenSource.CreateLinkedTokenSource(stop, session.Ended);
