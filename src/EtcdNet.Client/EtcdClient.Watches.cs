@@ -145,7 +145,7 @@ public sealed partial class EtcdClient
                         newest = newest?.ModRevision >= pair.ModRevision ? newest : pair;
                     }
                 }
-                return (header!.Revision, new(header, newest));
+                return (header!.Revision, new(header, newest, () => entries.Count));
             }
             catch (EtcdClientException error)
                 when (error is CompactedException || (waits && !ResumingWatch.IsFinal(error.StatusCode)))

@@ -11,7 +11,8 @@ namespace EtcdNet.Client;
 /// </summary>
 /// <param name="seen">The header of the read that the watch continues, or only a revision that has existed.</param>
 /// <param name="lastPut">The newest key of that read, if any.</param>
-internal sealed class HistoryCheck(ResponseHeader seen, KeyValue? lastPut = null)
+/// <param name="count">The number of keys in the range, if the reader keeps them. It makes the check exact.</param>
+internal sealed class HistoryCheck(ResponseHeader seen, KeyValue? lastPut = null, Func<int>? count = null)
 {
     private ulong _clusterId = seen.ClusterId;
     private long _revision = seen.Revision;
@@ -36,28 +37,41 @@ internal sealed class HistoryCheck(ResponseHeader seen, KeyValue? lastPut = null
 
     /// <summary>Returns whether the cluster still has all that was seen.</summary>
     /// <param name="created">The header with which a member has created the watcher.</param>
-    /// <param name="watched">The range of the watcher.</param>
+    /// <param name="watched">The range and the start revision of the watcher.</param>
     /// <param name="read">Makes a linearizable read.</param>
     public async Task<bool> PassesAsync(
         ResponseHeader created, WatchCreateRequest watched, Func<RangeRequest, Task<RangeResponse>> read)
     {
-        if (_clusterId != 0 && created.ClusterId != _clusterId)
+        // A proxy can omit the cluster ID.
+        if (_clusterId != 0 && created.ClusterId != 0 && created.ClusterId != _clusterId)
             return false;
         // The member may only be behind the others.
         var current = new RangeRequest { Key = watched.Key, CountOnly = true };
         if (created.Revision < _revision && (await read(current).ConfigureAwait(false)).Header.Revision < _revision)
             return false;
-        return await HasAsync(lastPut, lastPut).ConfigureAwait(false)
-            && await HasAsync(_lastDeletion, null).ConfigureAwait(false);
-
-        async Task<bool> HasAsync(KeyValue? change, KeyValue? result)
+        var newer = new RangeRequest
         {
-            if (change is null)
-                return true;
+            Key = watched.Key,
+            RangeEnd = watched.RangeEnd,
+            Revision = watched.StartRevision - 1,
+            MinModRevision = (lastPut?.ModRevision ?? 0) + 1,
+            KeysOnly = true,
+            Limit = 1,
+        };
+        return await HoldsAsync(At(lastPut), then => then.Kvs is [var put] && put.Equals(lastPut)).ConfigureAwait(false)
+            && await HoldsAsync(At(_lastDeletion), static then => then.Kvs is []).ConfigureAwait(false)
+            // The count of a response ignores the filter.
+            && await HoldsAsync(count is null ? null : newer, then => then.Kvs is [] && then.Count == count!())
+                .ConfigureAwait(false);
+
+        static RangeRequest? At(KeyValue? change) =>
+            change is null ? null : new() { Key = change.Key, Revision = change.ModRevision };
+
+        async Task<bool> HoldsAsync(RangeRequest? request, Func<RangeResponse, bool> isExpected)
+        {
             try
             {
-                var then = new RangeRequest { Key = change.Key, Revision = change.ModRevision };
-                return Equals(result, (await read(then).ConfigureAwait(false)).Kvs.FirstOrDefault());
+                return request is null || isExpected(await read(request).ConfigureAwait(false));
             }
             catch (ClientCallException error) when (error.StatusCode == StatusCode.OutOfRange)
             {

@@ -18,13 +18,15 @@ internal sealed class ResumingWatch(
     /// <summary>The reason of the cancellation that reports a restore.</summary>
     public const string Restored = "the cluster has been restored or replaced";
 
+    private const long RescannedRevisionsMax = 10_000;
+
     private static readonly TimeSpan s_pause = TimeSpan.FromMilliseconds(500);
 
     private WatchFeed? _feed;
     private CancellationTokenRegistration _canceling;
 
-    // The range has no undelivered event up to this revision. The watch skips to it only to get past a compaction,
-    // because a restore that has gone unnoticed may have put events there.
+    // The range has no undelivered event up to this revision. With a history check, the watch skips to it only to get
+    // past a compaction or to shorten a long scan, because an unnoticed restore may have put events there.
     private long _completeThrough;
 
     /// <summary>
@@ -118,16 +120,23 @@ internal sealed class ResumingWatch(
             return response.Events.Count > 0;
         }
         // Past events can still follow a creation, and in old releases of etcd also requested progress.
-        if (response.Created ? NextRevision == 0 : response.WatchId != WatchStream.AllWatchers)
-            NextRevision = Math.Max(NextRevision, (response.Header?.Revision ?? 0) + 1);
+        if (response.Created ? NextRevision > 0 : response.WatchId == WatchStream.AllWatchers)
+            return true;
+        _completeThrough = Math.Max(_completeThrough, response.Header?.Revision ?? 0);
+        if (response.Created || History is null)
+            NextRevision = Math.Max(NextRevision, _completeThrough + 1);
         return true;
     }
 
     private async Task<WatchResponse?> CreateAsync()
     {
-        WatchResponse? created = await RunAsync(OpenAsync).ConfigureAwait(false);
+        WatchCreateRequest create = range.Clone();
+        create.StartRevision = NextRevision;
+        // Progress notifications keep the revision of a quiet range ahead of compaction.
+        create.ProgressNotify = true;
+        WatchResponse? created = await RunAsync(member => OpenAsync(member, create)).ConfigureAwait(false);
         if (History is null || created is not { Canceled: false }
-            || await History.PassesAsync(created.Header, range, ReadAsync).ConfigureAwait(false))
+            || await History.PassesAsync(created.Header, create, ReadAsync).ConfigureAwait(false))
         {
             return created;
         }
@@ -141,12 +150,8 @@ internal sealed class ResumingWatch(
     private Task<T> RunAsync<T>(Func<ClientConnection, Task<T>> operation) =>
         client.RunAsync(operation, HasStarted ? TimeSpan.MaxValue : client.WaitForMembers, cancellation);
 
-    private Task<WatchResponse?> OpenAsync(ClientConnection member)
+    private Task<WatchResponse?> OpenAsync(ClientConnection member, WatchCreateRequest create)
     {
-        WatchCreateRequest create = range.Clone();
-        create.StartRevision = NextRevision;
-        // Progress notifications keep the revision of a quiet range ahead of compaction.
-        create.ProgressNotify = true;
         Dispose();
         WatchFeed feed = _feed =
             WatchStream.Add(member, create, client.Options.LogsIn, History is not null, cancellation);
@@ -158,6 +163,7 @@ internal sealed class ResumingWatch(
     private void Drain()
     {
         _completeThrough = Math.Max(_completeThrough, _feed!.CompleteThrough);
+        NextRevision = Math.Max(NextRevision, _completeThrough - RescannedRevisionsMax);
         History?.Note(_completeThrough);
         Dispose();
     }

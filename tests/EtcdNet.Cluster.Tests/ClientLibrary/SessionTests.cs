@@ -31,7 +31,7 @@ public sealed class SessionTests
             await held.PutAsync("n", $"{(await client.GetAsync("n"))!.Value}x");
         })).WaitAsync(Limit);
         Assert.Equal(new string('x', 20), (await client.GetAsync("n"))!.Value);
-        Assert.Empty(await client.ListAsync("l/").ToListAsync());
+        Assert.Empty(await client.EntriesAsync("l/"));
         await server.HasWatchesAsync(streams: 0, watchers: 0);
     }
 
@@ -45,7 +45,8 @@ public sealed class SessionTests
         await using Session session = await client.OpenSessionAsync(s_longTtl);
         await using var leaders = client.ObserveLeaderAsync("e").GetAsyncEnumerator();
         await using Ownership former = await session.CampaignAsync("e", "first");
-        Assert.Equal(("first", $"e/{session.LeaseId:x}"), ($"{(await leaders.NextAsync()).Value}", $"{leaders.Current.Key}"));
+        Assert.Equal("first", (await leaders.NextAsync()).Value);
+        Assert.Equal($"e/{session.LeaseId:x}", leaders.Current.Key);
         TxnResponse failed = await former.TransactAsync(
             new() { Compare = { Txn.Unchanged(leaders.Current.Key, null) }, Failure = { Txn.Put("k", "else") } });
         Assert.Equal((false, former.FencingToken + 1), (failed.Succeeded, failed.Header.Revision));
@@ -62,7 +63,7 @@ public sealed class SessionTests
         await session.PutAsync("ephemeral", "");
         await session.DisposeAsync();
         Assert.True(session.Lost.IsCancellationRequested && current.Lost.IsCancellationRequested);
-        Assert.Equal(["k"], await client.ListAsync("").Select(static entry => entry.Key).ToListAsync());
+        Assert.Equal("k", Assert.Single(await client.EntriesAsync("")).Key);
         await Assert.ThrowsAsync<OwnershipLostException>(() => session.LockAsync("e"));
         await Assert.ThrowsAsync<OwnershipLostException>(() => session.PutAsync("ephemeral", ""));
     }
@@ -76,7 +77,7 @@ public sealed class SessionTests
         using var late = new EtcdClient(new EtcdClientOptions { Endpoints = [proxy.Url], DialTimeout = Limit });
         await using Session session = await late.OpenSessionAsync(s_longTtl);
         await using Ownership held = await session.LockAsync("l");
-        Entry own = await direct.ListAsync("l/").SingleAsync();
+        Entry own = Assert.Single(await direct.EntriesAsync("l/"));
         await direct.DeleteAsync(own.Key);
         await direct.PutAsync(own.Key, "");
         await Assert.ThrowsAsync<OwnershipLostException>(() => held.PutAsync("k", "stale"));
@@ -189,7 +190,7 @@ public sealed class SessionTests
         Deadline.UntilAsync(() => Task.FromResult(token.IsCancellationRequested), Limit);
 
     private static Task HasKeysAsync(EtcdClient client, int count) =>
-        Deadline.UntilAsync(async () => await client.ListAsync("l/").CountAsync() == count, Limit);
+        Deadline.UntilAsync(async () => (await client.EntriesAsync("l/")).Count == count, Limit);
 
     /// <summary>Blocks the thread that reports a failed renewal.</summary>
     private sealed class StuckLogger(Task until) : ILogger

@@ -62,10 +62,12 @@ public sealed class WatchTests
         Task<List<long>> slow = Task.Run(async () =>
         {
             List<long> versions = [];
-            await foreach (Change change in client.WatchKeyAsync("k").Take(Count))
+            await foreach (Change change in client.WatchKeyAsync("k"))
             {
                 Assert.True(resume.Wait(Limit));
                 versions.Add(change.Entry.Version);
+                if (versions.Count == Count)
+                    break;
             }
             return versions;
         });
@@ -102,7 +104,7 @@ public sealed class WatchTests
             client.WatchAsync("p/", first).GetAsyncEnumerator().NextAsync);
         Assert.Equal(last, error.CompactRevision);
         await Assert.ThrowsAsync<CompactedException>(client.WatchAsync("p/", last + 2).GetAsyncEnumerator().NextAsync);
-        Assert.Equal(last, (await client.WatchAsync("p/", last).FirstAsync()).Revision);
+        Assert.Equal(last, (await client.WatchAsync("p/", last).GetAsyncEnumerator().NextAsync()).Revision);
         Assert.Equal(["p/z"], (await states.NextAsync()).Keys);
 
         await client.TransactAsync(new TxnRequest { Success = { Txn.Put("p/b", "3"), Txn.Put("p/a", "3") } });
@@ -131,6 +133,10 @@ public sealed class WatchTests
         await using var states = client.FollowAsync("p/").GetAsyncEnumerator();
         Assert.Equal("p/lost", (await changes.NextAsync()).Entry.Key);
         Assert.Equal(["p/kept", "p/lost"], (await states.NextAsync()).Keys);
+        // These two have seen nothing that the restore discards.
+        await using var gainsKey = client.FollowAsync("p/new").GetAsyncEnumerator();
+        await using var gainsValue = client.FollowAsync("p/kept").GetAsyncEnumerator();
+        Assert.Equal((0, 1), ((await gainsKey.NextAsync()).Count, (await gainsValue.NextAsync()).Count));
 
         await server.KillAsync();
         Directory.Delete(server.DataDirectory, recursive: true);
@@ -138,21 +144,27 @@ public sealed class WatchTests
         await server.StartAsync();
         // A read replaces the broken connection, on which the outcome of a write would be unknown.
         Assert.Null(await client.GetAsync("p/lost"));
-        for (int i = 0; i < writesAfter; i++)
-            await client.PutAsync("p/new", "1");
+        await client.TransactAsync(new() { Success = { Txn.Put("p/new", ""), Txn.Put("p/kept", "2") } });
+        for (int i = 1; i < writesAfter; i++)
+            await client.PutAsync("other", "2");
         var error = await Assert.ThrowsAsync<CompactedException>(changes.NextAsync);
         Assert.Contains("restored", error.Message, StringComparison.Ordinal);
-        Assert.Equal(await client.ListAsync("p/").ToListAsync(), (await states.NextAsync()).Values);
+        Assert.Equal(await client.EntriesAsync("p/"), (await states.NextAsync()).Values);
+        Assert.Equal(["p/new"], (await gainsKey.NextAsync()).Keys);
+        Assert.Equal("2", (await gainsValue.NextAsync())["p/kept"].Value);
     }
 
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task A_new_watch_replaces_a_stream_whose_token_is_no_longer_valid(bool isEtcd)
+    public async Task A_new_watch_replaces_a_stream_whose_token_has_expired(bool isEtcd)
     {
-        await using ServerProcess server = await StartAsync(isEtcd, "--bcrypt-cost=4");
-        using (EtcdClient open = server.Connect())
-            await new Auth.AuthClient(open.Calls).RoleAddAsync(new() { Name = "root" });
+        using var files = new TempDirectory();
+        await File.WriteAllTextAsync(files.At("key"), new string('k', 64));
+        await using ServerProcess server = await StartAsync(
+            isEtcd, "--bcrypt-cost=4", $"--auth-token=jwt,priv-key={files.At("key")},sign-method=HS256,ttl=4s");
+        using EtcdClient anonymous = server.Connect();
+        await new Auth.AuthClient(anonymous.Calls).RoleAddAsync(new() { Name = "root" });
         await ClusterSecurity.EnableAuthenticationAsync(server.ClientUrl, null);
         using EtcdClient client = server.Connect(ClusterSecurity.Password);
         long first = await client.PutAsync("k", "1");
@@ -160,16 +172,18 @@ public sealed class WatchTests
         await old.NextAsync();
         Task<Change> second = old.NextAsync();
 
-        // A change of the password invalidates the user's tokens.
-        await new Auth.AuthClient(client.Calls)
-            .UserChangePasswordAsync(new() { Name = "root", Password = ClusterSecurity.Password });
+        // This token is newer than that of the stream.
+        AuthenticateResponse login = await new Auth.AuthClient(anonymous.Calls)
+            .AuthenticateAsync(new() { Name = "root", Password = ClusterSecurity.Password });
+        var read = new RangeRequest { Key = ((Bytes)"k").ToByteString() };
+        await Deadline.UntilAsync(async () => await Record.ExceptionAsync(async () =>
+            await new KV.KVClient(anonymous.Calls).RangeAsync(read, [new("token", login.Token)])) is not null, Limit);
         await using var added = client.WatchKeyAsync("k", first).GetAsyncEnumerator();
         Assert.Equal("1", (await added.NextAsync()).Entry.Value);
         await server.HasWatchesAsync(streams: 1, watchers: 2);
         await client.PutAsync("k", "2");
         Assert.Equal(("2", "2"), ($"{(await second).Entry.Value}", $"{(await added.NextAsync()).Entry.Value}"));
 
-        using EtcdClient anonymous = server.Connect();
         var error = await Assert.ThrowsAsync<EtcdClientException>(
             anonymous.WatchAsync("k").GetAsyncEnumerator().NextAsync);
         Assert.Equal(StatusCode.InvalidArgument, error.StatusCode);

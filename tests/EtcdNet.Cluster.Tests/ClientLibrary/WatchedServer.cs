@@ -15,11 +15,11 @@ internal static class WatchedServer
         ServerProcess.StartAsync(isEtcd ? ServerTarget.Oracle : ServerTarget.EtcdNet, null, flags);
 
     /// <summary>Creates a client with timeouts that a busy machine does not reach.</summary>
-    public static EtcdClient Connect(this ServerProcess server, string? rootPassword = null) => new(new EtcdClientOptions
+    public static EtcdClient Connect(this ServerProcess server, string? password = null) => new(new EtcdClientOptions
     {
         Endpoints = [server.Endpoint],
-        User = rootPassword is null ? null : "root",
-        Password = rootPassword,
+        User = password is null ? null : "root",
+        Password = password,
         DialTimeout = Limit,
         RequestTimeout = Limit,
     });
@@ -28,6 +28,14 @@ internal static class WatchedServer
     {
         Assert.True(await items.MoveNextAsync().AsTask().WaitAsync(Limit));
         return items.Current;
+    }
+
+    public static async Task<List<Entry>> EntriesAsync(this EtcdClient client, string prefix)
+    {
+        List<Entry> entries = [];
+        await foreach (Entry entry in client.ListAsync(prefix))
+            entries.Add(entry);
+        return entries;
     }
 
     public static async Task CompactAsync(this EtcdClient client, long revision) =>
