@@ -175,7 +175,7 @@ internal sealed class ResumingWatch(
         Drain();
         ObjectDisposedException.ThrowIf(client.Closing.IsCancellationRequested, client);
         // Advice about TLS and addresses does not apply to a connection that has worked.
-        string message = error.Status.DebugException is not null
+        string message = error.Status.DebugException is not null || error.StatusCode == StatusCode.Cancelled
             ? $"{member.Endpoint}: the connection was lost"
             : client.Options.Describe(error, member.Endpoint);
         if (CallErrors.IsUnavailable(error))
