@@ -30,7 +30,7 @@ public sealed class WatchProgressTests
         await using WebApplication member = await ServeAsync(version, statusCalls, async context =>
         {
             starts.Add((await ReceiveAsync(context)).CreateRequest.StartRevision);
-            await SendAsync(context, Response(starts.Count == 1 ? 10 : 30, isCreated: true));
+            await SendAsync(context, Created(starts.Count == 1 ? 10 : 30));
             if (starts.Count == 1)
             {
                 // The first call is that of the dialer.
@@ -65,7 +65,7 @@ public sealed class WatchProgressTests
                 await SendAsync(context, new RangeResponse { Header = new() { Revision = 10 } });
                 return;
             }
-            foreach (WatchResponse response in (WatchResponse[])[Response(5, isCreated: true), Events(9), Events(10, 11)])
+            foreach (WatchResponse response in (WatchResponse[])[Created(5), Events(9), Events(10, 11)])
                 await SendAsync(context, response);
         });
         await using EtcdClient client = ClientOf(member);
@@ -73,8 +73,7 @@ public sealed class WatchProgressTests
         Assert.Equal((true, 11), (await changes.MoveNextAsync().AsTask().WaitAsync(s_limit), changes.Current.Revision));
     }
 
-    private static WatchResponse Response(long revision, bool isCreated) =>
-        new() { Header = new() { Revision = revision }, Created = isCreated };
+    private static WatchResponse Created(long revision) => new() { Header = new() { Revision = revision }, Created = true };
 
     private static WatchResponse Events(params long[] revisions) => new()
     {
@@ -98,7 +97,8 @@ public sealed class WatchProgressTests
     }
 
     /// <summary>Starts a member that reports a version, and ends every other call once it has been handled.</summary>
-    private static async Task<WebApplication> ServeAsync(string version, SemaphoreSlim statusCalls, RequestDelegate handle)
+    private static async Task<WebApplication> ServeAsync(
+        string version, SemaphoreSlim statusCalls, RequestDelegate handle)
     {
         WebApplicationBuilder builder = WebApplication.CreateSlimBuilder();
         builder.Logging.ClearProviders();
