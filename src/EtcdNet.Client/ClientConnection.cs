@@ -20,6 +20,7 @@ internal sealed class ClientConnection : IDisposable
     private static readonly Metadata s_requireLeader = [new("hasleader", "true")];
 
     private readonly Lock _gate = new();
+    private readonly CancellationTokenSource _closed = new();
     private readonly ClientSettings _options;
     private readonly GrpcChannel _channel;
     private readonly PendingCalls _pending;
@@ -146,15 +147,21 @@ internal sealed class ClientConnection : IDisposable
     }
 
     /// <summary>Opens a watch stream. A member that loses its leader ends the stream instead of going silent.</summary>
-    public AsyncDuplexStreamingCall<WatchRequest, WatchResponse> OpenWatch(CancellationToken cancellation) =>
-        Calls.AsyncDuplexStreamingCall(EtcdMethods.Watch, null, new(_token.WithLeader, null, cancellation));
+    public AsyncDuplexStreamingCall<WatchRequest, WatchResponse> OpenWatch(CancellationToken cancellation)
+    {
+        var call = Calls.AsyncDuplexStreamingCall(EtcdMethods.Watch, null, new(_token.WithLeader, null, cancellation));
+        CancellationTokenRegistration closing = _closed.Token.Register(call.Dispose);
+        return new(call.RequestStream, call.ResponseStream, _ => call.ResponseHeadersAsync, _ => call.GetStatus(),
+            _ => call.GetTrailers(), _ => { closing.Unregister(); call.Dispose(); }, call);
+    }
 
-    /// <summary>Ends the reads, and disposes the connection when the writes in flight have ended.</summary>
+    /// <summary>Ends the reads and watches, and disposes the connection when the writes have ended.</summary>
     /// <param name="reason">The error message of the calls that this ends.</param>
     /// <param name="grace">How much longer writes may take; null for the rest of their timeout.</param>
     public void Close(string reason, TimeSpan? grace = null)
     {
         _closeReason ??= reason;
+        _closed.Cancel();
         _pending.Close(new Status(StatusCode.Unavailable, reason), grace);
     }
 

@@ -268,7 +268,10 @@ internal sealed class ClusterClient(ClientSettings options) : IDisposable
                 if ((needsLogin || (write is null && detail == CallErrors.LeaderChanged)) && repeats++ < RepeatsMax)
                     continue;
                 if (isRedirected || isUnavailable)
-                    Leave(member, error.Status.DebugException?.GetBaseException().Message ?? detail);
+                {
+                    Leave(member, error.StatusCode == StatusCode.Cancelled ? "no response in time"
+                        : error.Status.DebugException?.GetBaseException().Message ?? detail);
+                }
                 untried = untried.Contains(member.Endpoint) ? [.. untried.Except([member.Endpoint])] : untried[1..];
                 bool mayRepeat = isRedirected || (isUnavailable && !isUnknown);
                 if (untried.Length > 0 && mayRepeat

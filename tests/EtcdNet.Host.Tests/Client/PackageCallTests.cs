@@ -123,6 +123,29 @@ public sealed class PackageCallTests
     }
 
     [Fact]
+    public async Task A_watch_stream_ends_at_once_although_a_write_keeps_its_connection_open()
+    {
+        using var arrived = new SemaphoreSlim(0);
+        await using WebApplication members = await StartAsync(context =>
+        {
+            arrived.Release();
+            return IgnoreAsync(context);
+        });
+        await using EtcdClient client = ClientOf(members);
+        ClientConnection member = await client.Cluster.RunAsync(Task.FromResult);
+        using var watch = member.OpenWatch(default);
+        using var cancellation = new CancellationTokenSource();
+        Task write = client.PutAsync("k", "v", cancellation.Token);
+        await watch.RequestStream.WriteAsync(new WatchRequest());
+        Assert.True(await arrived.WaitAsync(s_limit) && await arrived.WaitAsync(s_limit));
+        Task read = watch.ResponseStream.MoveNext();
+        client.Cluster.Leave(member);
+        await Assert.ThrowsAsync<RpcException>(() => read);
+        await cancellation.CancelAsync();
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => write);
+    }
+
+    [Fact]
     public async Task An_interrupted_write_says_whether_it_was_sent()
     {
         using var arrived = new SemaphoreSlim(0);
