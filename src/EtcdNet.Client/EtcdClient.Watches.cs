@@ -84,6 +84,7 @@ public sealed partial class EtcdClient
         return new() { Key = range.Key, RangeEnd = range.End, StartRevision = fromRevision };
     }
 
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     private static async ValueTask<T> Publicly<T>(ValueTask<T> call)
     {
         try

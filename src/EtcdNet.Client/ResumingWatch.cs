@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using EtcdNet.Protocol.Etcdserverpb;
 using Grpc.Core;
 
@@ -50,6 +51,7 @@ internal sealed class ResumingWatch(
 
     /// <summary>Returns the next response: a creation, events, progress, or a final cancellation.</summary>
     /// <exception cref="ClientCallException">The watch cannot start, or the member rejects the stream.</exception>
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     public async ValueTask<WatchResponse> NextAsync()
     {
         while (true)

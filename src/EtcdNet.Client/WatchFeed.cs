@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using EtcdNet.Protocol.Etcdserverpb;
 using Grpc.Core;
 
@@ -68,6 +69,7 @@ internal sealed class WatchFeed(WatchStream stream, CancellationToken cancellati
 
     /// <summary>Returns the next response, or null if the watcher has to be created again.</summary>
     /// <exception cref="RpcException">The stream has failed, or its token was rejected.</exception>
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     public async ValueTask<WatchResponse?> ReadAsync()
     {
         while (true)
