@@ -12,9 +12,9 @@ namespace EtcdNet.Client;
 internal sealed class Candidate(Session session, Bytes name, LockQueue queue)
 {
     private static readonly TimeSpan s_withdrawalWait = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan s_sweepTime = TimeSpan.FromMinutes(10);
 
     private readonly SemaphoreSlim _turn = new(1);
-    private bool _isSweeping;
 
     /// <summary>The number of callers, which the session counts.</summary>
     public int Users { get; set; }
@@ -72,24 +72,30 @@ internal sealed class Candidate(Session session, Bytes name, LockQueue queue)
         await ((Task)joining).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (joining.IsCompletedSuccessfully)
             await queue.RemoveAsync(joining.Result, Ended).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        if (queue.MayJoinLate && !_isSweeping)
+        if (queue.MayJoinLate)
         {
-            _isSweeping = true;
+            queue.MayJoinLate = false;
             _ = session.Enter(name).SweepAsync();
         }
         _turn.Release();
         session.Exit(name, lost);
     }
 
-    /// <summary>Removes the key whenever it appears between turns, for the rest of the session.</summary>
-    private Task SweepAsync() => queue.FollowKeyAsync(queue.KeyOf(session.LeaseId), async found =>
+    /// <summary>Removes the key whenever it appears between turns, until a late write has become improbable.</summary>
+    private async Task SweepAsync()
     {
-        if (found is null)
+        using var sweeping = CancellationTokenSource.CreateLinkedTokenSource(Ended);
+        sweeping.CancelAfter(s_sweepTime);
+        await queue.FollowKeyAsync(queue.KeyOf(session.LeaseId), async found =>
+        {
+            if (found is null)
+                return true;
+            // A key that a caller is using is gone when its turn ends, and the removal then has no effect.
+            await _turn.WaitAsync(sweeping.Token).ConfigureAwait(false);
+            await queue.RemoveAsync(found, Ended).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            _turn.Release();
             return true;
-        // A key that a caller is using is gone when its turn ends, and the removal then has no effect.
-        await _turn.WaitAsync(Ended).ConfigureAwait(false);
-        await queue.RemoveAsync(found, Ended).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        _turn.Release();
-        return true;
-    }, Ended);
+        }, sweeping.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        session.Exit(name);
+    }
 }

@@ -14,11 +14,12 @@ namespace EtcdNet.Client;
 internal sealed class LockQueue(ClusterClient client, ByteString name, Action<string> interrupted)
 {
     private static readonly TimeSpan s_retryDelay = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan s_rejoinDelay = TimeSpan.FromMilliseconds(200);
     private static readonly Comparer<KeyValue> s_byAge = Comparer<KeyValue>.Create(static (a, b) =>
         (a.CreateRevision, (Bytes)a.Key).CompareTo((b.CreateRevision, b.Key)));
 
     /// <summary>Whether a write of <see cref="JoinAsync"/> had no outcome, so a member can still apply it.</summary>
-    public bool MayJoinLate { get; private set; }
+    public bool MayJoinLate { get; set; }
 
     private ByteString Start => Append("/");
 
@@ -39,19 +40,21 @@ internal sealed class LockQueue(ClusterClient client, ByteString name, Action<st
         var get = new RequestOp { RequestRange = new() { Key = key } };
         // The comparison makes this write safe to repeat.
         var add = new TxnRequest { Compare = { IsCreatedAt(key, 0) }, Success = { put, get }, Failure = { get } };
-        TxnResponse added = await client.RunAsync(async member =>
+        TxnResponse? added = null;
+        while (added is null)
         {
             try
             {
-                return await member.CallAsync(EtcdMethods.Txn, add, cancellation).ConfigureAwait(false);
+                added = await client.WriteAsync(EtcdMethods.Txn, add, cancellation).ConfigureAwait(false);
             }
-            catch (RpcException error)
-                when (CallErrors.IsUnavailable(error) || error.StatusCode is StatusCode.Unknown or StatusCode.Internal)
+            catch (ClientCallException error)
             {
-                MayJoinLate = true;
-                throw;
+                MayJoinLate |= error.IsOutcomeUnknown;
+                if (!error.IsTransient && !(error.IsOutcomeUnknown && CallErrors.IsUnavailable(error.Cause!)))
+                    throw;
+                await Task.Delay(s_rejoinDelay, cancellation).ConfigureAwait(false);
             }
-        }, TimeSpan.MaxValue, cancellation).ConfigureAwait(false);
+        }
         KeyValue own = added.Responses[^1].ResponseRange.Kvs[0];
         // The late write of an earlier campaign has created the key.
         if (own.Value != value)

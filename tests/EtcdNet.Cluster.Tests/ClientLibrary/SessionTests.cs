@@ -137,6 +137,17 @@ public sealed class SessionTests
     }
 
     [Fact]
+    public async Task A_campaign_that_exceeds_the_quota_has_an_unknown_outcome_and_is_swept()
+    {
+        await using ServerProcess server = await StartAsync(isEtcd: true, "--quota-backend-bytes=500000");
+        using EtcdClient client = server.Connect();
+        await using Session session = await client.OpenSessionAsync(s_longTtl);
+        await Assert.ThrowsAsync<UnknownOutcomeException>(() => session.CampaignAsync("l", new byte[1_000_000]));
+        await server.HasWatchesAsync(streams: 1, watchers: 1);
+        await HasKeysAsync(client, 0);
+    }
+
+    [Fact]
     public async Task Lost_fires_before_the_lease_can_expire_although_renewals_and_callbacks_are_stuck()
     {
         await using ServerProcess server = await StartAsync(isEtcd: false);
