@@ -3,7 +3,6 @@ using System.Text.Json;
 using System.Text.RegularExpressions;
 using System.Xml;
 using Amazon.Runtime;
-using Amazon.Runtime.Internal;
 using Amazon.S3;
 
 namespace EtcdNet.Operations.Backups.S3;
@@ -61,9 +60,6 @@ internal static class AwsErrors
             // Cut off the response body that the SDK appends when it cannot parse it. S3 errors can quote the request's
             // headers.
             : error.Message.Split(" Response Body: ")[0];
-        if (error is { StatusCode: HttpStatusCode.Moved, InnerException: HttpErrorResponseException moved }
-            && moved.Response?.GetHeaderValue("x-amz-bucket-region") is { Length: > 0 } region)
-            message = $"the bucket is in the region {region}; set --backup-s3-region";
         return string.IsNullOrEmpty(error.ErrorCode)
             ? $"{message} ({status})"
             : $"{message} ({error.ErrorCode}, {status})";

@@ -25,7 +25,10 @@ internal sealed class S3Connection(S3Options options, AwsCredentialSource creden
     private static readonly TimeSpan s_requestTimeout = TimeSpan.FromMinutes(6);
 
     private readonly Lock _lock = new();
-    private volatile AmazonS3Client? _client;
+
+    // One client for each region, because requests may still be using the previous one when the region is corrected.
+    private readonly Dictionary<string, AmazonS3Client> _clients = [];
+    private string? _region;
     private bool _isDisposed;
 
     /// <summary>The name of the bucket.</summary>
@@ -44,7 +47,6 @@ internal sealed class S3Connection(S3Options options, AwsCredentialSource creden
         {
             Timeout = ResponseTimeout,
             AllowAutoRedirect = false,
-            HttpClientFactory = new S3HttpClientFactory(options),
             ForcePathStyle = options.Addressing == "path" || options is { Addressing: "", Endpoint.Length: > 0 },
             // Many S3-compatible stores reject the SDK's default checksums. Parts carry Content-MD5 instead.
             RequestChecksumCalculation = RequestChecksumCalculation.WHEN_REQUIRED,
@@ -76,7 +78,7 @@ internal sealed class S3Connection(S3Options options, AwsCredentialSource creden
 
     /// <summary>Sends a request.</summary>
     /// <param name="action">The verb for the error message, such as "write".</param>
-    /// <param name="request">Builds and sends the request.</param>
+    /// <param name="request">Builds and sends the request. It is called again if the bucket's region differs.</param>
     /// <param name="cancellation">Cancels the request.</param>
     /// <exception cref="IOException">The request failed.</exception>
     public async Task<T> RunAsync<T>(
@@ -86,9 +88,16 @@ internal sealed class S3Connection(S3Options options, AwsCredentialSource creden
         using var either = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, cancellation);
         try
         {
-            AmazonS3Client client = _client ?? CreateClient();
+            (AmazonS3Client client, string region) = Client();
             await credentials.RefreshAsync(either.Token).ConfigureAwait(false);
-            return await request(client, either.Token).ConfigureAwait(false);
+            try
+            {
+                return await request(client, either.Token).ConfigureAwait(false);
+            }
+            catch (Exception) when (Volatile.Read(ref _region) != region)
+            {
+                return await request(Client().Client, either.Token).ConfigureAwait(false);
+            }
         }
         catch (Exception error)
         {
@@ -106,6 +115,7 @@ internal sealed class S3Connection(S3Options options, AwsCredentialSource creden
         [EnumeratorCancellation] CancellationToken cancellation)
     {
         using var stop = new CancellationTokenSource();
+        AmazonS3Client? lister = null;
         IAsyncEnumerator<T>? pages = null;
         while (await RunAsync(action, NextAsync, cancellation).ConfigureAwait(false))
             yield return pages!.Current;
@@ -113,8 +123,10 @@ internal sealed class S3Connection(S3Options options, AwsCredentialSource creden
         async Task<bool> NextAsync(AmazonS3Client client, CancellationToken token)
         {
             using CancellationTokenRegistration link = token.Register(stop.Cancel);
-            pages ??= paginator(client.Paginators).GetAsyncEnumerator(stop.Token);
-            return await pages.MoveNextAsync().ConfigureAwait(false);
+            // A paginator that has failed reports the end, so a repetition in another region needs a new one.
+            if (client != lister)
+                (lister, pages) = (client, paginator(client.Paginators).GetAsyncEnumerator(stop.Token));
+            return await pages!.MoveNextAsync().ConfigureAwait(false);
         }
     }
 
@@ -132,19 +144,33 @@ internal sealed class S3Connection(S3Options options, AwsCredentialSource creden
         lock (_lock)
         {
             _isDisposed = true;
-            _client?.Dispose();
+            foreach (AmazonS3Client client in _clients.Values)
+                client.Dispose();
         }
     }
 
-    private AmazonS3Client CreateClient()
+    private (AmazonS3Client Client, string Region) Client()
     {
-        // Read the profile outside the lock, so that a hung file system cannot block the shutdown.
-        string region = AwsEnvironment.Prepare() ?? DefaultRegion;
-        AmazonS3Config config = CreateConfig(options, options.Region.Length > 0 ? options.Region : region);
+        // Find the region outside the lock, so that reading a profile on a hung file system cannot block the shutdown.
+        string region = Volatile.Read(ref _region) ?? InitialRegion();
         lock (_lock)
         {
             ObjectDisposedException.ThrowIf(_isDisposed, this);
-            return _client ??= new AmazonS3Client(credentials, config);
+            if (!_clients.TryGetValue(region, out AmazonS3Client? client))
+            {
+                AmazonS3Config config = CreateConfig(options, region);
+                config.HttpClientFactory =
+                    new S3HttpClientFactory(options, actual => Volatile.Write(ref _region, actual));
+                _clients[region] = client = new AmazonS3Client(credentials, config);
+            }
+            Interlocked.CompareExchange(ref _region, region, null);
+            return (client, region);
         }
+    }
+
+    private string InitialRegion()
+    {
+        string? configured = AwsEnvironment.Prepare();
+        return options.Region.Length > 0 ? options.Region : configured ?? DefaultRegion;
     }
 }

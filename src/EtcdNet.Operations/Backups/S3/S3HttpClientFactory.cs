@@ -1,4 +1,5 @@
 using System.Security.Cryptography.X509Certificates;
+using System.Text.RegularExpressions;
 using Amazon.Runtime;
 using Amazon.Runtime.Endpoints;
 using Amazon.S3.Model;
@@ -7,9 +8,16 @@ using EtcdNet.Peer.Transport;
 
 namespace EtcdNet.Operations.Backups.S3;
 
-/// <summary>Creates the HTTP client for S3, which dials like the member's other clients.</summary>
-internal sealed class S3HttpClientFactory(S3Options options) : HttpClientFactory
+/// <summary>
+/// Creates the HTTP client for S3. It inspects error responses for the bucket's region and for redirects, which the
+/// SDK's exceptions do not expose.
+/// </summary>
+/// <param name="options">The bucket.</param>
+/// <param name="regionFound">Receives the region of the bucket whenever an error response names it.</param>
+internal sealed class S3HttpClientFactory(S3Options options, Action<string> regionFound) : HttpClientFactory
 {
+    private const int MaxErrorBytes = 1 << 20;
+
     /// <inheritdoc/>
     /// <exception cref="AmazonClientException"><c>AWS_CA_BUNDLE</c> is not usable.</exception>
     public override HttpClient CreateHttpClient(IClientConfig clientConfig)
@@ -27,7 +35,7 @@ internal sealed class S3HttpClientFactory(S3Options options) : HttpClientFactory
         var listing = new ServiceOperationEndpointParameters(new ListObjectsV2Request { BucketName = options.Bucket });
         string bucketUrl = new Uri(clientConfig.DetermineServiceOperationEndpoint(listing).URL).AbsoluteUri;
         var corrected = new LeadingSlashHandler(handler, bucketUrl.TrimEnd('/') + "/", options.Prefix);
-        return new HttpClient(new RedirectGuard(corrected))
+        return new HttpClient(new ErrorInspector(corrected, regionFound))
         {
             Timeout = clientConfig.Timeout ?? Timeout.InfiniteTimeSpan,
         };
@@ -55,16 +63,39 @@ internal sealed class S3HttpClientFactory(S3Options options) : HttpClientFactory
         return policy;
     }
 
-    /// <summary>Hides redirects from the SDK, which would send the data and the session token to any host.</summary>
-    private sealed class RedirectGuard(HttpMessageHandler inner) : DelegatingHandler(inner)
+    private static Regex RegionElement => field ??= new("<Region>([^<]*)</Region>");
+
+    private static Regex RegionName => field ??= new(@"^[A-Za-z0-9]([A-Za-z0-9-]{0,61}[A-Za-z0-9])?\z");
+
+    private sealed class ErrorInspector(HttpMessageHandler inner, Action<string> regionFound) : DelegatingHandler(inner)
     {
         protected override async Task<HttpResponseMessage> SendAsync(
             HttpRequestMessage request, CancellationToken cancellationToken)
         {
             HttpResponseMessage response = await base.SendAsync(request, cancellationToken).ConfigureAwait(false);
-            if (response.IsSuccessStatusCode || response.Headers.Location is not { } location)
+            try
+            {
+                if (!response.IsSuccessStatusCode)
+                    await InspectAsync(response, cancellationToken).ConfigureAwait(false);
                 return response;
-            using (response)
+            }
+            catch
+            {
+                response.Dispose();
+                throw;
+            }
+        }
+
+        private async Task InspectAsync(HttpResponseMessage response, CancellationToken cancellation)
+        {
+            await response.Content.LoadIntoBufferAsync(MaxErrorBytes, cancellation).ConfigureAwait(false);
+            string body = await response.Content.ReadAsStringAsync(cancellation).ConfigureAwait(false);
+            string region = response.Headers.TryGetValues("x-amz-bucket-region", out IEnumerable<string>? regions)
+                ? regions.First()
+                : RegionElement.Match(body).Groups[1].Value;
+            if (RegionName.IsMatch(region))
+                regionFound(region);
+            if (response.Headers.Location is { } location)
                 throw new AmazonClientException($"moved to {location} ({(int)response.StatusCode})");
         }
     }

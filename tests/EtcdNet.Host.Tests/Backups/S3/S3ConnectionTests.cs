@@ -1,5 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
+using System.Xml.Linq;
 using Amazon.Runtime;
 using EtcdNet.Operations.Backups;
 using EtcdNet.Testing;
@@ -7,7 +8,7 @@ using Microsoft.AspNetCore.Http;
 
 namespace EtcdNet.Host.Tests.Backups.S3;
 
-/// <summary>Retries and error messages of requests.</summary>
+/// <summary>Retries, corrections and error messages of requests.</summary>
 public sealed class S3ConnectionTests
 {
     private static readonly TimeSpan s_limit = TimeSpan.FromSeconds(30);
@@ -32,18 +33,27 @@ public sealed class S3ConnectionTests
         Assert.Equal(requests, seen);
     }
 
-    [Fact]
-    public async Task The_failure_in_a_wrong_region_names_the_right_one()
+    [Theory]
+    [InlineData(400, "AuthorizationHeaderMalformed")]
+    [InlineData(301, "PermanentRedirect")]
+    public async Task The_region_that_the_store_names_is_taken(int status, string code)
     {
         await using S3Store store = await S3Store.StartAsync();
-        store.Before = context =>
+        var regions = new List<string>();
+        store.Before = async context =>
         {
+            regions.Add(context.Request.Headers.Authorization.ToString().Split('/')[2]);
+            if (regions[^1] == "eu-west-1")
+                return false;
+            if (status == 400)
+                return await S3Store.RejectAsync(context, status, code, "wrong", new XElement("Region", "eu-west-1"));
             context.Response.Headers["x-amz-bucket-region"] = "eu-west-1";
-            return S3Store.RejectAsync(context, 301, "PermanentRedirect", "wrong");
+            return await S3Store.RejectAsync(context, status, code, "wrong");
         };
         using S3Target target = TestBucket.Open(store.Url);
-        IOException error = await Assert.ThrowsAsync<IOException>(() => target.ListAsync(default));
-        Assert.Contains("region eu-west-1; set --backup-s3-region", error.Message, StringComparison.Ordinal);
+        Assert.Empty(await target.ListAsync(default));
+        Assert.Empty(await target.ListAsync(default));
+        Assert.Equal(["us-east-1", "eu-west-1", "eu-west-1"], regions);
     }
 
     [Theory]
