@@ -142,7 +142,9 @@ internal sealed class PolicyParser(string path)
         while (digits < text.Length && (char.IsAsciiDigit(text[digits]) || text[digits] == '.'))
             digits++;
         long factor = digits == text.Length ? 1 : isSize ? FactorOf(text[digits..].Trim()) : 0;
-        NumberStyles style = factor > 1 ? NumberStyles.AllowDecimalPoint : NumberStyles.None;
+        // The point in 1.000KB probably separates thousands.
+        bool mayHaveFraction = factor > 1 && !text.AsSpan(0, digits).EndsWith(".000");
+        NumberStyles style = mayHaveFraction ? NumberStyles.AllowDecimalPoint : NumberStyles.None;
         if (factor == 0
             || !decimal.TryParse(text.AsSpan(0, digits), style, CultureInfo.InvariantCulture, out decimal number)
             || number > ValueMax / factor)

@@ -61,6 +61,7 @@ public sealed class PolicyFileTests(ITestOutputHelper output)
     [InlineData("default: {leases: 1e+19}", "line 1: leases: expected a whole number")]
     [InlineData("default: {leases: -1}", "line 1: leases: expected a whole number")]
     [InlineData("default: {bytes-per-second: 99999999TiB}", "line 1: bytes-per-second: expected a size")]
+    [InlineData("default: {bytes-per-second: 1.000KB}", "line 1: bytes-per-second: expected a size")]
     [InlineData("quotas:\n- prefix: a", "line 2: a quota needs")]
     [InlineData("quotas:\n- {prefix: a, keys: 1}\n- {prefix: a, keys: 2}", "line 3: the prefix \"a\" already")]
     public void Errors_name_the_line(string text, string expected) => Assert.StartsWith(
