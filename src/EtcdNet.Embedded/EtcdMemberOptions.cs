@@ -36,7 +36,7 @@ public sealed class EtcdMemberOptions
     /// <summary>
     /// Gets or sets how long old revisions are kept. <see cref="TimeSpan.Zero"/> turns automatic compaction off. The
     /// default, <see langword="null"/>, means five minutes, unless <see cref="Flags"/> configure the compaction or name
-    /// a cluster, whose other members may need a longer history.
+    /// a cluster, or the peer port is fixed. Other members may then need a longer history.
     /// </summary>
     public TimeSpan? AutoCompactionRetention { get; set; }
 

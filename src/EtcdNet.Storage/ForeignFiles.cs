@@ -8,7 +8,7 @@ namespace EtcdNet.Storage;
 public static class ForeignFiles
 {
     private static Regex InDataDirectory => field ??= new(
-        @"^(member|fixtures|proxy|unfinished-(import|export|restore)|etcd(net)?-member(-[0-9]+)?)\z");
+        @"^(member|fixtures|proxy|peer-port|unfinished-(import|export|restore)|etcd(net)?-member(-[0-9]+)?)\z");
 
     private static Regex InMember => field ??= new(
         @"^((format|log-directory|snap|wal)(\.tmp)?|lock|store|checkpoint)\z");

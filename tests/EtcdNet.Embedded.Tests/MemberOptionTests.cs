@@ -87,17 +87,21 @@ public sealed class MemberOptionTests : IDisposable
     [InlineData(-1, null, "0s")]
     [InlineData(null, "auto-compaction-retention", "2h0m0s")]
     [InlineData(null, "initial-cluster", "0s")]
+    [InlineData(null, "listen-peer-urls", "0s")]
     public async Task The_default_retention_yields_to_options_and_flags(int? minutes, string? flag, string expected)
     {
         using var log = new LogLines();
         using var port = new FreePort();
         var options = new EtcdMemberOptions
         {
-            LoggerFactory = log, PeerUrl = port.Url,
+            LoggerFactory = log, PeerUrl = flag == "initial-cluster" ? port.Url : null,
             AutoCompactionRetention = minutes is { } given ? TimeSpan.FromMinutes(given) : null,
         };
         if (flag is not null)
-            options.Flags[flag] = flag == "initial-cluster" ? $"default={port.Url}" : "2h";
+        {
+            options.Flags[flag] =
+                flag switch { "initial-cluster" => $"default={port.Url}", "listen-peer-urls" => port.Url, _ => "2h" };
+        }
         await using EtcdMember member = await EtcdMember.StartAsync(options);
         LogLine settings = log.All.First(static line => line.Fields.ContainsKey("auto-compaction-retention"));
         Assert.Equal(expected, settings.Fields["auto-compaction-retention"]);
@@ -112,6 +116,36 @@ public sealed class MemberOptionTests : IDisposable
         };
         var error = await Assert.ThrowsAsync<EtcdMemberException>(() => EtcdMember.StartAsync(options));
         Assert.Contains("AutoCompactionRetention and the flag auto-compaction-mode", error.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task A_member_with_a_root_password_does_not_stay_open()
+    {
+        var options = new EtcdMemberOptions { DataDirectory = _directory.At("data"), RootPassword = "secret" };
+        await using (EtcdMember member = await EtcdMember.StartAsync(options))
+        {
+            using EtcdClient client = member.CreateClient();
+            await new Auth.AuthClient(client.Calls).AuthDisableAsync(new());
+        }
+        var error = await Assert.ThrowsAsync<EtcdMemberException>(() => EtcdMember.StartAsync(options));
+        Assert.Contains("has disabled authentication", error.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task A_sole_member_keeps_an_updated_url_for_its_fixed_peer_port()
+    {
+        using FreePort port = new(), routed = new();
+        var options = new EtcdMemberOptions { DataDirectory = _directory.At("data"), PeerUrl = port.Url };
+        await using (EtcdMember member = await EtcdMember.StartAsync(options))
+        {
+            using EtcdClient client = member.CreateClient();
+            ulong id = Assert.Single(await MembersAsync(client)).ID;
+            await new Cluster.ClusterClient(client.Calls)
+                .MemberUpdateAsync(new() { ID = id, PeerURLs = { routed.Url } });
+        }
+        await using EtcdMember restarted = await EtcdMember.StartAsync(options);
+        using EtcdClient later = restarted.CreateClient();
+        Assert.Equal([routed.Url], Assert.Single(await MembersAsync(later)).PeerURLs);
     }
 
     [Fact]

@@ -64,13 +64,18 @@ internal sealed class MemberRun : IMemberHost, IAsyncDisposable
         }
         await run._log.FlushAsync().WaitAsync(ServerLog.DrainTimeout, cancellation)
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        if (run._serving.Task.IsCompletedSuccessfully && !cancellation.IsCancellationRequested)
+        bool isServing = run._serving.Task.IsCompletedSuccessfully;
+        bool isOpen = isServing && plan.RootPassword is not null && !run._serving.Task.Result.Machine.Auth.View.Enabled;
+        if (isServing && !isOpen && !cancellation.IsCancellationRequested)
             return run;
         // The token may have been cancelled after the registration above was disposed.
         await run._stop.CancelAsync().ConfigureAwait(false);
         await run.Completion.ConfigureAwait(false);
         cancellation.ThrowIfCancellationRequested();
-        throw new EtcdMemberException($"member {plan.Name} stopped during startup: it was removed from its cluster");
+        throw new EtcdMemberException(isOpen
+            ? $"member {plan.Name} cannot start: {nameof(plan.RootPassword)} is set, but an administrator has disabled "
+                + "authentication. Start it without the option, and run 'etcdnet auth enable'"
+            : $"member {plan.Name} stopped during startup: it was removed from its cluster");
     }
 
     /// <summary>Stops the member gracefully.</summary>

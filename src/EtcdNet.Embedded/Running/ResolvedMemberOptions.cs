@@ -1,5 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
+using System.Text;
 using EtcdNet.Client;
 using EtcdNet.Configuration.Flags;
 using EtcdNet.Core.Membership;
@@ -22,6 +23,7 @@ internal sealed class ResolvedMemberOptions : IDisposable
     private readonly List<ReservedPort> _ports = [];
     private readonly Dictionary<string, string> _flags;
     private readonly bool _isTemporary;
+    private readonly bool _isPrivate;
     private readonly TimeSpan? _retention;
 
     // Members must find each other at their stored URLs, so this file keeps a free peer port for the next start.
@@ -36,9 +38,8 @@ internal sealed class ResolvedMemberOptions : IDisposable
         Loggers = options.LoggerFactory ?? NullLoggerFactory.Instance;
         _flags = new Dictionary<string, string>(options.Flags, StringComparer.Ordinal);
         string? compaction = FindFlag(static name => name.StartsWith("auto-compaction-", StringComparison.Ordinal));
-        _retention = options.AutoCompactionRetention is { } retention
-            ? compaction is null ? retention : throw Conflict(nameof(options.AutoCompactionRetention), compaction)
-            : compaction is null && !NamesCluster ? s_defaultRetention : null;
+        if (options.AutoCompactionRetention is not null && compaction is not null)
+            throw Conflict(nameof(options.AutoCompactionRetention), compaction);
         try
         {
             _isTemporary = string.IsNullOrEmpty(options.DataDirectory);
@@ -46,9 +47,14 @@ internal sealed class ResolvedMemberOptions : IDisposable
                 _peerPortFile = Path.GetFullPath(Path.Combine(options.DataDirectory!, "peer-port"));
             ClientUrl = UrlOf(
                 options.ClientUrl, nameof(options.ClientUrl), 0, "listen-client-urls", "advertise-client-urls");
+            int clientPorts = _ports.Count;
             PeerUrl = UrlOf(
                 options.PeerUrl, nameof(options.PeerUrl), ReadPeerPort(), "listen-peer-urls",
                 "initial-advertise-peer-urls");
+            // Other processes may have joined at a fixed peer URL, and may need a longer history.
+            _isPrivate = _ports.Count > clientPorts && !NamesCluster;
+            _retention = options.AutoCompactionRetention
+                ?? (compaction is null && _isPrivate ? s_defaultRetention : null);
             DataDirectory = _isTemporary ? Directory.CreateTempSubdirectory("etcdnet-").FullName : Path.GetFullPath(options.DataDirectory!);
         }
         catch
@@ -85,8 +91,8 @@ internal sealed class ResolvedMemberOptions : IDisposable
     /// <summary>The flags that the application set in its options.</summary>
     public IEnumerable<KeyValuePair<string, string>> OwnFlags => _flags;
 
-    /// <summary>Whether the options describe a cluster of only this member, at <see cref="PeerUrl"/>.</summary>
-    public bool StartsAlone => PeerUrl is not null && InitialCluster is null && !NamesCluster;
+    /// <summary>Whether the options describe a cluster of only this member, on a free peer port.</summary>
+    public bool StartsAlone => _isPrivate && InitialCluster is null;
 
     private bool NamesCluster => FindFlag(static name => name is "initial-cluster" or "etcdnet-join"
         || name.StartsWith("discovery", StringComparison.Ordinal)) is not null;
@@ -103,8 +109,11 @@ internal sealed class ResolvedMemberOptions : IDisposable
     /// <summary>Notes the peer port for the next start. The member must have created its directory.</summary>
     public void SavePeerPort()
     {
-        if (_peerPortFile is not null && new Uri(PeerUrl!).Port is var port && port != ReadPeerPort())
-            File.WriteAllText(_peerPortFile, $"{port}\n");
+        if (_peerPortFile is null || new Uri(PeerUrl!).Port == ReadPeerPort())
+            return;
+        using var file = new FileStream(_peerPortFile, FileMode.Create);
+        file.Write(Encoding.ASCII.GetBytes($"{new Uri(PeerUrl!).Port}\n"));
+        file.Flush(flushToDisk: true);
     }
 
     /// <summary>Returns the command-line arguments for the options other than the flags and the password.</summary>
