@@ -15,7 +15,7 @@ public static class EtcdConfigurationExtensions
     /// <param name="prefix">The prefix. A missing final slash is added.</param>
     /// <param name="options">The connection, or <see langword="null"/> for the <c>ETCDCTL_*</c> variables.</param>
     /// <param name="optional">Whether to start without the values if they cannot be read, instead of throwing.</param>
-    /// <param name="logger">Receives the reason when the values cannot be read or applied.</param>
+    /// <param name="logger">Receives failures to read or apply the values. The default is standard error.</param>
     /// <returns>The same builder.</returns>
     public static IConfigurationBuilder AddEtcd(
         this IConfigurationBuilder builder, string prefix, EtcdClientOptions? options = null, bool optional = false,
@@ -27,7 +27,7 @@ public static class EtcdConfigurationExtensions
     /// <param name="prefix">The prefix. A missing final slash is added.</param>
     /// <param name="client">The client, which the caller disposes.</param>
     /// <param name="optional">Whether to start without the values if they cannot be read, instead of throwing.</param>
-    /// <param name="logger">Receives the reason when the values cannot be read or applied.</param>
+    /// <param name="logger">Receives failures to read or apply the values. The default is standard error.</param>
     public static IConfigurationBuilder AddEtcd(
         this IConfigurationBuilder builder, string prefix, EtcdClient client, bool optional = false,
         ILogger? logger = null)

@@ -1,6 +1,5 @@
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.Logging;
-using Microsoft.Extensions.Logging.Abstractions;
 
 namespace EtcdNet.Client.Extensions.Internal;
 
@@ -11,5 +10,5 @@ internal sealed class EtcdConfigurationSource(
 {
     public IConfigurationProvider Build(IConfigurationBuilder builder) => new EtcdConfigurationProvider(
         shared ?? new EtcdClient(options ?? EtcdClientOptions.FromEnvironment(), logger), ownsClient: shared is null,
-        prefix, optional, logger ?? NullLogger.Instance);
+        prefix, optional, logger ?? new ErrorOutputLogger());
 }

@@ -37,11 +37,9 @@ internal sealed partial class LeaderService(
             if (!ended.IsCancellationRequested || error is not (OperationCanceledException or OwnershipLostException))
                 logger.LogError(error, "the leader service {Election} failed; resigning", name);
         }
-        if (leadership.Lost.IsCancellationRequested)
-            logger.LogWarning("lost the leadership of {Election}", name);
     }
 
-    private static async Task RunAsync(IHostedService service, CancellationToken ended, CancellationToken lost)
+    private async Task RunAsync(IHostedService service, CancellationToken ended, CancellationToken lost)
     {
         await service.StartAsync(ended).ConfigureAwait(false);
         Task work = (service as BackgroundService)?.ExecuteTask ?? Task.CompletedTask;
@@ -49,8 +47,10 @@ internal sealed partial class LeaderService(
         await work.WaitAsync(ended).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (work.IsCompletedSuccessfully)
             await Task.Delay(Timeout.Infinite, ended).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        // After a loss, StopAsync does not wait for the work. The next term must.
-        await Task.WhenAll(service.StopAsync(lost), work).ConfigureAwait(false);
+        if (lost.IsCancellationRequested)
+            logger.LogWarning("lost the leadership of {Election}", name);
+        // The service must stop completely, or it could overlap with that of the next term.
+        await Task.WhenAll(service.StopAsync(CancellationToken.None), work).ConfigureAwait(false);
     }
 
     /// <summary>Carries the leadership into the scope of its term.</summary>

@@ -32,11 +32,27 @@ internal sealed partial class Registration(
     {
         await _started.Task.WaitAsync(stopping).ConfigureAwait(false);
         await using Session session = await client.OpenSessionAsync(ttl, stopping).ConfigureAwait(false);
-        await session.PutAsync($"{folder}{session.LeaseId:x}", url, stopping).ConfigureAwait(false);
+        Bytes key = $"{folder}{session.LeaseId:x}";
+        await session.PutAsync(key, url, stopping).ConfigureAwait(false);
         LogRegistered(logger, url, folder);
         using var ended = CancellationTokenSource.CreateLinkedTokenSource(stopping, session.Lost);
-        await Task.Delay(Timeout.Infinite, ended.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        if (session.Lost.IsCancellationRequested)
+        await WaitForDeletionAsync(key, ended.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        if (!stopping.IsCancellationRequested)
             logger.LogWarning("lost the registration of {Url} in {Folder}", url, folder);
+    }
+
+    private async Task WaitForDeletionAsync(Bytes key, CancellationToken ended)
+    {
+        try
+        {
+            await client.FollowAsync(key, ended).AnyAsync(state => !state.ContainsKey(key), ended)
+                .ConfigureAwait(false);
+        }
+        catch (EtcdClientException error)
+        {
+            // The user may be allowed only to write the key.
+            logger.LogWarning(error, "cannot watch {Key}, so it is not restored if someone deletes it", key);
+            await Task.Delay(Timeout.Infinite, ended).ConfigureAwait(false);
+        }
     }
 }

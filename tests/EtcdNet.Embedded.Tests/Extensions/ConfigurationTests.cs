@@ -55,7 +55,18 @@ public sealed class ConfigurationTests : HostTests
         Assert.Contains(new Uri(Options().Endpoints[0]).Authority, error.Message, StringComparison.Ordinal);
 
         using var configuration = new ConfigurationManager();
-        configuration.AddEtcd("shop/", client, optional: true);
+        using var errors = new StringWriter();
+        TextWriter console = Console.Error;
+        Console.SetError(errors);
+        try
+        {
+            configuration.AddEtcd("shop/", client, optional: true);
+        }
+        finally
+        {
+            Console.SetError(console);
+        }
+        Assert.StartsWith("etcd: cannot read shop/", errors.ToString(), StringComparison.Ordinal);
         Assert.Null(configuration["Host"]);
         await RestartAsync();
         await UntilAsync(() => configuration["Host"] == "a");

@@ -43,13 +43,18 @@ public sealed class DiscoveryTests : HostTests
         Assert.Equal("https://b.test:2/", await TargetsAsync(http, "https+http://both"));
     }
 
-    [Fact]
-    public async Task A_registration_returns_after_its_lease_is_revoked()
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task A_registration_returns_after_a_revocation_or_a_deletion(bool revokes)
     {
-        await RegisterAsync("http://a.test:1", TimeSpan.FromSeconds(3));
+        await RegisterAsync("http://a.test:1", TimeSpan.FromSeconds(revokes ? 3 : 600));
         Entry before = await Etcd.WatchAsync("services/orders/", fromRevision: 1)
             .Select(static change => change.Entry).FirstAsync().AsTask().WaitAsync(TimeSpan.FromMinutes(1));
-        await new Lease.LeaseClient(Etcd.Calls).LeaseRevokeAsync(new() { ID = before.Lease });
+        if (revokes)
+            await new Lease.LeaseClient(Etcd.Calls).LeaseRevokeAsync(new() { ID = before.Lease });
+        else
+            await Etcd.DeleteAsync(before.Key);
         await UntilAsync(async () => await Etcd.ListAsync("services/orders/")
             .AnyAsync(entry => entry.Value == before.Value && entry.Lease != before.Lease));
     }

@@ -44,6 +44,8 @@ public sealed class LeaderServiceTests : HostTests
         await KillAsync();
         await first.Canceled.Task.WaitAsync(s_timeout);
         Assert.True(first.Leadership.Lost.IsCancellationRequested);
+        await UntilAsync(() => HasLogged("lost the leadership of job"));
+        Assert.False((await first.StopToken.Task.WaitAsync(s_timeout)).IsCancellationRequested);
 
         await RestartAsync();
         // The process does not campaign while its previous service runs.
@@ -53,7 +55,6 @@ public sealed class LeaderServiceTests : HostTests
         Worker second = await NextTermAsync();
         second.End.SetResult();
         Assert.True(first.IsDisposed);
-        Assert.True(HasLogged("lost the leadership of job"));
     }
 
     [Fact]
@@ -88,7 +89,16 @@ public sealed class LeaderServiceTests : HostTests
 
         public TaskCompletionSource End { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
+        public TaskCompletionSource<CancellationToken> StopToken { get; } =
+            new(TaskCreationOptions.RunContinuationsAsynchronously);
+
         public bool IsDisposed { get; private set; }
+
+        public override Task StopAsync(CancellationToken cancellationToken)
+        {
+            StopToken.SetResult(cancellationToken);
+            return base.StopAsync(cancellationToken);
+        }
 
         public override void Dispose()
         {
