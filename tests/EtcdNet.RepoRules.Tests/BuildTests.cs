@@ -52,7 +52,7 @@ public sealed partial class BuildTests : IDisposable
         _ = ServeAdvisoryAsync(feed, url);
         // This test project uses the package, so it is in the local cache.
         WriteProject(
-            """<PackageReference Include="xunit.abstractions" VersionOverride="2.0.3" />""",
+            """<PackageReference Include="xunit.v3.assert" />""",
             $"""<add key="test" value="{url}index.json" allowInsecureConnections="true" />""");
 
         await DotnetAsync(exitCode: 0, "restore");
@@ -139,7 +139,7 @@ public sealed partial class BuildTests : IDisposable
                 "/index.json" =>
                     $$"""{"version":"3.0.0","resources":[{"@id":"{{url}}pages","@type":"VulnerabilityInfo/6.7.0"}]}""",
                 "/pages" => $$"""[{"@name":"base","@id":"{{url}}base","@updated":"2020-01-01T00:00:00Z"}]""",
-                _ => $$"""{"xunit.abstractions":[{"severity":2,"url":"{{url}}advisory","versions":"[1.0.0, )"}]}""",
+                _ => $$"""{"xunit.v3.assert":[{"severity":2,"url":"{{url}}advisory","versions":"[1.0.0, )"}]}""",
             };
             call.Response.Close(Encoding.UTF8.GetBytes(json), willBlock: true);
         }
