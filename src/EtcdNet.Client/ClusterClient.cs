@@ -265,6 +265,8 @@ internal sealed class ClusterClient(ClientSettings options) : IDisposable
                     && (error.StatusCode == StatusCode.Unauthenticated || CallErrors.NeedsLogin(detail));
                 if (needsLogin)
                     member.Expire(token!);
+                // These two calls can lose their token while they wait, after they have written a key.
+                needsLogin &= write?.Name is not ("Lock" or "Campaign");
                 if ((needsLogin || (write is null && detail == CallErrors.LeaderChanged)) && repeats++ < RepeatsMax)
                     continue;
                 if (isRedirected || isUnavailable)

@@ -98,10 +98,13 @@ public sealed class EtcdClientOptions
 
     private EtcdUrl Parse(string text)
     {
-        bool isTls = !string.IsNullOrEmpty(CertificateFile + TrustedCaFile);
+        bool hasFiles = !string.IsNullOrEmpty(CertificateFile + TrustedCaFile);
+        // In "https://a:2379,b:2379", a failover must not send the password to b in cleartext.
+        bool isTls = hasFiles
+            || Endpoints.Any(static other => EndpointAddress.TryParse(other, false, out var one) is null && one.IsTls);
         if (EndpointAddress.TryParse(text, isTls, out EtcdUrl url) is { } error)
             throw new ArgumentException($"Endpoints: {error}");
-        Require(url.IsTls || !isTls, $"Endpoints: {url} would not use the TLS files. Use https://");
+        Require(url.IsTls || !hasFiles, $"Endpoints: {url} would not use the TLS files. Use https://");
         return url;
     }
 }

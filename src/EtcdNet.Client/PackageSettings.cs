@@ -1,3 +1,4 @@
+using System.Net;
 using System.Net.Security;
 using System.Net.Sockets;
 using System.Security.Cryptography;
@@ -46,9 +47,12 @@ internal sealed record PackageSettings(string? CertificateFile, string? KeyFile,
             : new(SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
         try
         {
-            await socket.ConnectAsync(
-                endpoint.IsUnix ? new UnixDomainSocketEndPoint(endpoint.UnixPath) : context.DnsEndPoint, cancellation)
-                .ConfigureAwait(false);
+            EndPoint address = endpoint.IsUnix ? new UnixDomainSocketEndPoint(endpoint.UnixPath)
+                // An embedded member can have a wildcard URL, which .NET does not dial.
+                : IPAddress.Any.Equals(endpoint.Address) || IPAddress.IPv6Any.Equals(endpoint.Address)
+                    ? new IPEndPoint(IPAddress.Loopback, context.DnsEndPoint.Port)
+                    : context.DnsEndPoint;
+            await socket.ConnectAsync(address, cancellation).ConfigureAwait(false);
             return new NetworkStream(socket, ownsSocket: true);
         }
         catch

@@ -101,6 +101,32 @@ public sealed class PackageCallTests
     }
 
     [Fact]
+    public async Task A_call_of_the_lock_service_is_not_repeated_after_its_token_has_expired()
+    {
+        int calls = 0;
+        await using WebApplication members = await StartAsync(async context =>
+        {
+            bool isLogin = context.Request.Path == "/etcdserverpb.Auth/Authenticate";
+            if (isLogin)
+                await SendAsync(context, new AuthenticateResponse { Token = "token" });
+            calls += context.Request.Path == "/v3lockpb.Lock/Lock" ? 1 : 0;
+            End(context, isLogin ? "0" : "2", isLogin ? "" : EtcdError.InvalidAuthToken.Message);
+        });
+        await using EtcdClient client = ClientOf(members, user: "root");
+        var locks = new Protocol.V3lockpb.Lock.LockClient(client.Calls);
+        await Assert.ThrowsAnyAsync<RpcException>(async () => await locks.LockAsync(new()));
+        Assert.Equal(1, calls);
+    }
+
+    [Fact]
+    public async Task A_wildcard_endpoint_means_this_host()
+    {
+        await using WebApplication members = await StartAsync(AcceptAsync);
+        await using var client = new EtcdClient($"http://0.0.0.0:{new Uri(members.Urls.First()).Port}");
+        Assert.Equal(7, await client.PutAsync("k", "v"));
+    }
+
+    [Fact]
     public async Task A_write_in_flight_completes_after_another_call_has_left_its_member()
     {
         TaskCompletionSource<int> arrived = new();

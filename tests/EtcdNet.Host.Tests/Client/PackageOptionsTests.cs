@@ -7,7 +7,8 @@ public sealed class PackageOptionsTests
 {
     [Theory]
     [InlineData("", "http://127.0.0.1:2379")]
-    [InlineData("ENDPOINTS=b:1,https://a:2/", "http://b:1 https://a:2")]
+    [InlineData("ENDPOINTS=b:1,https://a:2/", "https://b:1 https://a:2")]
+    [InlineData("ENDPOINTS=http://b:1,https://a:2", "http://b:1 https://a:2")]
     [InlineData("ENDPOINTS=a:1 CACERT=ca.crt", "https://a:1")]
     [InlineData("ENDPOINTS=a:1 CERT=a.crt KEY=a.key", "https://a:1")]
     [InlineData("ENDPOINTS=a:1,unix:/s INSECURE_TRANSPORT=false", "https://a:1 unixs:/s")]
