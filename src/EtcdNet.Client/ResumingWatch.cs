@@ -161,7 +161,7 @@ internal sealed class ResumingWatch(
         return feed.ReadAsync().AsTask();
     }
 
-    /// <summary>Gives up a feed whose responses have all been delivered.</summary>
+    /// <summary>Abandons a feed whose responses have all been delivered.</summary>
     private void Drain()
     {
         _completeThrough = Math.Max(_completeThrough, _feed!.CompleteThrough);

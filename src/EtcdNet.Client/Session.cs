@@ -66,7 +66,7 @@ public sealed class Session : IAsyncDisposable
     /// <c>concurrency.Mutex</c>. It is not reentrant: another call for the name waits, even in this session.
     /// </summary>
     /// <param name="name">The name of the lock. Its keys are <c>NAME/LEASE</c>, so put no others under it.</param>
-    /// <param name="cancellationToken">Gives up the wait.</param>
+    /// <param name="cancellationToken">Cancels the wait.</param>
     /// <exception cref="OwnershipLostException">The session was lost, or its waiting key was deleted.</exception>
     public Task<Ownership> LockAsync(Bytes name, CancellationToken cancellationToken = default) =>
         CampaignAsync(name, "", cancellationToken);
@@ -74,7 +74,7 @@ public sealed class Session : IAsyncDisposable
     /// <summary>Waits until this session leads an election. An election is a lock whose holder has a value.</summary>
     /// <param name="name">The name of the election.</param>
     /// <param name="value">What observers see, such as the address of this process.</param>
-    /// <param name="cancellationToken">Gives up the wait.</param>
+    /// <param name="cancellationToken">Cancels the wait.</param>
     /// <exception cref="OwnershipLostException">The session was lost, or its waiting key was deleted.</exception>
     public async Task<Ownership> CampaignAsync(Bytes name, Bytes value, CancellationToken cancellationToken = default)
     {

@@ -15,7 +15,9 @@ internal sealed class ExampleProcess : IDisposable
     private readonly Process _process;
 
     /// <param name="folder">The folder of the project.</param>
-    /// <param name="member">The member that the <c>ETCDCTL_*</c> variables name, with the password <c>secret</c>.</param>
+    /// <param name="member">
+    /// The member that the <c>ETCDCTL_*</c> variables name, with the password <c>secret</c>.
+    /// </param>
     /// <param name="arguments">The command line.</param>
     public ExampleProcess(string folder, EtcdMember? member, params string[] arguments)
     {
@@ -46,7 +48,8 @@ internal sealed class ExampleProcess : IDisposable
     /// <summary>Returns a client of the program's web server, once that listens.</summary>
     public async Task<HttpClient> ConnectAsync()
     {
-        await Deadline.UntilAsync(() => Task.FromResult(Find() is not null), s_timeout, () => string.Join('\n', _lines));
+        await Deadline.UntilAsync(() => Task.FromResult(Find() is not null), s_timeout,
+            () => string.Join('\n', _lines));
         return new HttpClient { BaseAddress = new Uri(Find()!.Split(Listening)[1]) };
 
         string? Find() => _lines.FirstOrDefault(static line => line.Contains(Listening, StringComparison.Ordinal));

@@ -3,7 +3,9 @@ using System.Net.Sockets;
 
 namespace EtcdNet.Embedded.Tests;
 
-/// <summary>Holds a port that refuses connections until a server of the test listens on it, which Linux allows.</summary>
+/// <summary>
+/// Holds a port that refuses connections until a server of the test listens on it, which Linux allows.
+/// </summary>
 internal sealed class FreePort : IDisposable
 {
     private readonly Socket _socket = new(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);

@@ -115,7 +115,8 @@ public sealed class MemberOptionTests : IDisposable
             AutoCompactionRetention = TimeSpan.FromHours(1), Flags = { ["auto-compaction-mode"] = "revision" },
         };
         var error = await Assert.ThrowsAsync<EtcdMemberException>(() => EtcdMember.StartAsync(options));
-        Assert.Contains("AutoCompactionRetention and the flag auto-compaction-mode", error.Message, StringComparison.Ordinal);
+        Assert.Contains("AutoCompactionRetention and the flag auto-compaction-mode", error.Message,
+            StringComparison.Ordinal);
     }
 
     [Fact]

@@ -98,23 +98,35 @@ public sealed partial class PackageFeed : IAsyncLifetime
     {
         string text = File.ReadAllText(Path.Combine(Root, page));
         if (heading is not null)
-            text = Assert.Single(text.Split("\n## "), part => part.StartsWith($"{heading}\n", StringComparison.Ordinal));
-        return [.. from block in Block().Matches(text) where block.Groups[1].Value == language select block.Groups[2].Value];
+            text = Assert.Single(text.Split("\n## "),
+                part => part.StartsWith($"{heading}\n", StringComparison.Ordinal));
+        return
+        [
+            .. from block in Block().Matches(text) where block.Groups[1].Value == language select block.Groups[2].Value,
+        ];
     }
 
     /// <summary>Runs <c>dotnet</c> without the MSBuild and NuGet variables of this test run.</summary>
     public static async Task<string> DotnetAsync(string folder, params string[] arguments)
     {
-        var start = new ProcessStartInfo("dotnet", arguments) { WorkingDirectory = folder, RedirectStandardOutput = true, RedirectStandardError = true };
-        foreach (string name in start.Environment.Keys.Where(static name => name.StartsWith("MSBuild", StringComparison.OrdinalIgnoreCase) || name == "NUGET_PACKAGES").ToArray())
+        var start = new ProcessStartInfo("dotnet", arguments)
+        {
+            WorkingDirectory = folder,
+            RedirectStandardOutput = true,
+            RedirectStandardError = true,
+        };
+        foreach (string name in start.Environment.Keys.Where(static name => name.StartsWith("MSBuild",
+            StringComparison.OrdinalIgnoreCase) || name == "NUGET_PACKAGES").ToArray())
             start.Environment.Remove(name);
         start.Environment["MSBUILDDISABLENODEREUSE"] = "1";
         // Skip the vulnerability audit during restore.
         start.Environment["NuGetAudit"] = "false";
         using Process process = Process.Start(start)!;
-        string[] output = await Task.WhenAll(process.StandardOutput.ReadToEndAsync(), process.StandardError.ReadToEndAsync()).WaitAsync(TimeSpan.FromMinutes(5));
+        string[] output = await Task.WhenAll(process.StandardOutput.ReadToEndAsync(),
+            process.StandardError.ReadToEndAsync()).WaitAsync(TimeSpan.FromMinutes(5));
         await process.WaitForExitAsync();
-        Assert.True(process.ExitCode == 0, $"dotnet {string.Join(' ', arguments)} in {folder}:\n{string.Concat(output)}");
+        Assert.True(process.ExitCode == 0,
+            $"dotnet {string.Join(' ', arguments)} in {folder}:\n{string.Concat(output)}");
         return string.Concat(output);
     }
 
@@ -139,7 +151,8 @@ public sealed partial class PackageFeed : IAsyncLifetime
                 : Program("EtcdNet.Client.Extensions");
             Add(name, project, Blocks(Manual, "csharp", heading));
         }
-        Add("Reference", Program("EtcdNet.Client", "Microsoft.NET.Sdk"), string.Concat(Blocks(Manual, "csharp")[Uses.Count..]));
+        Add("Reference", Program("EtcdNet.Client", "Microsoft.NET.Sdk"),
+            string.Concat(Blocks(Manual, "csharp")[Uses.Count..]));
 
         XElement Program(string package, string sdk = "Microsoft.NET.Sdk.Web")
         {
@@ -164,7 +177,8 @@ public sealed partial class PackageFeed : IAsyncLifetime
     }
 
     private static string RestoredPackages() =>
-        Environment.GetEnvironmentVariable("NUGET_PACKAGES") ?? Path.Combine(Environment.GetFolderPath(Environment.SpecialFolder.UserProfile), ".nuget/packages");
+        Environment.GetEnvironmentVariable("NUGET_PACKAGES")
+            ?? Path.Combine(Environment.GetFolderPath(Environment.SpecialFolder.UserProfile), ".nuget/packages");
 
     private static string FindRoot()
     {

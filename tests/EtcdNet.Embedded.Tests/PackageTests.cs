@@ -69,12 +69,14 @@ public sealed partial class PackageTests(PackageFeed feed) : IClassFixture<Packa
         Ownership held = await session.LockAsync("locks/invoices");
         using ExampleProcess first = new(feed.FolderOf("Lock"), member), second = new(feed.FolderOf("Lock"), member);
         await Deadline.UntilAsync(async () => await client.ListAsync("locks/").CountAsync() == 3, s_timeout);
-        long[] tokens = [.. (await client.ListAsync("locks/").ToListAsync()).Select(static key => key.CreateRevision).Order()];
+        long[] tokens = [.. (await client.ListAsync("locks/").ToListAsync()).Select(static key => key.CreateRevision)
+            .Order()];
         await held.PutAsync("invoices/last", "6");
         await held.DisposeAsync();
 
         string[] output = [.. await first.EndAsync(), .. await second.EndAsync()];
-        Assert.Equal([$"invoice 7, fencing token {tokens[1]}", $"invoice 8, fencing token {tokens[2]}"], output.Order());
+        Assert.Equal([$"invoice 7, fencing token {tokens[1]}", $"invoice 8, fencing token {tokens[2]}"],
+            output.Order());
         Assert.Empty(await client.ListAsync("locks/").ToListAsync());
     }
 
@@ -106,7 +108,8 @@ public sealed partial class PackageTests(PackageFeed feed) : IClassFixture<Packa
         using var app = new ExampleProcess(feed.FolderOf("Discovery"), member, "--urls", port.Url);
         using HttpClient http = await app.ConnectAsync();
         await Deadline.UntilAsync(
-            async () => await client.ListAsync("services/orders/").AnyAsync(entry => entry.Value == port.Url), s_timeout);
+            async () =>
+                await client.ListAsync("services/orders/").AnyAsync(entry => entry.Value == port.Url), s_timeout);
         Assert.Equal("3 orders", await http.GetStringAsync("/shop"));
         await app.StopAsync();
         Assert.Empty(await client.ListAsync("services/").ToListAsync());
@@ -162,11 +165,14 @@ public sealed partial class PackageTests(PackageFeed feed) : IClassFixture<Packa
     private static IEnumerable<string> PackagesOf(string[] projects) => projects
         .Select(static project => XDocument.Load(Path.Combine(PackageFeed.Root, "src", project, $"{project}.csproj")))
         .SelectMany(static project => project.Descendants("PackageReference"))
-        .Where(static reference => reference.Attribute("Include") is not null && reference.Attribute("PrivateAssets") is null)
+        .Where(static reference => reference.Attribute("Include") is not null
+            && reference.Attribute("PrivateAssets") is null)
         .Select(static reference => reference.Attribute("Include")!.Value)
         .Except(["Grpc.Tools", "Microsoft.Extensions.Http"]).Distinct();
 
-    /// <summary>Checks that a package has exactly these assemblies, that they are portable, and their symbols.</summary>
+    /// <summary>
+    /// Checks that a package has exactly these assemblies, that they are portable, and their symbols.
+    /// </summary>
     private void AssertAssemblies(string package, string[] names)
     {
         using ZipArchive files = feed.Open(package), symbols = feed.Open(package, "snupkg");

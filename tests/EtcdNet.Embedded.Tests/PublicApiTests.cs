@@ -13,7 +13,8 @@ public sealed class PublicApiTests
     public void The_public_api_is_what_was_promised(string assembly)
     {
         string recorded = $"tests/EtcdNet.Embedded.Tests/PublicApi/{assembly}.txt";
-        string found = Assembly.Load(assembly).GeneratePublicApi(new ApiGeneratorOptions { IncludeAssemblyAttributes = false, DenyNamespacePrefixes = [] });
+        string found = Assembly.Load(assembly).GeneratePublicApi(
+            new ApiGeneratorOptions { IncludeAssemblyAttributes = false, DenyNamespacePrefixes = [] });
         string path = Path.Combine(PackageFeed.Root, recorded);
         string proposal = Path.Combine(AppContext.BaseDirectory, $"{assembly}.txt");
         File.WriteAllText(proposal, found);

@@ -52,7 +52,7 @@ internal static class MemberConfiguration
             string password => RootReader.Create(user: "", password, nameof(plan.RootPassword)),
         };
         EtcdOptions options = new ConfigurationLoader(values, s_noVariables, log) { Root = root }.Load();
-        // The generated flag of a sole member changes with its port, which is no sign of another cluster's data.
+        // The generated flag of a sole member changes with its port, so it does not identify another cluster.
         return plan.StartsAlone ? options with { NamesInitialCluster = false } : options;
     }
 }

@@ -45,7 +45,9 @@ public abstract class HostTests : IAsyncLifetime
 
     protected bool HasLogged(string text) => Log.All.Any(line => line.Text.Contains(text, StringComparison.Ordinal));
 
-    /// <summary>Returns options for the member. Only calls that are meant to fail should have a short timeout.</summary>
+    /// <summary>
+    /// Returns options for the member. Only calls that are meant to fail should have a short timeout.
+    /// </summary>
     protected EtcdClientOptions Options(bool failsFast = false) => new()
     {
         Endpoints = [.. _cluster.ClientUrls], RequestTimeout = TimeSpan.FromSeconds(failsFast ? 0.5 : 10),

@@ -73,7 +73,8 @@ public sealed class WatchProgressTests
         Assert.Equal((true, 11), (await changes.MoveNextAsync().AsTask().WaitAsync(s_limit), changes.Current.Revision));
     }
 
-    private static WatchResponse Created(long revision) => new() { Header = new() { Revision = revision }, Created = true };
+    private static WatchResponse Created(long revision) =>
+        new() { Header = new() { Revision = revision }, Created = true };
 
     private static WatchResponse Events(params long[] revisions) => new()
     {
