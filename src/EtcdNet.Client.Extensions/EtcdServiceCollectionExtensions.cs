@@ -33,7 +33,10 @@ public static class EtcdServiceCollectionExtensions
                 : EtcdClientOptions.FromEnvironment(),
             LoggerOf(provider)));
         if (!services.Any(static service => service.ServiceType == typeof(ClientHealthCheck)))
-            services.AddSingleton<ClientHealthCheck>().AddHealthChecks().AddCheck<ClientHealthCheck>("etcd");
+        {
+            services.AddSingleton<ClientHealthCheck>().AddHealthChecks()
+                .AddCheck<ClientHealthCheck>("etcd", timeout: TimeSpan.FromSeconds(3));
+        }
         return services;
     }
 
@@ -80,7 +83,10 @@ public static class EtcdServiceCollectionExtensions
         if (Uri.CheckHostName(name) != UriHostNameType.Dns)
             throw new ArgumentException($"\"{name}\" is not a host name", nameof(name));
         if (ServiceDirectory.ParseUrl(url) is null)
-            throw new ArgumentException($"\"{url}\" is not a URL that clients can call", nameof(url));
+        {
+            throw new ArgumentException(
+                $"\"{url}\" is not a URL that clients can call, such as http://10.0.0.7:8080", nameof(url));
+        }
         CheckTtl(ttl);
         string folder = $"{LivePrefix.FolderOf(prefix)}{name}/";
         return services.AddSingleton<IHostedService>(provider =>
@@ -98,6 +104,9 @@ public static class EtcdServiceCollectionExtensions
         this IServiceCollection services, string prefix = "services/")
     {
         string folder = LivePrefix.FolderOf(prefix);
+        // The host loads the directory at its start, so that a first call during a later outage finds the URLs.
+        services.AddSingleton<IHostedService>(provider => provider.GetServices<IServiceEndpointProviderFactory>()
+            .OfType<ServiceDirectory>().First());
         return services.AddServiceDiscovery().AddSingleton<IServiceEndpointProviderFactory>(provider =>
             new ServiceDirectory(
                 provider.GetRequiredService<EtcdClient>(), folder,

@@ -146,6 +146,16 @@ internal sealed class ClusterClient(ClientSettings options) : IDisposable
         _ => isUnknown ? "\n" + UnknownOutcome : "",
     };
 
+    // Members reject a write of keys or leases for the lack of a leader before they propose it.
+    private static bool IsRedirected(string detail, IMethod? write, ClientConnection member) =>
+        CallErrors.IsRedirection(detail)
+        || (write is not null && detail == CallErrors.NoLeader && member.RequiresLeader(write, null));
+
+    // etcd applies the write that exceeds its quota, and then reports the lack of space.
+    private bool MayHaveApplied(RpcException error, bool isUnavailable) => !CallErrors.IsUnsent(error)
+        && (isUnavailable || error.StatusCode is StatusCode.Unknown or StatusCode.Internal
+            || (options.ChecksMembers && error.Status.Detail == CallErrors.NoSpace));
+
     private ClusterClient ForkWith(ClientSettings changed) => new(changed)
     {
         _tls = _tls ?? LoadTls(),
@@ -247,14 +257,9 @@ internal sealed class ClusterClient(ClientSettings options) : IDisposable
             {
                 var error = failure as RpcException ?? new RpcException(Status.DefaultCancelled);
                 string detail = error.Status.Detail;
-                // Members reject a write of keys or leases for the lack of a leader before they propose it.
-                bool isRedirected = CallErrors.IsRedirection(detail)
-                    || (write is not null && detail == CallErrors.NoLeader && member.RequiresLeader(write, null));
+                bool isRedirected = IsRedirected(detail, write, member);
                 bool isUnavailable = !isRedirected && CallErrors.IsUnavailable(error);
-                // etcd applies the write that exceeds its quota, and then reports the lack of space.
-                bool isUnknown = write is not null && isSent && !CallErrors.IsUnsent(error)
-                    && (isUnavailable || error.StatusCode is StatusCode.Unknown or StatusCode.Internal
-                        || (options.ChecksMembers && detail == CallErrors.NoSpace));
+                bool isUnknown = write is not null && isSent && MayHaveApplied(error, isUnavailable);
                 if (isUnknown && cancellation.IsCancellationRequested)
                 {
                     throw new OperationCanceledException(

@@ -67,9 +67,7 @@ internal sealed record PackageSettings(string? CertificateFile, string? KeyFile,
         { StatusCode: StatusCode.DeadlineExceeded } =>
             $"no response in time. Check that a majority of the members is running, or raise {nameof(RequestTimeout)}",
         { DebugException: { } cause } => cause.GetBaseException().Message.TrimEnd('.')
-            + (endpoint.IsTls && cause.InnerException is not SocketException
-                ? $". If this persists, check {nameof(TrustedCaFile)}, {nameof(CertificateFile)} and the host name"
-                : ""),
+            + (cause.InnerException is SocketException ? "" : $". If this persists, {ConnectionAdvice(endpoint)}"),
         { Detail: var detail } => detail + RejectionAdvice(detail),
     };
 
@@ -78,6 +76,11 @@ internal sealed record PackageSettings(string? CertificateFile, string? KeyFile,
 
     public override string RejectionAdvice(string message) =>
         message.EndsWith(CallErrors.UserEmpty, StringComparison.Ordinal) ? ". Set User and Password" : "";
+
+    private string ConnectionAdvice(EtcdUrl endpoint) =>
+        !endpoint.IsTls ? $"the member may need TLS: use https:// and {nameof(TrustedCaFile)} (ETCDCTL_CACERT)"
+        : $"check the host name, {nameof(TrustedCaFile)} (ETCDCTL_CACERT) and {nameof(CertificateFile)} (ETCDCTL_CERT)"
+            + (string.IsNullOrEmpty(CertificateFile) ? ", which is not set" : "");
 
     private SslStreamCertificateContext ReadIdentity(string pem)
     {

@@ -1,5 +1,6 @@
 using System.Diagnostics.CodeAnalysis;
 using Microsoft.Extensions.Configuration;
+using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.ServiceDiscovery;
 
@@ -9,7 +10,7 @@ namespace EtcdNet.Client.Extensions.Internal;
 /// Resolves names from one copy of all registrations. Service discovery drops the providers of idle names, so a copy
 /// for each name would not last through an outage.
 /// </summary>
-internal sealed class ServiceDirectory : IServiceEndpointProviderFactory, IDisposable
+internal sealed class ServiceDirectory : IServiceEndpointProviderFactory, IHostedService, IDisposable
 {
     private readonly ServiceDiscoveryOptions _options;
     private readonly LivePrefix _keys;
@@ -32,6 +33,10 @@ internal sealed class ServiceDirectory : IServiceEndpointProviderFactory, IDispo
     public bool TryCreateProvider(
         ServiceEndpointQuery query, [NotNullWhen(true)] out IServiceEndpointProvider? provider) =>
         (provider = query.EndpointName is null ? new Provider(this, query) : null) is not null;
+
+    public Task StartAsync(CancellationToken cancellationToken) => _started.WaitAsync(cancellationToken);
+
+    public Task StopAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 
     public void Dispose() => _keys.Dispose();
 

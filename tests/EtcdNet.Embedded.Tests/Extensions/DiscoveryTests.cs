@@ -32,6 +32,16 @@ public sealed class DiscoveryTests : HostTests
     }
 
     [Fact]
+    public async Task A_first_call_during_an_outage_finds_its_service()
+    {
+        await Etcd.PutAsync("services/orders/1", "http://a.test:1");
+        using HttpClient http = await StartCallerAsync();
+        await KillAsync();
+        Assert.Equal("http://a.test:1/", await TargetsAsync(http, "http://orders"));
+        await RestartAsync();
+    }
+
+    [Fact]
     public async Task A_call_gets_only_the_scheme_that_it_asks_for()
     {
         await Etcd.PutAsync("services/Plain/1", "http://a.test:1");
