@@ -68,7 +68,7 @@ public sealed class LeaderServiceTests : HostTests
         Assert.True(first.Leadership.Lost.IsCancellationRequested);
 
         second.End.SetResult();
-        await second.ExecuteTask!;
+        await UntilAsync(() => second.ExecuteTask is { IsCompletedSuccessfully: true });
         await second.Leadership.PutAsync("state", "still leading");
         Assert.False(second.IsDisposed);
         await host.StopAsync();
