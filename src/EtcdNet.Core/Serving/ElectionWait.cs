@@ -1,11 +1,12 @@
 using EtcdNet.Core.Consensus.Loop;
+using EtcdNet.Core.Watch;
 
 namespace EtcdNet.Core.Serving;
 
 /// <summary>
 /// Lets a call wait for the election that follows the loss of a leader. When a leader crashes, its clients reopen their
 /// streams on other members at once, and the error "no leader" would end their watches. etcd accepts those streams,
-/// because it notices the crash only after an election timeout.
+/// because it notices the crash only after an election timeout, and then keeps them through a failed election.
 /// </summary>
 internal sealed class ElectionWait(Func<bool> hasLeader, TimeSpan electionTimeout, TimeProvider time)
 {
@@ -28,13 +29,14 @@ internal sealed class ElectionWait(Func<bool> hasLeader, TimeSpan electionTimeou
         }
     }
 
-    /// <summary>Completes when a leader is known, or one election timeout after the last one was lost.</summary>
+    /// <summary>Completes when a leader is known, or three election timeouts after the last one was lost.</summary>
     public async Task WaitAsync(CancellationToken cancellation)
     {
         Task elected;
         lock (_gate)
         {
-            TimeSpan left = electionTimeout - (_lostAt is { } lost ? time.GetElapsedTime(lost) : TimeSpan.Zero);
+            TimeSpan waited = _lostAt is { } lost ? time.GetElapsedTime(lost) : TimeSpan.Zero;
+            TimeSpan left = (LeaderMonitor.ChecksMax * electionTimeout) - waited;
             if (_elected is null || hasLeader() || left <= TimeSpan.Zero)
                 return;
             elected = _elected.Task.WaitAsync(left, time, cancellation);

@@ -9,7 +9,7 @@ namespace EtcdNet.Core.Watch;
 public sealed class LeaderMonitor : IDisposable
 {
     /// <summary>The number of consecutive checks without a leader after which streams are closed.</summary>
-    private const int ChecksMax = 3;
+    internal const int ChecksMax = 3;
 
     private readonly Lock _gate = new();
     private readonly HashSet<Registration> _registrations = [];

@@ -92,9 +92,9 @@ public sealed class FailoverTests
         GrpcReply<byte[]> login = await client.Grpc.CallBytesAsync(
             "/etcdserverpb.Auth/Authenticate", GrpcFrames.Encode(new AuthenticateRequest()), headers);
 
-        // Only an election that fails, for example by a split vote, may end the watch.
+        // Only elections that fail for three timeouts may end the watch.
         WatchResponse? response = await watch.ReadAsync(ProcessCluster.Limit);
-        bool hasFailed = sinceKill.ElapsedMilliseconds > 0.9 * ElectionMilliseconds;
+        bool hasFailed = sinceKill.ElapsedMilliseconds > 2.9 * ElectionMilliseconds;
         Assert.True(hasFailed || response is { Created: true }, $"{watch.End}");
         Assert.True(hasFailed || login.Message != "etcdserver: no leader", login.Message);
     }

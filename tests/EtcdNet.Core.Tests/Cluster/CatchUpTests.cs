@@ -2,6 +2,7 @@ using System.Collections.Concurrent;
 using System.Diagnostics.CodeAnalysis;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Raft;
+using EtcdNet.Storage.WriteAhead;
 using ConfChange = EtcdNet.Protocol.Raftpb.ConfChange;
 using ConfChangeType = EtcdNet.Protocol.Raftpb.ConfChangeType;
 
@@ -19,6 +20,7 @@ public sealed class CatchUpTests : IAsyncLifetime
     private readonly List<Task> _joining = [];
     private ClusterWorld _world = null!;
     private RunningMember _leader = null!;
+    private ulong _commitAtTransfer;
     private int _keys;
 
     public ValueTask InitializeAsync() => ValueTask.CompletedTask;
@@ -121,10 +123,10 @@ public sealed class CatchUpTests : IAsyncLifetime
         await AddLearnerAsync(2);
         await WriteUntilRetainedAsync();
 
-        // Report less free space than the reserve until the oldest retained segment is deleted.
+        // Report less free space than the reserve until a retained segment is deleted.
         Testing.SimDisk disk = _world.DiskOf(1);
-        string oldest = Segments()[0];
-        disk.FreeIn = _ => disk.FileExists(oldest) ? 10 << 20 : long.MaxValue;
+        string retained = FirstSegmentAfterSnapshot();
+        disk.FreeIn = _ => disk.FileExists(retained) ? 10 << 20 : long.MaxValue;
         await WriteAsync(count: 10);
 
         Assert.Empty(_leader.Machine.Alarms.Get(AlarmType.Nospace));
@@ -140,7 +142,7 @@ public sealed class CatchUpTests : IAsyncLifetime
         await StartAsync();
         await AddLearnerAsync(2);
         await WriteUntilRetainedAsync();
-        _world.DiskOf(1).Corrupt(Segments()[1], static bytes => bytes[1000] ^= 1);
+        _world.DiskOf(1).Corrupt(FirstSegmentAfterSnapshot(), static bytes => bytes[1000] ^= 1);
 
         await CompleteAsync();
 
@@ -227,6 +229,7 @@ public sealed class CatchUpTests : IAsyncLifetime
         await ClusterWorld.ChangeAsync(_leader, ClusterWorld.Adding(number, learner: true));
         _joining.Add(_world.StartAsync(number, joins: true));
         await _world.UntilAsync(() => _leader.CatchUps.Count == _joining.Count, "the start of the transfer");
+        _commitAtTransfer = _leader.Status.Current.CommitIndex;
     }
 
     private async Task WriteAsync(int count, int valueBytes = ValueBytes)
@@ -258,9 +261,9 @@ public sealed class CatchUpTests : IAsyncLifetime
         () => _leader is { CatchUps.Count: 0, Parts.Capacity.WalRetention.RetainedBytes: 0 },
         "the release of the retained WAL");
 
-    private string[] Segments() =>
-    [
-        .. _world.DiskOf(1).Files().Where(static path => path.Contains("/wal/", StringComparison.Ordinal)
-            && path.EndsWith(".log", StringComparison.Ordinal)),
-    ];
+    /// <summary>Chooses by name, because older segments that await their deletion may still be on the disk.</summary>
+    private string FirstSegmentAfterSnapshot() => _world.DiskOf(1).Files().First(path =>
+        path.Contains("/wal/", StringComparison.Ordinal)
+        && WalSegmentHeader.TryParseName(Path.GetFileName(path), out _, out ulong firstIndex)
+        && firstIndex > _commitAtTransfer);
 }

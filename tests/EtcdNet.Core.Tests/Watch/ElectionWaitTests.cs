@@ -33,11 +33,12 @@ public sealed class ElectionWaitTests
     }
 
     [Fact]
-    public async Task Failed_elections_do_not_extend_the_wait()
+    public async Task A_call_outlasts_a_split_vote_but_failed_elections_do_not_extend_the_wait()
     {
         Change(leader: 1);
         Change(leader: 0);
-        _time.Advance(s_timeout / 2);
+        // After a split vote, the next election starts within two timeouts.
+        _time.Advance(2.5 * s_timeout);
         Change(leader: 0);
         Task waiting = _election.WaitAsync(default);
         Assert.False(waiting.IsCompleted);

@@ -114,7 +114,7 @@ public sealed class FilterRuleTests(ITestOutputHelper output)
     {
         const int InitialWindow = 4;
         int id = connection.NextStream();
-        byte[] messages = [.. Enumerable.Repeat(RawHttp2.RangeBody("k"), 2000).SelectMany(static bytes => bytes)];
+        byte[] messages = [.. Enumerable.Repeat(GrpcClient.Frame([]), 3000).SelectMany(static bytes => bytes)];
         var data = new Frame(Frame.Data, 0, id, messages);
         await connection.Client.SendAsync(
         [
