@@ -38,7 +38,8 @@ internal static class ClientCommand
             string value = call.Flags.Text(flag.Name), variable = ClientEnvironment.VariableOf(flag);
             bool hasPassword = flag.Name == "user" && call.Flags.Text("password").Length == 0;
             value = NextStep.Quote(hasPassword ? value.Split(':')[0] : value);
-            if (string.IsNullOrEmpty(call.Terminal.Environment.GetValueOrDefault(variable)))
+            if (call.Terminal.Environment.GetValueOrDefault(variable) is not { Length: > 0 } inherited
+                || (flag.Name == "endpoints" && inherited != call.Flags.Text(flag.Name)))
                 words.Add($"--{flag.Name}={value}");
             else if (!OperatingSystem.IsWindows())
                 words.Insert(0, $"{variable}={value}");

@@ -22,6 +22,9 @@ internal class Dialect
     /// <summary>Whether commands wait for an unavailable endpoint, instead of failing or skipping it at once.</summary>
     public virtual bool WaitsForMembers => false;
 
+    /// <summary>Whether a member can be selected by its name.</summary>
+    public virtual bool KnowsMemberNames => true;
+
     /// <summary>Returns how long a command's client waits for an unavailable cluster.</summary>
     public virtual TimeSpan WaitOf(CommandCall call, ClientOptions options) => TimeSpan.Zero;
 
@@ -35,12 +38,12 @@ internal class Dialect
     public virtual IReadOnlyList<string> CheckWords(Command command, List<string> words) =>
         CommandArguments.CheckWords(command, words);
 
-    /// <summary>Applies an <c>ETCDCTL_*</c> variable. For the output, the command line takes precedence.</summary>
+    /// <summary>Applies an <c>ETCDCTL_*</c> variable. Flags override those for the output and the endpoints.</summary>
     public virtual void ReadVariable(CommandCall call, Flag flag, string text, bool isForOutput)
     {
         bool isChosen = call.Flags.IsGiven(flag.Name)
             || (flag.Name == "write-out" && call.Flags.IsGiven("print-value-only"));
-        if (!isForOutput || (!isChosen && text != "simple"))
+        if (isForOutput ? !isChosen && text != "simple" : !isChosen || flag.Name != "endpoints")
             ClientEnvironment.Set(call, flag, text, ignoresInvalid: isForOutput);
     }
 

@@ -36,6 +36,7 @@ public sealed class CommandTests
     [InlineData(2, "elect needs either PROPOSAL or --listen", "elect", "name")]
     [InlineData(2, "watch needs KEY [RANGE_END]", "watch", "a", "b", "c")]
     [InlineData(2, "the input is incomplete", "txn")]
+    [InlineData(2, "MEMBER is empty", "member", "remove", "")]
     [InlineData(1, "run etcdnet without a command", "serve", "--name=a")]
     [InlineData(2, "get needs KEY [RANGE_END]\n", "get")]
     [InlineData(2, "put needs KEY [VALUE], not a b c", "put", "a", "b", "c")]
@@ -174,7 +175,7 @@ public sealed class CommandTests
     }
 
     [Fact]
-    public async Task Variables_count_as_flags_and_not_beside_them()
+    public async Task Variables_count_as_flags_and_only_the_endpoints_can_be_overridden()
     {
         var environment = new Dictionary<string, string> { ["ETCDCTL_API"] = "3", ["ETCDCTL_ENDPOINTS"] = "a:1,b:1", ["ETCDCTL_KEY"] = "", ["ETCDCTL_NONSENSE"] = "1" };
         (int code, _, string error) = await RunAsync(environment, "snapshot", "save", "f");
@@ -182,9 +183,13 @@ public sealed class CommandTests
         Assert.Contains("not multiple [http://a:1 http://b:1]", error, StringComparison.Ordinal);
         Assert.Contains("\"environment-variable\":\"ETCDCTL_NONSENSE\"", error, StringComparison.Ordinal);
         Assert.DoesNotContain("ETCDCTL_API", error, StringComparison.Ordinal);
-        (_, _, error) = await RunAsync(environment, "snapshot", "save", "f", "--endpoints=c:1");
-        Assert.Contains("ETCDCTL_ENDPOINTS is set, and --endpoints is given", error, StringComparison.Ordinal);
+        (_, _, error) = await RunAsync(environment, "snapshot", "save", "f", "--endpoints=c:1,d:1");
+        Assert.Contains("not multiple [http://c:1 http://d:1]", error, StringComparison.Ordinal);
+        (_, _, error) = await RunAsync(environment, "snapshot", "save", "f", "--endpoints=");
+        Assert.Contains("--endpoints lists no members", error, StringComparison.Ordinal);
         environment["ETCDCTL_DIAL_TIMEOUT"] = "soon";
+        (_, _, error) = await RunAsync(environment, "snapshot", "save", "f", "--dial-timeout=1s");
+        Assert.Contains("ETCDCTL_DIAL_TIMEOUT is set, and --dial-timeout is given", error, StringComparison.Ordinal);
         (_, _, error) = await RunAsync(environment, "snapshot", "save", "f");
         Assert.Contains("invalid value \"soon\" for ETCDCTL_DIAL_TIMEOUT: parse error", error, StringComparison.Ordinal);
     }

@@ -1,7 +1,5 @@
-using System.Globalization;
 using System.Text.RegularExpressions;
 using EtcdNet.Cli.Client;
-using EtcdNet.Cli.Commands.Etcdctl;
 using EtcdNet.Cli.Terminal;
 using EtcdNet.Client;
 using EtcdNet.Configuration.Flags;
@@ -26,19 +24,19 @@ internal static class MemberCommands
             Adds a member, and prints the variables to start it with.
             A voter counts toward the quorum at once, even before it runs. Prefer --learner, and promote it later.
             """, AddAsync, s_peerUrls, Command.Switch("learner", "Add a member that does not vote.")),
-        AdminCall.Define("member promote", "ID", "Makes a learner that has caught up a voter.",
-            static call => call.WriteAsync(
-                EtcdMethods.MemberPromote, new MemberPromoteRequest { ID = IdOf(call) },
-                response => [Changed(IdOf(call), "promoted in", response.Header)])),
-        AdminCall.Define("member update", "ID", "Changes the peer URLs of a member.",
-            static call => call.WriteAsync(
-                EtcdMethods.MemberUpdate, new MemberUpdateRequest { ID = IdOf(call), PeerURLs = { PeerUrlsOf(call) } },
-                response => [Changed(IdOf(call), "updated in", response.Header)]), s_peerUrls),
-        AdminCall.Define("member remove", "ID", "Removes a member.",
-            static call => call.WriteAsync(
-                EtcdMethods.MemberRemove, new MemberRemoveRequest { ID = IdOf(call) },
-                response => [Changed(IdOf(call), "removed from", response.Header)])),
-        AdminCall.Define("move-leader", "ID", """
+        MemberArgument.Define("member promote", "Makes a learner that has caught up a voter.",
+            static (call, id) => call.WriteAsync(
+                EtcdMethods.MemberPromote, new MemberPromoteRequest { ID = id },
+                response => [Changed(id, "promoted in", response.Header)])),
+        MemberArgument.Define("member update", "Changes the peer URLs of a member.",
+            static (call, id) => call.WriteAsync(
+                EtcdMethods.MemberUpdate, new MemberUpdateRequest { ID = id, PeerURLs = { PeerUrlsOf(call) } },
+                response => [Changed(id, "updated in", response.Header)]), s_peerUrls),
+        MemberArgument.Define("member remove", "Removes a member.",
+            static (call, id) => call.WriteAsync(
+                EtcdMethods.MemberRemove, new MemberRemoveRequest { ID = id },
+                response => [Changed(id, "removed from", response.Header)])),
+        MemberArgument.Define("move-leader", """
             Transfers the leadership to a member.
             --endpoints must include the current leader.
             """, MoveLeaderAsync),
@@ -143,9 +141,9 @@ internal static class MemberCommands
             $"ETCD_{key}=\"{SpecialInQuotes.Replace(string.Join(',', items), @"\$0")}\"";
     }
 
-    private static async Task MoveLeaderAsync(AdminCall call)
+    private static async Task MoveLeaderAsync(AdminCall call, ulong id)
     {
-        var request = new MoveLeaderRequest { TargetID = IdOf(call) };
+        var request = new MoveLeaderRequest { TargetID = id };
         var reasons = new List<string>();
         foreach (EtcdUrl endpoint in call.Options.Endpoints)
         {
@@ -177,15 +175,6 @@ internal static class MemberCommands
 
     private static string Changed(ulong id, string how, ResponseHeader header) =>
         $"Member {id,16:x} {how} cluster {header.ClusterId,16:x}";
-
-    private static ulong IdOf(AdminCall call)
-    {
-        if (ulong.TryParse(call[0], NumberStyles.HexNumber, CultureInfo.InvariantCulture, out ulong id) && id != 0)
-            return id;
-        string cause = EtcdctlErrors.NotANumber(call[0], "ParseUint");
-        throw call.Call.Wrong($"\"{call[0]}\" is not a member ID; 'etcdnet member list' shows the IDs",
-            call.Call.Name == "move-leader" ? cause : $"bad member ID arg ({cause}), expecting ID in Hex");
-    }
 
     private static IReadOnlyList<string> PeerUrlsOf(AdminCall call)
     {

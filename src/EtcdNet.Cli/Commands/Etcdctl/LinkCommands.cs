@@ -1,3 +1,4 @@
+using EtcdNet.Cli.Commands.Admin;
 using EtcdNet.Configuration.Flags;
 
 namespace EtcdNet.Cli.Commands.Etcdctl;
@@ -5,6 +6,9 @@ namespace EtcdNet.Cli.Commands.Etcdctl;
 /// <summary>The defaults and checks of single commands in etcdctl and etcdutl 3.5.</summary>
 internal static class LinkCommands
 {
+    /// <summary>Returns a command without the arguments that only etcdnet accepts.</summary>
+    public static Command SyntaxOf(Command command) => MemberArgument.WithoutNames(command);
+
     /// <summary>Returns a command as a link runs it.</summary>
     public static Command For(string tool, Command command) => command.Name == "watch"
         ? command with { RunAsync = static call => new LinkWatch(call).RunAsync() }

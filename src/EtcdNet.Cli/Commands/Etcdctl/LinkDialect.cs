@@ -18,6 +18,8 @@ internal sealed class LinkDialect : Dialect
 
     public override bool WaitsForMembers => true;
 
+    public override bool KnowsMemberNames => false;
+
     // Many of etcdctl's commands have no timeout.
     public override TimeSpan WaitOf(CommandCall call, ClientOptions options) => call.Name.Split(' ') switch
     {

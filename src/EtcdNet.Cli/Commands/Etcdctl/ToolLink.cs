@@ -46,8 +46,9 @@ internal static class ToolLink
         try
         {
             Reject(tool, unknown, name.Length == 0 ? rest : [], terminal);
-            if (named is not [var command])
+            if (named is not [var own])
                 return PrintHelp(tool, CommandHelp.Of(named), terminal);
+            Command command = LinkCommands.SyntaxOf(own);
             Command accepted = WithGlobalFlags(command);
             var values = new FlagValues(accepted.FlagsByName);
             if (CommandArguments.Read(accepted, rest, values, s_dialect) is not { } words)
