@@ -29,6 +29,8 @@ resources:
 # Flags of the server, without the leading dashes.
 flags:
   auto-compaction-retention: 1h
+  # Records who changed which keys. It adds a line per write to the pod's log, so collect that log elsewhere.
+  # etcdnet-audit-log: stdout
 # Additional environment variables, as in a container's "env".
 extraEnv: []
 

@@ -49,6 +49,7 @@ internal static class MemberOptionsReader
                 PriorityRequests = gates.Enabled["PriorityRequest"],
                 RequestTimeout = TimeSpan.FromSeconds(5) + (2 * electionTimeout),
             },
+            AuditExclusions = values.List("etcdnet-audit-exclude"),
             TxnOpsMax = Int32(values, "max-txn-ops"),
             SnapshotCount = (ulong)values.Integer("snapshot-count"),
             CatchUpEntries = (ulong)(

@@ -37,6 +37,7 @@ public static class OptionsReader
             EnableConsole = IsConsoleEnabled(values),
             EnableGrpcReflection = values.Bool("etcdnet-grpc-reflection"),
             PolicyFile = values.Text("etcdnet-policy-file"),
+            Audit = AuditReader.Read(values),
         };
     }
 

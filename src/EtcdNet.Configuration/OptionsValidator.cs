@@ -23,6 +23,7 @@ public static class OptionsValidator
     {
         PlatformValidator.Validate(options, RuntimeInformation.IsOSPlatform);
         CheckLogOutputs(options);
+        AuditReader.Validate(options);
         CheckBind(options.ListenPeerUrls);
         CheckBind(options.ListenClientUrls);
         CheckBind(options.ListenClientHttpUrls);

@@ -229,6 +229,7 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
         SessionScale = GrpcHost.SessionScale,
         ProposalDropped = serverLog.Limits.ReportDroppedProposal,
         TokensDropped = serverLog.Limits.ReportDroppedTokens,
+        AuditOutput = serverLog.Audit is { } audit ? audit.Write : null,
     };
 
     private (CollectorRegistry Registry, ServerMetrics Metrics) NewMetrics()
@@ -239,6 +240,12 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
         registry.CounterFrom(
             "etcdnet_log_dropped_lines_total", "Log lines that were dropped because an output was blocked or failed.",
             () => serverLog.Dropped);
+        registry.GaugeFrom(
+            "etcdnet_audit_log_enabled", "Whether the member has an audit log.", () => serverLog.Audit is null ? 0 : 1);
+        registry.CounterFrom(
+            "etcdnet_audit_log_dropped_lines_total",
+            "Audit lines that were dropped because the output was blocked or failed.",
+            () => serverLog.Audit?.Dropped ?? 0);
         PlaceholderMetrics.Define(registry.Factory());
         return (registry, metrics);
     }

@@ -17,9 +17,11 @@ namespace EtcdNet.Observability;
 /// </summary>
 public sealed class ServerLog : IDisposable
 {
+    private static readonly TimeSpan s_auditLinger = TimeSpan.FromMilliseconds(10);
+
     private readonly Logger logger;
     private readonly LogQueue[] _queues;
-    private readonly List<(RotatingFile File, LogQueue Queue)> _files = [];
+    private readonly List<(Action Reopen, LogQueue Queue)> _files = [];
 
     private ServerLog(IReadOnlyList<ILogEventSink> sinks, LogEventLevel level, string configurationFile = "")
     {
@@ -46,6 +48,11 @@ public sealed class ServerLog : IDisposable
     /// <summary>Also receives the events, and must not block; null if the log is not exported.</summary>
     internal ILogEventSink? Forward { get; set; }
 
+    /// <summary>The queue of the audit log; null for none.</summary>
+    internal LogQueue? Audit { get; private set; }
+
+    private LogQueue[] AllQueues => Audit is null ? _queues : [Audit, .. _queues];
+
     /// <summary>Logs and counts the limits that the member reaches.</summary>
     internal LimitReporter Limits =>
         LazyInitializer.EnsureInitialized(ref field, () => new LimitReporter(TimeProvider.System, Logger));
@@ -63,27 +70,47 @@ public sealed class ServerLog : IDisposable
             if (JournalSink.Missing(JournalSink.SocketPath) is { } reason)
                 throw new ConfigurationException(reason);
             var journal = new JournalSink(JournalSink.SocketPath, options.LogFormat, StandardStream.OpenError());
-            return new ServerLog([new LogQueue(journal)], options.LogLevel, configurationFile);
+            return new ServerLog([new LogQueue(journal)], options.LogLevel, configurationFile)
+                .WithAudit(options.Audit);
         }
 
         var streams = new List<Stream>();
         foreach (var output in options.LogOutputs.Distinct(StringComparer.Ordinal))
         {
-            streams.Add(output switch
-            {
-                "default" or "stderr" => StandardStream.OpenError(),
-                "stdout" => StandardStream.OpenOutput(),
-                _ => new RotatingFile(output, options.LogRotation ?? LogRotation.None, TimeProvider.System),
-            });
+            streams.Add(OpenStandardStream(output)
+                ?? new RotatingFile(output, options.LogRotation ?? LogRotation.None, TimeProvider.System));
         }
         LogQueue[] queues = [.. streams.Select(stream => new LogQueue(stream, options.LogFormat))];
         var log = new ServerLog(queues, options.LogLevel, configurationFile);
         for (int i = 0; i < queues.Length; i++)
         {
             if (streams[i] is RotatingFile file)
-                log._files.Add((file, queues[i]));
+                log._files.Add((file.Reopen, queues[i]));
         }
-        return log;
+        return log.WithAudit(options.Audit);
+    }
+
+    private static Stream? OpenStandardStream(string output) => output switch
+    {
+        "default" or "stderr" => StandardStream.OpenError(),
+        "stdout" => StandardStream.OpenOutput(),
+        _ => null,
+    };
+
+    private ServerLog WithAudit(AuditOptions? audit)
+    {
+        if (audit is null)
+            return this;
+        Stream stream = OpenStandardStream(audit.Output)
+            ?? new AuditFile(audit.Output, audit.Rotation, TimeProvider.System, logger.ForContext<AuditFile>());
+        Audit = new LogQueue(stream, LogFormat.Json, s_auditLinger);
+        if (stream is AuditFile file)
+        {
+            // Opening can block, as on a frozen disk or a named pipe without a reader.
+            _ = Audit.RunAsync(file.Open);
+            _files.Add((file.Reopen, Audit));
+        }
+        return this;
     }
 
     /// <summary>
@@ -100,7 +127,7 @@ public sealed class ServerLog : IDisposable
         ILogger log = logger.ForContext<ServerLog>();
         try
         {
-            await Task.WhenAll(_files.Select(static each => each.Queue.RunAsync(each.File.Reopen)))
+            await Task.WhenAll(_files.Select(static each => each.Queue.RunAsync(each.Reopen)))
                 .ConfigureAwait(false);
             log.Information("reopened the log files");
         }
@@ -111,10 +138,10 @@ public sealed class ServerLog : IDisposable
     }
 
     /// <summary>Completes when the lines logged so far are written. It is pending while an output is blocked.</summary>
-    public Task FlushAsync() => Task.WhenAll(_queues.Select(static queue => queue.RunAsync(static () => { })));
+    public Task FlushAsync() => Task.WhenAll(AllQueues.Select(static queue => queue.RunAsync(static () => { })));
 
     /// <summary>Writes the queued lines and closes the outputs. It is pending while an output is blocked.</summary>
-    public Task CloseAsync() => Task.WhenAll(_queues.Select(static queue => queue.CloseAsync()));
+    public Task CloseAsync() => Task.WhenAll(AllQueues.Select(static queue => queue.CloseAsync()));
 
     /// <summary>A log on <paramref name="streams"/>.</summary>
     public static ServerLog ToStreams(LogFormat format, LogEventLevel level, params Stream[] streams) =>
@@ -127,7 +154,7 @@ public sealed class ServerLog : IDisposable
     /// <summary>Creates the log of an embedded member. The options are null while they are still being read.</summary>
     internal static ServerLog ToSink(ILogEventSink sink, EtcdOptions? options) => options is null
         ? new ServerLog([sink], LogEventLevel.Information)
-        : new ServerLog([new LogQueue(sink)], options.LogLevel);
+        : new ServerLog([new LogQueue(sink)], options.LogLevel).WithAudit(options.Audit);
 
     /// <inheritdoc/>
     public void Dispose()

@@ -52,9 +52,10 @@ public sealed partial class StateMachine
         {
             if (!Leases.Contains(revoke.ID))
                 throw EtcdError.LeaseNotFound.ToException();
-            Txns.DeleteKeys(Leases.KeysOf(revoke.ID));
+            ReadOnlyMemory<byte>[] keys = Leases.KeysOf(revoke.ID);
+            Txns.DeleteKeys(keys);
             Leases.Remove(revoke.ID);
-            return ApplyResult.Of(new LeaseRevokeResponse { Header = Header() });
+            return ApplyResult.Of(new LeaseRevokeResponse { Header = Header(), DeletedKeys = keys });
         }
         if (request.LeaseCheckpoint is { } checkpoint)
         {

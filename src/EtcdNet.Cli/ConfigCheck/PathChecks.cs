@@ -4,10 +4,11 @@ using EtcdNet.Storage.Disk;
 
 namespace EtcdNet.Cli.ConfigCheck;
 
-/// <summary>Checks, without writing, that the server can create its backups and rotated logs.</summary>
+/// <summary>Checks, without writing, that the server can create its backups and logs.</summary>
 internal static class PathChecks
 {
-    public static IEnumerable<Finding> Find(EtcdOptions options) => [.. Backups(options), .. LogRotation(options)];
+    public static IEnumerable<Finding> Find(EtcdOptions options) =>
+        [.. Backups(options), .. LogRotation(options), .. Audit(options.Audit)];
 
     /// <summary>
     /// Reports an unusable backup directory. This is only a warning, because the server starts and serves clients even
@@ -36,6 +37,17 @@ internal static class PathChecks
             if (WriteAccess.DirectoryObstacle(ParentOf(FullPath(file))) is { } obstacle)
                 yield return Finding.Warning($"the log file {file} cannot be rotated: {obstacle}");
         }
+    }
+
+    /// <summary>The server starts without its audit log, so this is only a warning too.</summary>
+    private static IEnumerable<Finding> Audit(AuditOptions? audit)
+    {
+        if (audit is null || LogOutput.IsStream(audit.Output))
+            yield break;
+        if (WriteAccess.Obstacle(audit.Output) is { } obstacle)
+            yield return Finding.Warning($"--etcdnet-audit-log {audit.Output} cannot be written: {obstacle}");
+        else if (audit.Rotation.MaxBackups > 0 && WriteAccess.Obstacle(ParentOf(FullPath(audit.Output))) is { } parent)
+            yield return Finding.Warning($"--etcdnet-audit-log {audit.Output} cannot be rotated: {parent}");
     }
 
     private static bool UsesBackupDirectory(EtcdOptions options) =>

@@ -21,6 +21,14 @@ public static partial class FlagTable
             "Interval between metrics exports; at least 1s.") { Versions = "EtcdNet" },
         new("etcdnet-otlp-logs", FlagKind.Bool, "false", FlagGroup.Tracing, FlagStatus.Built,
             "Also export the log to the collector at --distributed-tracing-address.") { Versions = "EtcdNet" },
+        new("etcdnet-audit-log", FlagKind.Text, "", FlagGroup.Logging, FlagStatus.Built,
+            "Where to record who changed which keys, without values: stdout, stderr or a file path.")
+            { Versions = "EtcdNet" },
+        new("etcdnet-audit-exclude", FlagKind.List, "", FlagGroup.Logging, FlagStatus.Built,
+            "Key prefixes that the audit log omits, except for deletions of ranges.") { Versions = "EtcdNet" },
+        new("etcdnet-audit-max-bytes", FlagKind.Int, "536870912", FlagGroup.Logging, FlagStatus.Built,
+            "Total size of the audit log and its seven rotated files; at least 1 MiB (0: never rotate).")
+            { Versions = "EtcdNet" },
         new("etcdnet-memory-quota-bytes", FlagKind.Int, "0", FlagGroup.Member, FlagStatus.Built,
             "Estimated memory for keys, revisions, leases, users and roles, in bytes, at which the NOSPACE alarm is "
             + "raised (0: derived from the memory limit of the process; negative: unlimited).")

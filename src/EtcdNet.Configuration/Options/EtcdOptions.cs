@@ -187,6 +187,9 @@ public sealed record EtcdOptions
     /// <summary>The log destinations: default, stderr, stdout, systemd/journal or file paths.</summary>
     public required IReadOnlyList<string> LogOutputs { get; init; }
 
+    /// <summary>The output of the audit of key changes; null for none.</summary>
+    public AuditOptions? Audit { get; init; }
+
     /// <summary>The settings of automatic backups.</summary>
     public required BackupOptions Backups { get; init; }
 

@@ -1,6 +1,8 @@
+using EtcdNet.Core.Audit;
 using EtcdNet.Core.Consensus.Proposals;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.StateMachine.Errors;
+using Google.Protobuf;
 
 namespace EtcdNet.Core.Leases;
 
@@ -12,6 +14,9 @@ public sealed partial class LeaseExpirer
     /// in the queue until they come due or it is rebuilt.
     /// </summary>
     private readonly PriorityQueue<TimedLease, long> _checkpoints = new();
+
+    /// <summary>Records the keys that expire; null for none.</summary>
+    internal KeyAudit? Audit { get; init; }
 
     /// <summary>The maximum number of revocations that one scan proposes.</summary>
     private int RevokesPerScan =>
@@ -99,8 +104,9 @@ public sealed partial class LeaseExpirer
                     return; // already revoked; a new lease may have the same ID
                 ExpiredTotal++;
             }
-            await _proposer.ProposeAsLeaderAsync(
-                new InternalRaftRequest { LeaseRevoke = new LeaseRevokeRequest { ID = id } }, term, leading);
+            var request = new InternalRaftRequest { LeaseRevoke = new LeaseRevokeRequest { ID = id } };
+            ValueTask<IMessage> outcome = _proposer.ProposeAsLeaderAsync(request, term, leading);
+            await (Audit?.WatchAsync(outcome, request, null) ?? outcome);
         }
         catch (Exception failed) when (failed is EtcdException or OperationCanceledException)
         {

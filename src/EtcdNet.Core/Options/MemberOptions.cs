@@ -161,6 +161,12 @@ public sealed record MemberOptions
     /// <summary>Called when simple tokens are dropped for lack of memory. It must not block.</summary>
     public Action? TokensDropped { get; init; }
 
+    /// <summary>Receives each line of the audit log, and must not block; null for no audit log.</summary>
+    public Action<byte[]>? AuditOutput { get; init; }
+
+    /// <summary>The key prefixes that the audit log omits (<c>--etcdnet-audit-exclude</c>).</summary>
+    public IReadOnlyList<string> AuditExclusions { get; init; } = [];
+
     /// <summary>
     /// Whether the leader periodically replicates remaining lease TTLs, so that a new leader does not reset them
     /// (feature gate LeaseCheckpoint). They are part of the state and survive restarts, regardless of

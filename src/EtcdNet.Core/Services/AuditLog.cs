@@ -1,7 +1,7 @@
 using EtcdNet.Core.Calls;
+using EtcdNet.Core.Consensus.Proposals;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.StateMachine.Auth;
-using EtcdNet.StateMachine.Errors;
 using Serilog;
 
 namespace EtcdNet.Core.Services;
@@ -12,9 +12,6 @@ namespace EtcdNet.Core.Services;
 /// </summary>
 internal sealed class AuditLog(ILogger log)
 {
-    private static readonly HashSet<string> s_uncertain =
-        [.. new[] { EtcdError.Timeout, EtcdError.TimeoutDueToLeaderFail, EtcdError.TimeoutDueToConnectionLost, EtcdError.Stopped }.Select(static error => error.Message)];
-
     private readonly ILogger _log = log.ForContext<AuditLog>();
 
     /// <summary>Logs an applied request if it is an audited change.</summary>
@@ -33,7 +30,7 @@ internal sealed class AuditLog(ILogger log)
         {
             return await change.ConfigureAwait(false);
         }
-        catch (Exception error) when (IsUncertain(error) && SubjectOf(request) is { } subject)
+        catch (Exception error) when (ProposalErrors.MayHaveBeenApplied(error) && SubjectOf(request) is { } subject)
         {
             NoteUncertain(RequestFormatter.Operation(request), subject, request.Header?.Username ?? "", call);
             throw;
@@ -50,7 +47,7 @@ internal sealed class AuditLog(ILogger log)
         {
             await change.ConfigureAwait(false);
         }
-        catch (Exception error) when (IsUncertain(error))
+        catch (Exception error) when (ProposalErrors.MayHaveBeenApplied(error))
         {
             NoteUncertain(name, subject, caller.Name, call);
             throw;
@@ -69,10 +66,6 @@ internal sealed class AuditLog(ILogger log)
 
     private void NoteUncertain(string change, string subject, string user, CallContext call) =>
         new AuditLog(_log.ForContext("outcome", "unknown")).Note(change, subject, user, call);
-
-    // A proposal may still be applied after a cancellation or a timeout.
-    private static bool IsUncertain(Exception error) =>
-        error is OperationCanceledException || (error is EtcdException refused && s_uncertain.Contains(refused.Message));
 
     private static string? SubjectOf(InternalRaftRequest request) => request switch
     {

@@ -1,4 +1,5 @@
 using System.Runtime.CompilerServices;
+using EtcdNet.Core.Audit;
 using EtcdNet.Core.Auth;
 using EtcdNet.Core.Calls;
 using EtcdNet.Core.Compaction;
@@ -33,13 +34,15 @@ public sealed partial class KvService
     private readonly HeaderSource _headers;
     private readonly QuotaGuard _quota;
     private readonly CompactionWaiters _compactions;
+    private readonly KeyAudit _audit;
     private readonly ReadLanes _lanes = new();
     private readonly int _txnOpsMax;
     private readonly TimeProvider _time;
 
     internal KvService(
         StateMachine.StateMachine machine, Proposer proposer, IReadIndexGate reads, AuthGuard guard,
-        HeaderSource headers, QuotaGuard quota, CompactionWaiters compactions, int txnOpsMax, TimeProvider time)
+        HeaderSource headers, QuotaGuard quota, CompactionWaiters compactions, KeyAudit audit, int txnOpsMax,
+        TimeProvider time)
     {
         _store = machine.Store;
         _txns = machine.Txns;
@@ -50,6 +53,7 @@ public sealed partial class KvService
         _headers = headers;
         _quota = quota;
         _compactions = compactions;
+        _audit = audit;
         _txnOpsMax = txnOpsMax;
         _time = time;
     }
@@ -92,10 +96,8 @@ public sealed partial class KvService
             await CheckBeforeProposingAsync(Wrap(new RequestOp { RequestDeleteRange = request }), size, call)
                 .ConfigureAwait(false);
         }
-        IMessage outcome = await _guard
-            .ProposeAsync(_proposer, new InternalRaftRequest { DeleteRange = request }, call, NotCancelled)
+        var response = (DeleteRangeResponse)await ProposeWriteAsync(new() { DeleteRange = request }, call)
             .ConfigureAwait(false);
-        var response = (DeleteRangeResponse)outcome;
         _headers.Complete(response.Header);
         return response;
     }
@@ -138,9 +140,8 @@ public sealed partial class KvService
     /// <exception cref="EtcdException">Compacted, FutureRev, or any error of a proposal, such as a timeout.</exception>
     public async ValueTask<CompactionResponse> CompactAsync(CompactionRequest request, CallContext call)
     {
-        await _guard.RequireAdminForChangeAsync(call).ConfigureAwait(false);
-        var response = (CompactionResponse)await _guard
-            .ProposeAsync(_proposer, new InternalRaftRequest { Compaction = request }, call, NotCancelled)
+        var proposal = new InternalRaftRequest { Compaction = request };
+        var response = (CompactionResponse)await _audit.WatchAsync(ProposeAsAdminAsync(proposal, call), proposal, call)
             .ConfigureAwait(false);
         if (request.Physical)
             await _compactions.WaitAsync(request.Revision, call.Cancellation).ConfigureAwait(false);
@@ -164,10 +165,17 @@ public sealed partial class KvService
             return kv._txns.Read(request);
         });
 
-    private ValueTask<IMessage> ProposeWriteAsync(InternalRaftRequest request, CallContext call) =>
-        PrefixQuotas is { } quotas
+    private ValueTask<IMessage> ProposeWriteAsync(InternalRaftRequest request, CallContext call) => _audit.WatchAsync(
+        PrefixQuotas is { } quotas && request.DeleteRange is null
             ? quotas.ProposeAsync(request, call)
-            : _guard.ProposeAsync(_proposer, request, call, NotCancelled);
+            : _guard.ProposeAsync(_proposer, request, call, NotCancelled),
+        request, call);
+
+    private async ValueTask<IMessage> ProposeAsAdminAsync(InternalRaftRequest request, CallContext call)
+    {
+        await _guard.RequireAdminForChangeAsync(call).ConfigureAwait(false);
+        return await _guard.ProposeAsync(_proposer, request, call, NotCancelled).ConfigureAwait(false);
+    }
 
     /// <summary>
     /// Checks a transaction's response size and read revisions before it is proposed, because afterwards it cannot

@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using EtcdNet.Core.Audit;
 using EtcdNet.Core.Auth;
 using EtcdNet.Core.Calls;
 using EtcdNet.Core.Consensus.Proposals;
@@ -42,6 +43,9 @@ public sealed class LeaseService(
     /// members may have a different minimum.
     /// </summary>
     internal long TtlMin { get; init; }
+
+    /// <summary>Records the revocations; null for none.</summary>
+    internal KeyAudit? Audit { get; init; }
 
     /// <summary>
     /// Grants a lease. If the ID is 0, the server picks a positive ID. A TTL below the minimum is raised.
@@ -98,7 +102,8 @@ public sealed class LeaseService(
     public async ValueTask<LeaseRevokeResponse> LeaseRevokeAsync(LeaseRevokeRequest request, CallContext context)
     {
         var proposal = new InternalRaftRequest { LeaseRevoke = new LeaseRevokeRequest { ID = request.ID } };
-        var answer = (LeaseRevokeResponse)await ProposeAsync(proposal, context);
+        ValueTask<IMessage> outcome = ProposeAsync(proposal, context);
+        var answer = (LeaseRevokeResponse)await (Audit?.WatchAsync(outcome, proposal, context) ?? outcome);
         answer.Header = Header(answer.Header);
         return answer;
     }

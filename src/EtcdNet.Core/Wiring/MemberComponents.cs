@@ -1,3 +1,4 @@
+using EtcdNet.Core.Audit;
 using EtcdNet.Core.Consensus;
 using EtcdNet.Core.Consensus.Peers;
 using EtcdNet.Core.Inspection;
@@ -38,7 +39,10 @@ internal sealed class MemberComponents : IDisposable
         Auth = new MemberAuth(context, Serving);
         Keys = new KeyInspector(machine, core, Auth.Guard);
         var etcdPeers = new EtcdPeers(() => core.Client);
-        Leases = new MemberLeases(context, etcdPeers);
+        var auditLines = new AuditFormatter(options.Name, () => storage.History.Identity.Id, time);
+        Audit = new KeyAudit(
+            options.AuditOutput, options.AuditExclusions, auditLines, Auth.Guard.IdentifyAsync, time, log);
+        Leases = new MemberLeases(context, etcdPeers, Audit);
         Cluster = new MemberCluster(context, Serving);
         Integrity = new MemberIntegrity(context, etcdPeers);
         Snapshots = new DatabaseSnapshots(machine, core.Applier.Run, time, log, core.Stopped);
@@ -75,6 +79,8 @@ internal sealed class MemberComponents : IDisposable
     public MemberAuth Auth { get; }
 
     public KeyInspector Keys { get; }
+
+    public KeyAudit Audit { get; }
 
     public MemberLeases Leases { get; }
 

@@ -1,3 +1,4 @@
+using EtcdNet.Core.Audit;
 using EtcdNet.Core.Auth;
 using EtcdNet.Core.Consensus;
 using EtcdNet.Core.Leases;
@@ -10,7 +11,7 @@ namespace EtcdNet.Core.Wiring;
 /// <summary>Wires up the expiry of leases, and the routing of renewals to the leader.</summary>
 internal sealed class MemberLeases
 {
-    public MemberLeases(MemberContext context, EtcdPeers peers)
+    public MemberLeases(MemberContext context, EtcdPeers peers, KeyAudit audit)
     {
         (MemberOptions options, _, MemberCore core, TimeProvider time, ILogger log, _) = context;
         var proposer = new RootProposer(core.Proposer, context.Machine.Auth);
@@ -19,7 +20,10 @@ internal sealed class MemberLeases
             Checkpoints = options.LeaseCheckpoints != false,
             Timestamps = core.Progress.GetLeaseTimestamp,
         };
-        Expirer = new LeaseExpirer(context.Machine.Leases, proposer, core.Reads, core.State, time, expiry, log);
+        Expirer = new LeaseExpirer(context.Machine.Leases, proposer, core.Reads, core.State, time, expiry, log)
+        {
+            Audit = audit,
+        };
         Checkpoints = new CheckpointGuard(
             Expirer, context.Machine.Members, context.Storage.MemberId, options.LeaseCheckpoints == true ? null : peers,
             proposer, time, log);

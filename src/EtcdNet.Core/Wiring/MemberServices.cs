@@ -32,7 +32,7 @@ public sealed record MemberServices(
         var audit = new AuditLog(context.Log);
         var kv = new KvService(
             machine, core.Proposer, core.Reads, guard, headers, capacity.Quota, capacity.Housekeeping.Compactions,
-            context.Options.TxnOpsMax, context.Time);
+            parts.Audit, context.Options.TxnOpsMax, context.Time);
         var watch = new WatchService(parts.WatchHub, store, headers, parts.Leader, context.Time, guard, streamsEnd)
         {
             Diverged = core.State.Divergence.Found,
@@ -42,6 +42,7 @@ public sealed record MemberServices(
             capacity.Quota.CheckLeaseGrantAsync, streamsEnd)
         {
             TtlMin = context.Options.LeaseTtlMin,
+            Audit = parts.Audit,
         };
         var cluster = new ClusterService(
             machine.Members, core.Reads, guard, parts.Serving, headers, parts.Cluster.Changes, audit);

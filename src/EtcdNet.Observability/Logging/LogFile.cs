@@ -6,7 +6,8 @@ namespace EtcdNet.Observability.Logging;
 /// <summary>Opens and creates log files.</summary>
 internal static partial class LogFile
 {
-    private const UnixFileMode Private = UnixFileMode.UserRead | UnixFileMode.UserWrite;
+    /// <summary>The mode of a new file.</summary>
+    public const UnixFileMode Private = UnixFileMode.UserRead | UnixFileMode.UserWrite;
 
     /// <summary>F_SETFL of fcntl.</summary>
     private const int SetStatusFlags = 4;

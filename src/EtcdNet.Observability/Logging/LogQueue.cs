@@ -36,6 +36,7 @@ internal sealed class LogQueue : ILogEventSink
     private readonly Stream? _stream;
     private readonly ILogEventSink? _sink;
     private readonly LogFormat _format;
+    private readonly TimeSpan _linger;
     private readonly object _gate = new();
     private readonly Queue<Entry> _entries = new();
     private readonly TaskCompletionSource _closed = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -46,9 +47,12 @@ internal sealed class LogQueue : ILogEventSink
     private bool _isClosing;
 
     /// <summary>Writes formatted lines to a stream, which the queue owns.</summary>
-    public LogQueue(Stream stream, LogFormat format)
+    /// <param name="stream">The output.</param>
+    /// <param name="format">The format of the lines.</param>
+    /// <param name="linger">How long an idle queue collects lines, to save a wake-up and a write for each.</param>
+    public LogQueue(Stream stream, LogFormat format, TimeSpan linger = default)
     {
-        (_stream, _format) = (stream, format);
+        (_stream, _format, _linger) = (stream, format, linger);
         Start();
     }
 
@@ -70,6 +74,14 @@ internal sealed class LogQueue : ILogEventSink
         int limit = logEvent.Level == LogEventLevel.Fatal ? FatalBytesMax
             : logEvent.MessageTemplate.Text == AuditMessage ? AuditBytesMax
             : OrdinaryBytesMax;
+        Add(entry, limit);
+    }
+
+    /// <summary>Queues a formatted line, which ends with a line break, for the stream.</summary>
+    public void Write(byte[] line) => Add(new Entry(line, LineOverheadBytes + line.Length), OrdinaryBytesMax);
+
+    private void Add(Entry entry, int limit)
+    {
         lock (_gate)
         {
             if (_isClosing)
@@ -121,7 +133,8 @@ internal sealed class LogQueue : ILogEventSink
     {
         _entries.Enqueue(entry);
         _bytes += entry.Bytes;
-        Monitor.Pulse(_gate);
+        if (_entries.Count == 1)
+            Monitor.Pulse(_gate);
     }
 
     private void Run()
@@ -160,6 +173,8 @@ internal sealed class LogQueue : ILogEventSink
                 if (_isClosing)
                     return null;
                 Monitor.Wait(_gate);
+                if (_linger > TimeSpan.Zero && !_isClosing)
+                    Monitor.Wait(_gate, _linger);
             }
             int bytes = 0;
             do
