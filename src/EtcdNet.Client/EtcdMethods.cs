@@ -24,6 +24,9 @@ internal static class EtcdMethods
     public static UnaryMethod<CompactionRequest, CompactionResponse> Compact => field ??= new(Kv);
     public static StreamingMethod<WatchRequest, WatchResponse> Watch =>
         field ??= new("etcdserverpb.Watch", MethodType.DuplexStreaming);
+    public static UnaryMethod<BrowseRequest, BrowseResponse> Browse => field ??= new("etcdnetpb.Inspection");
+    public static UnaryMethod<KeyHistoryRequest, KeyHistoryResponse> KeyHistory =>
+        field ??= new("etcdnetpb.Inspection");
     public static UnaryMethod<UsageRequest, UsageResponse> Usage => field ??= new("etcdnetpb.Inspection");
     public static UnaryMethod<SettingsRequest, SettingsResponse> Settings => field ??= new("etcdnetpb.Inspection");
 

@@ -51,6 +51,16 @@ internal static class ClientCommand
     public static async Task<ClusterClient> CreateClientAsync(CommandCall call) =>
         CreateClient(call, await ReadOptionsAsync(call, ConnectionFlags()).ConfigureAwait(false));
 
+    /// <summary>Returns a client for many requests, which limits their responses and waits for rate limits.</summary>
+    public static async Task<ClusterClient> CreatePagingClientAsync(CommandCall call)
+    {
+        ClientOptions options = await ReadOptionsAsync(call, ConnectionFlags()).ConfigureAwait(false);
+        return new(new CommandSettings(options with { ResponseBytesMax = RangePages.ResponseBytesMax }))
+        {
+            WaitForLimits = ClusterClient.BulkWait,
+        };
+    }
+
     /// <summary>Returns a client, which connects at its first call.</summary>
     public static ClusterClient CreateClient(CommandCall call, ClientOptions options) =>
         new(new CommandSettings(options)) { WaitForMembers = call.Dialect.WaitOf(call, options) };

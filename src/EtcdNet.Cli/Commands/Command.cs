@@ -114,6 +114,9 @@ internal sealed record CommandTerminal(
     /// <summary>Standard output for bytes that may not be text; null if there is only <see cref="Output"/>.</summary>
     public Stream? RawOutput { get; init; }
 
+    /// <summary>Whether the output is a pipe that its reader has closed.</summary>
+    public bool IsOutputClosed => RawOutput is StandardStream { IsBroken: true };
+
     /// <summary>Returns the undecoded command line; null if it is unavailable.</summary>
     public Func<byte[]?> ReadRawCommandLine { get; init; } = ProcFile.RawCommandLine;
 
@@ -132,7 +135,7 @@ internal sealed record CommandTerminal(
     public void WriteRaw(ReadOnlyMemory<byte> bytes)
     {
         RawOutput?.Write(bytes.Span);
-        if (RawOutput is null or StandardStream { IsBroken: true } || RawOutput == Stream.Null)
+        if (RawOutput is null || IsOutputClosed || RawOutput == Stream.Null)
             throw new IOException("standard output was closed before all data was written");
     }
 }

@@ -22,7 +22,7 @@ internal static class CommandSuggestion
             "set" => "put",
             "compact" => "compaction",
             "delete" or "remove" or "rm" => "del",
-            "list" or "ls" => "get --prefix",
+            "list" => "ls",
             "backup" => "snapshot save",
             _ => CommandTable.All
                 .FirstOrDefault(command => command.Name.EndsWith($" {word}", StringComparison.Ordinal))?.Name,

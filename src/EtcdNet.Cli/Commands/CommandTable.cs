@@ -14,7 +14,7 @@ internal static class CommandTable
         new("Keys",
         [
             PutCommand.Definition, GetCommand.Definition, DelCommand.Definition, TxnCommand.Definition,
-            WatchCommand.Definition,
+            WatchCommand.Definition, LsCommand.Definition, HistoryCommand.Definition,
         ]),
         new("Diagnostics",
         [

@@ -42,7 +42,7 @@ internal class Dialect
     public virtual void ReadVariable(CommandCall call, Flag flag, string text, bool isForOutput)
     {
         bool isChosen = call.Flags.IsGiven(flag.Name)
-            || (flag.Name == "write-out" && call.Flags.IsGiven("print-value-only"));
+            || (flag.Name == "write-out" && (call.Flags.IsGiven("print-value-only") || call.Flags.IsGiven("decode")));
         if (isForOutput ? !isChosen && text != "simple" : !isChosen || flag.Name != "endpoints")
             ClientEnvironment.Set(call, flag, text, ignoresInvalid: isForOutput);
     }

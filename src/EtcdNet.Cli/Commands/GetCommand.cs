@@ -1,3 +1,4 @@
+using EtcdNet.Cli.Client;
 using EtcdNet.Client;
 using EtcdNet.Configuration.Flags;
 using EtcdNet.Protocol.Etcdserverpb;
@@ -9,10 +10,13 @@ namespace EtcdNet.Cli.Commands;
 /// <summary><c>etcdnet get</c>.</summary>
 internal static class GetCommand
 {
+    private const int FirstPageKeys = 16;
+
     // In the order of SortTarget.
     private static readonly string[] s_targets = ["KEY", "VERSION", "CREATE", "MODIFY", "VALUE"];
 
-    public static Command Definition { get; } = new("get", KeyArguments.Words, """
+    /// <summary>The command with only the flags of etcdctl.</summary>
+    public static Command Basic { get; } = new("get", KeyArguments.Words, """
         Reads a key or a range of keys.
         RANGE_END is exclusive. On a terminal, control characters and invalid UTF-8 are shown as escapes.
         """,
@@ -31,6 +35,10 @@ internal static class GetCommand
         KeyArguments.Consistency,
         .. ClientCommand.EtcdctlFlags(),
     ], RunAsync);
+
+    public static Command Definition { get; } = new(Basic.Name, Basic.Words, Basic.Help,
+        [Command.Switch("decode", "Show Kubernetes values as text, in the simple format."), .. Basic.Flags],
+        static call => call.Flags.Bool("decode") ? DecodeAsync(call) : RunAsync(call));
 
     /// <summary>Returns the request that the arguments describe.</summary>
     public static RangeRequest RequestOf(CommandCall call)
@@ -74,6 +82,32 @@ internal static class GetCommand
             new KeyPrinter(call).PrintCount(response);
         else
             new KeyPrinter(call).Print(response, call.Flags.Bool("print-value-only"));
+        return 0;
+    }
+
+    /// <summary>Reads the keys in pages at one revision, unless the server must sort them.</summary>
+    private static async Task<int> DecodeAsync(CommandCall call)
+    {
+        if (call.Flags.Text("write-out") != "simple")
+            throw CommandArguments.Wrong("--decode is only for --write-out=simple");
+        RangeRequest request = Read(call);
+        if (request.CountOnly || request.SortOrder != SortOrder.None)
+            return await RunAsync(call).ConfigureAwait(false);
+        using ClusterClient client = await ClientCommand.CreatePagingClientAsync(call).ConfigureAwait(false);
+        var printer = new KeyPrinter(call);
+        long left = request.Limit > 0 ? request.Limit : long.MaxValue;
+        request.Limit = FirstPageKeys;
+        RangeResponse page;
+        do
+        {
+            request.Limit = Math.Min(request.Limit, left);
+            page = await RangePages.NextAsync(next => client.ReadAsync(EtcdMethods.Range, next), request)
+                .ConfigureAwait(false);
+            request.Revision = request.Revision > 0 ? request.Revision : page.Header.Revision;
+            left -= page.Kvs.Count;
+            printer.Print(page, call.Flags.Bool("print-value-only"));
+        }
+        while (page.More && left > 0 && !call.Terminal.IsOutputClosed);
         return 0;
     }
 }

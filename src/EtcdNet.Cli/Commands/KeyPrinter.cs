@@ -1,7 +1,7 @@
 using System.Text;
 using EtcdNet.Cli.Commands.Etcdctl;
 using EtcdNet.Cli.Terminal;
-using EtcdNet.Platform;
+using EtcdNet.Operations.Diagnostics;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.Mvccpb;
 using EtcdNet.Runtime;
@@ -17,9 +17,7 @@ internal sealed class KeyPrinter(CommandCall call)
 {
     private readonly string _format = call.Flags.Text("write-out");
     private readonly bool _isHex = call.Flags.Bool("hex");
-
-    /// <summary>Whether the output is a pipe that its reader has closed.</summary>
-    public bool IsClosed => call.Terminal.RawOutput is StandardStream { IsBroken: true };
+    private readonly bool _decodes = call.Flags.IsGiven("decode") && call.Flags.Bool("decode");
 
     /// <summary>Returns the type of an event.</summary>
     public static string NameOf(Event change) => change.Type == Event.Types.EventType.Put ? "PUT" : "DELETE";
@@ -113,7 +111,10 @@ internal sealed class KeyPrinter(CommandCall call)
         {
             if (!valuesOnly)
                 WriteLine(output, pair.Key);
-            WriteLine(output, pair.Value);
+            if (_decodes && KubernetesValue.Describe(pair.Value.Span) is { } text)
+                output.Write(Encoding.UTF8.GetBytes(text));
+            else
+                WriteLine(output, pair.Value);
         }
     }
 

@@ -102,7 +102,7 @@ internal static class TxnCommand
     {
         string[] words = InputLines.Split(line);
         Command command = Array.Find(
-            [GetCommand.Definition, PutCommand.Definition, DelCommand.Definition],
+            [GetCommand.Basic, PutCommand.Definition, DelCommand.Definition],
             each => words.Length > 1 && each.Name == words[0])
             ?? throw new FormatException("expected get, put or del with a key, or an empty line");
         CommandCall request = InputLines.Parse(call, command, words[1..]);

@@ -70,7 +70,7 @@ internal class WatchCommand(CommandCall call)
         using var watch = new ResumingWatch(client, range, call.Warn, default);
         WatchResponse first = await watch.NextAsync().ConfigureAwait(false);
         await FollowAsync(watch, first, range, program).ConfigureAwait(false);
-        return _printer.IsClosed
+        return call.Terminal.IsOutputClosed
             ? 0
             : throw new ExitException(ExitException.Interrupted, "watch is canceled by the server");
     }
@@ -101,7 +101,7 @@ internal class WatchCommand(CommandCall call)
         var ended = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         Task reading = Task.Run(() => ReadLinesAsync(client, ended));
         await (await Task.WhenAny(reading, ended.Task).ConfigureAwait(false)).ConfigureAwait(false);
-        return _printer.IsClosed ? 0 : EndOfInput();
+        return call.Terminal.IsOutputClosed ? 0 : EndOfInput();
     }
 
     private async Task ReadLinesAsync(ClusterClient template, TaskCompletionSource ended)
@@ -123,7 +123,7 @@ internal class WatchCommand(CommandCall call)
                 {
                     watch.Dispose();
                     client.Dispose();
-                    if (!followed.IsCompletedSuccessfully || _printer.IsClosed)
+                    if (!followed.IsCompletedSuccessfully || call.Terminal.IsOutputClosed)
                         ended.TrySetFromTask(followed);
                 }, TaskScheduler.Default);
             }
@@ -159,7 +159,7 @@ internal class WatchCommand(CommandCall call)
                     call.Terminal.Output.WriteLine($"progress notify: {next.Header.Revision}");
                 _printer.Print(next);
             }
-            if (_printer.IsClosed)
+            if (call.Terminal.IsOutputClosed)
                 return;
             foreach (Event change in program.Length > 0 ? next.Events : [])
                 await RunProgramAsync(program, change, next.Header).ConfigureAwait(false);

@@ -58,7 +58,7 @@ internal static class LeaseCommands
         bool Renewed(LeaseKeepAliveResponse lease)
         {
             call.Print(lease, [$"{name} keepalived with TTL({lease.TTL})"]);
-            return !isOnce && !new KeyPrinter(call.Call).IsClosed;
+            return !isOnce && !call.Call.Terminal.IsOutputClosed;
         }
 
         bool Failed(ClientCallException error)

@@ -75,7 +75,7 @@ internal static class LockCommands
         await foreach (RangeResponse leader in QueueOf(call).ObserveAsync(stop).ConfigureAwait(false))
         {
             printer.Print(leader);
-            if (printer.IsClosed)
+            if (call.Call.Terminal.IsOutputClosed)
                 return;
         }
     }

@@ -7,7 +7,8 @@ namespace EtcdNet.Cli.Commands.Etcdctl;
 internal static class LinkCommands
 {
     /// <summary>Returns a command without the arguments that only etcdnet accepts.</summary>
-    public static Command SyntaxOf(Command command) => MemberArgument.WithoutNames(command);
+    public static Command SyntaxOf(Command command) =>
+        command.Name == "get" ? GetCommand.Basic : MemberArgument.WithoutNames(command);
 
     /// <summary>Returns a command as a link runs it.</summary>
     public static Command For(string tool, Command command) => command.Name == "watch"
