@@ -41,9 +41,7 @@ internal static class DiffCommand
             if (isJson)
                 call.Print(EtcdctlJson.Format(change.ToEvent()));
             else
-                call.Print(change);
-            foreach (string line in hasValues && !isJson ? ValueDiff.Describe(change) : [])
-                call.Print($"    {line}", line[0]);
+                call.Print(change, hasValues);
         }
         call.Progress.End();
         call.Note($"From revision {from} to {to}: {counts}.");

@@ -1,7 +1,6 @@
 using System.Buffers;
 using System.IO.Compression;
 using System.IO.Pipelines;
-using System.Security.Cryptography;
 using System.Text;
 using System.Text.Json;
 using EtcdNet.Protocol.Mvccpb;
@@ -17,12 +16,12 @@ internal sealed class DumpReader(Stream input)
         + "in UTF-8 or in UTF-16 with a byte order mark, and compressed only with gzip";
     private const int EntryBytesMax = 256 << 20;
 
-    private readonly HashSet<long> _keyHashes = [];
     private byte[] _buffer = new byte[1 << 16];
     private Memory<byte> _unread;
     private JsonReaderState _state = new(new() { AllowTrailingCommas = true, AllowMultipleValues = true });
     private string _field = "";
-    private bool _isAtCheck;
+    private string _headerField = "";
+    private int _documents;
     private bool _isAtEnd;
     private bool _isRecognized;
 
@@ -37,6 +36,28 @@ internal sealed class DumpReader(Stream input)
 
     /// <summary>Whether <see cref="DumpWriter.CheckText"/> was changed. It is known after the last key.</summary>
     public bool IsGarbled { get; private set; }
+
+    /// <summary>The prefix that the dump was made from; null if it names none, or if several were joined.</summary>
+    public ByteString? Prefix { get => _documents == 1 ? field : null; private set; }
+
+    /// <summary>Whether the first bytes of a file are those of a dump or of the output of etcdctl.</summary>
+    public static async Task<bool> IsDumpAsync(byte[] head)
+    {
+        try
+        {
+            using Stream text = await DecodeAsync(new MemoryStream(head)).ConfigureAwait(false);
+            byte[] start = new byte[256];
+            int length = await text.ReadAtLeastAsync(start, start.Length, false).ConfigureAwait(false);
+            var json = new Utf8JsonReader(start.AsSpan(0, length), isFinalBlock: false, default);
+            return json.Read() && json.Read() && json.TokenType == JsonTokenType.PropertyName
+                && IsField(json.GetString());
+        }
+        catch (Exception error) when (error
+            is JsonException or InvalidDataException or InvalidOperationException or ArgumentException)
+        {
+            return false;
+        }
+    }
 
     /// <summary>Removes gzip compression and a byte order mark, and converts the text to UTF-8.</summary>
     public static async Task<Stream> DecodeAsync(Stream raw, bool mayBeCompressed = true)
@@ -62,6 +83,9 @@ internal sealed class DumpReader(Stream input)
         while (Next() is { } pair)
             yield return pair;
     }
+
+    private static bool IsField(string? name) =>
+        name is "format" or "revision" or "keys" or "header" or "kvs" or "more" or "count";
 
     private static KeyValue Parse(JsonElement entry, bool isEtcdctl)
     {
@@ -126,10 +150,14 @@ internal sealed class DumpReader(Stream input)
         var json = new Utf8JsonReader(_unread.Span, _isAtEnd, _state);
         if (!json.Read())
             return false;
-        if (json is { CurrentDepth: 1, TokenType: JsonTokenType.PropertyName })
+        if (json.CurrentDepth == 0)
+        {
+            _documents += json.TokenType == JsonTokenType.EndObject ? 1 : 0;
+        }
+        else if (json is { CurrentDepth: 1, TokenType: JsonTokenType.PropertyName })
         {
             _field = json.GetString()!;
-            if (_field is not ("format" or "revision" or "keys" or "header" or "kvs" or "more" or "count"))
+            if (!IsField(_field))
                 throw new FormatException($"unknown field \"{_field}\"");
         }
         else if (json.CurrentDepth == 1)
@@ -141,10 +169,7 @@ internal sealed class DumpReader(Stream input)
         }
         else if (_field == "header")
         {
-            IsGarbled |= _isAtCheck && json.GetString() != DumpWriter.CheckText;
-            _isAtCheck = json.TokenType == JsonTokenType.PropertyName && json.ValueTextEquals(DumpWriter.CheckField);
-            // etcdctl prints only its header if there are no keys.
-            _isRecognized |= json.TokenType == JsonTokenType.PropertyName && !_isAtCheck;
+            ReadHeader(ref json);
         }
         else if (json.CurrentDepth == 2 && _field is "keys" or "kvs")
         {
@@ -152,13 +177,27 @@ internal sealed class DumpReader(Stream input)
                 return false;
             using (entry)
                 pair = Parse(entry.RootElement, isEtcdctl: _field == "kvs");
-            if (!_keyHashes.Add(BitConverter.ToInt64(SHA256.HashData(pair.Key.Span))))
-                throw new InvalidDataException($"the input repeats the key {pair.Key.ToStringUtf8()}");
             MayLackValues = (MayLackValues || Count == 0) && _field == "kvs" && pair.Value.IsEmpty;
             Count++;
         }
         (_state, _unread) = (json.CurrentState, _unread[(int)json.BytesConsumed..]);
         return true;
+    }
+
+    private void ReadHeader(ref Utf8JsonReader json)
+    {
+        if (json.TokenType == JsonTokenType.PropertyName)
+        {
+            _headerField = json.GetString()!;
+            // etcdctl prints only its header if there are no keys.
+            _isRecognized |= _headerField is not (DumpWriter.CheckField or "prefix" or "prefix_base64");
+            return;
+        }
+        if (_headerField == DumpWriter.CheckField)
+            IsGarbled |= json.GetString() != DumpWriter.CheckText;
+        else if (_headerField is "prefix" or "prefix_base64")
+            Prefix = BytesOf(JsonElement.ParseValue(ref json), isBase64: _headerField != "prefix");
+        _headerField = "";
     }
 
     private void Fill()

@@ -27,11 +27,16 @@ internal static class DumpWriter
     private const int ChunkBytes = 1 << 16;
 
     /// <summary>Passes the document to <c>write</c> in chunks, and returns the number of keys.</summary>
+    /// <param name="pairs">All keys with the prefix.</param>
+    /// <param name="prefix">The prefix. It is in the header, whose fields every release accepts.</param>
+    /// <param name="revision">The revision of the keys; 0 to omit it.</param>
+    /// <param name="write">Receives the chunks.</param>
     public static async Task<long> WriteAsync(
-        IAsyncEnumerable<KeyValue> pairs, long revision, Action<ReadOnlyMemory<byte>> write)
+        IAsyncEnumerable<KeyValue> pairs, ByteString prefix, long revision, Action<ReadOnlyMemory<byte>> write)
     {
         var buffer = new ArrayBufferWriter<byte>();
-        Encoding.UTF8.GetBytes($"{{\"format\":\"{Format}\",\"revision\":{revision},\"keys\":[", buffer);
+        string at = revision > 0 ? $"\"revision\":{revision}," : "";
+        Encoding.UTF8.GetBytes($"{{\"format\":\"{Format}\",{at}\"keys\":[", buffer);
         var line = new ArrayBufferWriter<byte>();
         long count = 0;
         bool hasUnicode = false;
@@ -46,16 +51,31 @@ internal static class DumpWriter
             write(buffer.WrittenMemory);
             buffer.ResetWrittenCount();
         }
-        string check = hasUnicode ? $",\"header\":{{\"{CheckField}\":\"{CheckText}\"}}" : "";
-        JsonOutput.Escape(Encoding.UTF8.GetBytes($"\n]{check}}}\n"), buffer, static _ => true);
+        buffer.Write("\n],\"header\":"u8);
+        line.ResetWrittenCount();
+        WriteHeader(line, prefix, hasUnicode);
+        JsonOutput.Escape(line.WrittenSpan, buffer, static _ => true);
+        buffer.Write("}\n"u8);
         write(buffer.WrittenMemory);
         return count;
+    }
+
+    private static Utf8JsonWriter JsonTo(ArrayBufferWriter<byte> buffer) =>
+        new(buffer, new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping });
+
+    private static void WriteHeader(ArrayBufferWriter<byte> buffer, ByteString prefix, bool hasUnicode)
+    {
+        using Utf8JsonWriter json = JsonTo(buffer);
+        json.WriteStartObject();
+        if (WriteBytes(json, "prefix", prefix) || hasUnicode)
+            json.WriteString(CheckField, CheckText);
+        json.WriteEndObject();
     }
 
     /// <summary>Returns whether the entry has text other than ASCII.</summary>
     private static bool WritePair(ArrayBufferWriter<byte> buffer, KeyValue pair)
     {
-        using var json = new Utf8JsonWriter(buffer, new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping });
+        using Utf8JsonWriter json = JsonTo(buffer);
         json.WriteStartObject();
         bool hasUnicode = WriteBytes(json, "key", pair.Key);
         hasUnicode |= WriteBytes(json, "value", pair.Value);

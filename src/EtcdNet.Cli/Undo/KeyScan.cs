@@ -46,6 +46,13 @@ internal static class KeyScan
             (await range(new RangeRequest(First(prefix, at)) { CountOnly = true }).ConfigureAwait(false)).Count;
     }
 
+    /// <summary>Returns keys from a file in the form of a scan. A dependency makes LINQ's method ambiguous.</summary>
+    public static async IAsyncEnumerable<KeyValue> Of(IEnumerable<KeyValue> pairs)
+    {
+        foreach (KeyValue pair in pairs)
+            yield return pair;
+    }
+
     /// <summary>Reads all keys with a prefix at one revision.</summary>
     public static async IAsyncEnumerable<KeyValue> ReadAsync(
         Func<RangeRequest, Task<RangeResponse>> range, ByteString prefix, long revision, ProgressMeter progress)

@@ -95,7 +95,7 @@ internal sealed class LiveKeys(ClusterClient client, ProgressMeter progress)
         catch (ClientCallException error) when (Is(error, EtcdError.Compacted))
         {
             throw new IOException($"revision {request.Revision} has been compacted. Use a later revision, or read it "
-                + "from a backup with 'etcdnet revert --source'");
+                + "from a backup with the --source flag of revert or dump");
         }
     }
 

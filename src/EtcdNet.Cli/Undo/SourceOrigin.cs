@@ -5,15 +5,15 @@ using Grpc.Core;
 
 namespace EtcdNet.Cli.Undo;
 
-/// <summary>The state in a snapshot or in backups that a revert returns to.</summary>
-/// <param name="Revision">Its revision.</param>
-/// <param name="HasSameIds">Whether it has the ID of the running cluster, or of one of its members.</param>
+/// <summary>The state in a snapshot, in backups or in a dump that a command reads.</summary>
+/// <param name="Revision">Its revision; 0 for a dump.</param>
+/// <param name="Members">The IDs of its members if it is a snapshot.</param>
 /// <param name="Scan">Reads the keys with the prefix in order.</param>
 /// <param name="Find">Returns its version of a key from <see cref="SourceOrigin.SampleAsync"/>, or null.</param>
 /// <param name="IsDeletion">Returns whether its revision is known to have deleted keys with the prefix.</param>
 internal sealed record SourceState(
-    long Revision, bool HasSameIds, Func<IAsyncEnumerable<KeyValue>> Scan, Func<ByteString, KeyValue?> Find,
-    Func<Task<bool>> IsDeletion);
+    long Revision, IReadOnlyList<ulong>? Members, Func<IAsyncEnumerable<KeyValue>> Scan,
+    Func<ByteString, KeyValue?> Find, Func<Task<bool>> IsDeletion);
 
 /// <summary>
 /// Checks that a source is an earlier state of the running cluster. IDs derive from flags, so unrelated and restored
@@ -52,8 +52,9 @@ internal sealed class SourceOrigin(LiveKeys cluster, ByteString prefix, bool isR
 
     /// <summary>Returns why the source may belong to another cluster, or null.</summary>
     /// <param name="source">The source.</param>
+    /// <param name="hasSameIds">Whether it has the ID of the running cluster, or of one of its members.</param>
     /// <param name="current">The revision of the cluster, read after the source.</param>
-    public async Task<string?> FindDoubtAsync(SourceState source, long current)
+    public async Task<string?> FindDoubtAsync(SourceState source, bool hasSameIds, long current)
     {
         long revision = source.Revision;
         if (revision > current)
@@ -72,7 +73,7 @@ internal sealed class SourceOrigin(LiveKeys cluster, ByteString prefix, bool isR
             hasKeys |= pair.After is not null;
         }
         // Some common keys are not enough here: a cluster that began as a copy of this one has them too.
-        if (!source.HasSameIds)
+        if (!hasSameIds)
             return hasHistory && hasKeys ? null : "its cluster and member IDs differ from this cluster's";
         // Every cluster was once empty, so an empty prefix in the history confirms only a revision that the user chose.
         return (hasHistory && isRevisionGiven) || hasKeys || _sample.Exists(live => live.CreateRevision <= revision)

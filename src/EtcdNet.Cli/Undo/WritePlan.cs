@@ -21,7 +21,8 @@ internal enum LeaseRule
 /// The writes of a revert or load. They are kept in a temporary file, so that exactly what was shown is applied, even
 /// after a compaction, and memory does not grow with their number.
 /// </summary>
-internal sealed class WritePlan(LiveKeys cluster, LeaseRule rule, Action<KeyChange, long> onLeftOut) : IDisposable
+internal sealed class WritePlan(
+    LiveKeys cluster, LeaseRule rule, bool keepsOldValues, Action<KeyChange, long> onLeftOut) : IDisposable
 {
     private readonly BufferedStream _file = new(ScratchFile.Create(Path.GetTempPath(), "the keys"), 1 << 16);
 
@@ -53,11 +54,12 @@ internal sealed class WritePlan(LiveKeys cluster, LeaseRule rule, Action<KeyChan
         Counts.Add(change);
         Leased += isLeased ? 1 : 0;
         Bytes += LiveKeys.SizeOf(change);
-        change.Before?.Value = ByteString.Empty;
+        if (!keepsOldValues)
+            change.Before?.Value = ByteString.Empty;
         Append(change.ToEvent().ToByteArray());
     }
 
-    /// <summary>Returns the writes from the start. They do not include the current values.</summary>
+    /// <summary>Returns the writes from the start. They have the current values only on request.</summary>
     public IEnumerable<KeyChange> Read()
     {
         _file.Position = 0;

@@ -64,6 +64,8 @@ internal static class SnapshotFormats
         }
         if (IsText(head))
         {
+            if (head.IndexOf("\"etcdnet-dump-"u8) >= 0)
+                return "is a dump, not a snapshot; use 'etcdnet load' to write its keys to a cluster";
             return head.TrimStart(" \t\r\n"u8) is [(byte)'<' or (byte)'{', ..]
                 ? "is text (HTML, XML or JSON), not a snapshot; a download may have saved an error response"
                 : "is text, not a snapshot";

@@ -19,13 +19,18 @@ public static class SnapshotInput
     /// <param name="progress">Receives the progress of this call and of reading the result; may be null.</param>
     /// <exception cref="InvalidDataException">The input is empty, truncated, damaged or not a snapshot.</exception>
     /// <exception cref="IOException">The input cannot be read, or the scratch directory is too small.</exception>
-    public static SnapshotFile Open(string path, string scratchDirectory, ProgressMeter? progress = null)
+    public static SnapshotFile Open(string path, string scratchDirectory, ProgressMeter? progress = null) =>
+        Open(OpenStream(path), path, scratchDirectory, progress);
+
+    /// <summary>Opens a path, or <c>-</c> for standard input, without reading it.</summary>
+    /// <exception cref="IOException">The input cannot be opened.</exception>
+    public static Stream OpenStream(string path)
     {
         // /dev/stdin cannot be reopened if it is a socket or belongs to another user.
         if (path is not ("-" or "/dev/stdin"))
-            return Open(SnapshotFile.OpenLocked(path), path, scratchDirectory, progress);
+            return SnapshotFile.OpenLocked(path);
         return Console.IsInputRedirected
-            ? Open(Console.OpenStandardInput(), path, scratchDirectory, progress)
+            ? Console.OpenStandardInput()
             : throw new IOException("standard input is a terminal; pipe a snapshot into this command, or name a file");
     }
 

@@ -5,16 +5,11 @@ using Google.Protobuf;
 
 namespace EtcdNet.Storage.Snapshots;
 
-/// <summary>
-/// The keys with a prefix at one revision of a snapshot file. The file is ordered by revision, so their records are
-/// copied to a temporary file, and only their names are sorted in memory.
-/// </summary>
+/// <summary>The keys with a prefix at one revision of a snapshot file, which is ordered by revision.</summary>
 public sealed class SnapshotKeys : IDisposable
 {
-    private readonly FileStream _records = ScratchFile.Create(Path.GetTempPath(), "the keys");
-
-    // A deletion has the length 0.
-    private readonly List<(byte[] Key, long Offset, int Length)> _versions = [];
+    // A deletion has only its key.
+    private readonly KeySorter _versions = new();
 
     /// <summary>Further keys to look up. <see cref="Collect"/> sets those that exist at the revision.</summary>
     public Dictionary<ByteString, KeyValue?> Others { get; } = [];
@@ -58,36 +53,17 @@ public sealed class SnapshotKeys : IDisposable
                 continue;
             if (isTombstone && revision.Main > oldest)
                 LastDeletion = revision.Main;
-            _versions.Add((key.ToByteArray(), _records.Position, isTombstone ? 0 : row.Value.Length));
-            _records.Write(row.Value.Span);
+            _versions.Add(isTombstone ? new KeyValue { Key = key } : pair);
         }
         if (requested < oldest || requested > newest)
             throw new InvalidDataException($"the snapshot has only the revisions {oldest} to {newest}");
-        _versions.Sort(static (a, b) =>
-            a.Key.AsSpan().SequenceCompareTo(b.Key) is not 0 and var order ? order : b.Offset.CompareTo(a.Offset));
         return requested ?? newest;
     }
 
     /// <summary>Returns the collected keys in order.</summary>
-    public async IAsyncEnumerable<KeyValue> ReadAsync()
-    {
-        for (int i = 0; i < _versions.Count; i++)
-        {
-            (byte[] key, long offset, int length) = _versions[i];
-            if (length == 0 || (i > 0 && key.AsSpan().SequenceEqual(_versions[i - 1].Key)))
-                continue;
-            yield return ReadAt(offset, length);
-        }
-    }
+    public IEnumerable<KeyValue> Read() =>
+        _versions.Read().Select(static latest => latest.Pair).Where(static pair => pair.ModRevision > 0);
 
     /// <inheritdoc/>
-    public void Dispose() => _records.Dispose();
-
-    private KeyValue ReadAt(long offset, int length)
-    {
-        byte[] record = new byte[length];
-        _records.Position = offset;
-        _records.ReadExactly(record);
-        return KeyValue.Parser.ParseFrom(record);
-    }
+    public void Dispose() => _versions.Dispose();
 }

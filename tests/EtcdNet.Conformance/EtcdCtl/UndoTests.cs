@@ -132,7 +132,8 @@ public sealed class UndoTests : IAsyncLifetime
             etcdctl get --prefix k > expected; etcdctl get --prefix k -w json > etcdctl.json
             etcdnet dump k dump.json; etcdctl snapshot save backup.db
             for undo in 'etcdnet load etcdctl.json' 'gzip < dump.json | etcdnet load' \
-                'etcdnet revert k --source backup.db --yes'; do
+                'etcdnet revert k --source backup.db --yes' 'gzip < dump.json | etcdnet revert k --source - --yes' \
+                'gzip < backup.db | etcdnet dump k --source - | etcdnet load --prune --yes'; do
               [ $(etcdctl del --prefix k) = 1500 ]; eval "$undo"; etcdctl get --prefix k | cmp - expected
             done
             etcdctl compaction 9; etcdctl del --prefix k; etcdctl put k0001 other
@@ -141,7 +142,8 @@ public sealed class UndoTests : IAsyncLifetime
         await FailAsync("etcdnet revert k --to-revision 3 --yes", "revision 3 has been compacted");
         await FailAsync("etcdnet revert k --to-revision 9999 --yes", "future revision");
         await FailAsync("etcdnet revert k --to-revision 9999 --source backup.db --yes", "has only the revisions 1 to");
-        await FailAsync("etcdnet revert k --source dump.json --yes", "dump.json: ");
+        await FailAsync("etcdnet revert k --source etcdctl.json --yes", "does not name the prefix");
+        await FailAsync("head -n -1 dump.json | etcdnet revert k --source - --yes", "expected the complete output");
         await FailAsync("etcdnet revert '' --to-revision 9 --yes", "--all-keys");
         await FailAsync("etcdnet dump k dump.json", "already exists");
         await FailAsync("head -n -1 dump.json | etcdnet load --overwrite", "expected the complete output");

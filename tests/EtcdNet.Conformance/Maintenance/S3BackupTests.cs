@@ -243,6 +243,8 @@ public sealed class S3BackupTests : IAsyncLifetime
             async () => (await RunAsync("revert k --to-revision 2 --source s3://backups/prod --yes")).ExitCode == 0,
             s_limit);
         Assert.Equal("k\nold\n", (await RunAsync("get k")).Output);
+        Assert.Contains("{\"key\":\"k\",\"value\":\"old\"}",
+            (await RunAsync("dump k --to-revision 2 --source s3://backups/prod")).Output, StringComparison.Ordinal);
 
         Task<CommandResult> RunAsync(string words) => Command.RunAsync(
             ServerTarget.EtcdNet.Binary, [.. words.Split(' '), "--endpoints", server.Endpoint], null, _environment);

@@ -50,6 +50,8 @@ public sealed class DamagedBackupsTests(ITestOutputHelper output)
             bool isRestored = await Task.Run(() => Restore(folder.Path, target, moment));
             bool isReverted = await RevertAsync(folder.Path, target, moment);
             Assert.True(!isIntact || (isRestored && isReverted), "the intact files of all members were refused");
+            if (isIntact)
+                Assert.Equal(moment.Keys, await DumpAsync(folder.Path, target));
             successes += isRestored ? 1 : 0;
         }
         output.WriteLine($"{successes} of {rounds} restores succeeded");
@@ -133,6 +135,14 @@ public sealed class DamagedBackupsTests(ITestOutputHelper output)
         {
             return false;
         }
+    }
+
+    private async Task<string> DumpAsync(string folder, string target)
+    {
+        string text = await ClientAsync("dump", "/", "--source", folder, target);
+        using var dump = System.Text.Json.JsonDocument.Parse(text);
+        return string.Concat(dump.RootElement.GetProperty("keys").EnumerateArray()
+            .Select(static pair => $"{pair.GetProperty("key")}\n{pair.GetProperty("value")}\n"));
     }
 
     private async Task<bool> RevertAsync(string folder, string target, Moment moment)

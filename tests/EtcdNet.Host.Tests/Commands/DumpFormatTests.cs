@@ -2,6 +2,7 @@ using System.IO.Compression;
 using System.Text;
 using EtcdNet.Cli.Undo;
 using EtcdNet.Protocol.Mvccpb;
+using EtcdNet.Storage.Progress;
 using Google.Protobuf;
 
 namespace EtcdNet.Host.Tests.Commands;
@@ -25,14 +26,15 @@ public sealed class DumpFormatTests
                 }),
             ];
             List<byte> dump = [];
-            await DumpWriter.WriteAsync(StreamAsync(pairs), 7, bytes => dump.AddRange(bytes.Span));
+            ByteString prefix = BytesOf(random, seed % 5);
+            await DumpWriter.WriteAsync(StreamAsync(pairs), prefix, seed % 3, bytes => dump.AddRange(bytes.Span));
             Assert.True(Ascii.IsValid(dump.ToArray()));
             string text = Encoding.UTF8.GetString([.. dump]).Replace("\n", "\r\n", StringComparison.Ordinal);
-            Assert.Equal(pairs, await ReadAsync(Encoding.UTF8.GetBytes(text)));
+            Assert.Equal(pairs, await ReadAsync(Encoding.UTF8.GetBytes(text), prefix));
             foreach (Encoding encoding in (Encoding[])[Encoding.UTF8, Encoding.Unicode, Encoding.BigEndianUnicode])
             {
-                Assert.Equal(pairs, await ReadAsync(encoding.GetBytes('\ufeff' + text)));
-                Assert.Equal(pairs, await ReadAsync(Gzip(encoding.GetBytes('\ufeff' + text))));
+                Assert.Equal(pairs, await ReadAsync(encoding.GetBytes('\ufeff' + text), prefix));
+                Assert.Equal(pairs, await ReadAsync(Gzip(encoding.GetBytes('\ufeff' + text)), prefix));
             }
             foreach (int length in (int[])[random.Next(dump.Count - 1), dump.Count - 2, dump.Count - 3, dump.Count - 4])
                 await Assert.ThrowsAsync<InvalidDataException>(() => ReadAsync([.. dump[..length]]));
@@ -66,7 +68,7 @@ public sealed class DumpFormatTests
     {
         KeyValue[] pairs = [new() { Key = ByteString.CopyFrom(97), Value = ByteString.CopyFromUtf8("Z\u00fcrich") }];
         List<byte> dump = [];
-        await DumpWriter.WriteAsync(StreamAsync(pairs), 7, bytes => dump.AddRange(bytes.Span));
+        await DumpWriter.WriteAsync(StreamAsync(pairs), ByteString.Empty, 7, bytes => dump.AddRange(bytes.Span));
         // This is the output of jq.
         string text = System.Text.RegularExpressions.Regex.Unescape(Encoding.ASCII.GetString([.. dump]));
         Assert.Equal(pairs, await ReadAsync(Encoding.UTF8.GetBytes(text)));
@@ -146,12 +148,14 @@ public sealed class DumpFormatTests
         return result.ToArray();
     }
 
-    private static async Task<KeyValue[]> ReadAsync(byte[] bytes)
+    private static async Task<KeyValue[]> ReadAsync(byte[] bytes, ByteString? prefix = null)
     {
-        using Stream input = await DumpReader.DecodeAsync(new MemoryStream(bytes));
-        var reader = new DumpReader(input);
-        KeyValue[] pairs = [.. reader.Read()];
-        Assert.False(reader.IsGarbled);
-        return pairs;
+        using var keys = new DumpKeys();
+        await keys.CollectAsync(new MemoryStream(bytes), new ProgressMeter());
+        Assert.False(keys.Input.IsGarbled);
+        Assert.True(await DumpReader.IsDumpAsync(bytes[..Math.Min(bytes.Length, 4096)]));
+        if (prefix is not null)
+            Assert.Equal(prefix, keys.Input.Prefix);
+        return [.. keys.Read(ByteString.Empty, ByteString.Empty)];
     }
 }
