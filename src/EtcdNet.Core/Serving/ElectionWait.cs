@@ -1,5 +1,4 @@
 using EtcdNet.Core.Consensus.Loop;
-using EtcdNet.Core.Watch;
 
 namespace EtcdNet.Core.Serving;
 
@@ -10,6 +9,9 @@ namespace EtcdNet.Core.Serving;
 /// </summary>
 internal sealed class ElectionWait(Func<bool> hasLeader, TimeSpan electionTimeout, TimeProvider time)
 {
+    /// <summary>The number of election timeouts for which streams outlast the loss of a leader.</summary>
+    public const int TimeoutsMax = 3;
+
     private readonly Lock _gate = new();
     private TaskCompletionSource? _elected;
     private long? _lostAt;
@@ -36,7 +38,7 @@ internal sealed class ElectionWait(Func<bool> hasLeader, TimeSpan electionTimeou
         lock (_gate)
         {
             TimeSpan waited = _lostAt is { } lost ? time.GetElapsedTime(lost) : TimeSpan.Zero;
-            TimeSpan left = (LeaderMonitor.ChecksMax * electionTimeout) - waited;
+            TimeSpan left = (TimeoutsMax * electionTimeout) - waited;
             if (_elected is null || hasLeader() || left <= TimeSpan.Zero)
                 return;
             elected = _elected.Task.WaitAsync(left, time, cancellation);

@@ -1,4 +1,5 @@
 using EtcdNet.Core.Consensus.Proposals;
+using EtcdNet.Core.Serving;
 
 namespace EtcdNet.Core.Watch;
 
@@ -9,7 +10,7 @@ namespace EtcdNet.Core.Watch;
 public sealed class LeaderMonitor : IDisposable
 {
     /// <summary>The number of consecutive checks without a leader after which streams are closed.</summary>
-    internal const int ChecksMax = 3;
+    internal const int ChecksMax = ElectionWait.TimeoutsMax;
 
     private readonly Lock _gate = new();
     private readonly HashSet<Registration> _registrations = [];
