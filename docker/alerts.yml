@@ -278,6 +278,18 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.subject }} in --{{ $labels.flag }} of {{ $labels.instance }} has less than 3 days left"
+      - alert: EtcdClientCertificateExpiresSoon
+        # The member sets the state from each certificate's lifetime, so short-lived ones need no other threshold.
+        expr: etcdnet_client_certificate_expiry_timestamp_seconds{job="etcd", state="expiring"}
+        for: 1h
+        labels: { severity: warning }
+        annotations:
+          summary: "the certificate of a client of {{ $labels.instance }} needs renewal: 'etcdnet doctor' names it"
+      - alert: EtcdClientCertificateExpiryImminent
+        expr: etcdnet_client_certificate_expiry_timestamp_seconds{job="etcd", state=~"imminent|rejected"}
+        labels: { severity: critical }
+        annotations:
+          summary: "a client certificate at {{ $labels.instance }} has expired or soon will: 'etcdnet doctor' names it"
       - alert: EtcdCrlOutdated
         # Many CRLs are valid for only a few days, and an outdated one causes no outage.
         expr: etcdnet_certificate_expiry_timestamp_seconds{job="etcd", kind="crl"} < time()

@@ -140,9 +140,10 @@ internal static class ClientFailure
         { IsTls: false } =>
             $". If it uses TLS, use https:// in {flag}endpoints and set {flag}cacert. "
             + $"If the member is running without TLS, {WrongPortAdvice(flag)}",
-        _ when options is { CertFile.Length: > 0 } =>
-            $". It may have rejected the client certificate: check that {flag}cert has not expired or been revoked "
-            + "and was issued by a CA in the server's --trusted-ca-file",
+        _ when options is { CertFile.Length: > 0 } => ClientTls.FindDateError(options) is { } error
+            ? $", and the certificate in {flag}cert {options.CertFile} {error}"
+            : $". It may have rejected the client certificate: check that {flag}cert has not been revoked and was "
+                + "issued by a CA in the server's --trusted-ca-file",
         _ => $". If it requires a client certificate, set {flag}cert and {flag}key",
     };
 

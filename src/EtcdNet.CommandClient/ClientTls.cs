@@ -4,6 +4,7 @@ using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using EtcdNet.Configuration;
 using EtcdNet.Configuration.Options;
+using EtcdNet.Runtime;
 using EtcdNet.Tls;
 
 namespace EtcdNet.CommandClient;
@@ -30,6 +31,28 @@ internal static class ClientTls
         tls.RemoteCertificateValidationCallback = (connection, certificate, chain, _) => options.SkipVerify
             || VerifyServer(options.ServerName ?? ((SslStream)connection).TargetHostName, certificate, chain, trusted);
         return tls;
+    }
+
+    /// <summary>
+    /// Says why the client's certificate is not valid now, or returns null. That explains a failure, but is no reason
+    /// not to try: the server may not ask for a certificate, or its clock may be the right one.
+    /// </summary>
+    public static string? FindDateError(ClientOptions options)
+    {
+        try
+        {
+            X509Certificate2 own = ReadIdentity(options).TargetCertificate;
+            (DateTime from, DateTime to) = (own.NotBefore.ToUniversalTime(), own.NotAfter.ToUniversalTime());
+            DateTime now = WallClock.Now().UtcDateTime;
+            return now > to ? $"expired at {to:s}Z. Renew it"
+                : now < from ? $"is not valid before {from:s}Z. Check the clocks"
+                : null;
+        }
+        catch (ConfigurationException)
+        {
+            // The files have changed since the command loaded them.
+            return null;
+        }
     }
 
     /// <summary>

@@ -21,11 +21,14 @@ internal static class CertificateChain
     /// <param name="sent">The other certificates that the remote side sent.</param>
     /// <param name="trusted">The trusted CAs, or null for the system's.</param>
     /// <param name="purpose">The OID of the required extended key usage.</param>
+    /// <param name="at">The time of the validation in UTC; by default, now.</param>
     public static Refusal? Judge(
-        X509Certificate2 certificate, X509Certificate2Collection sent, TrustStore? trusted, string purpose)
+        X509Certificate2 certificate, X509Certificate2Collection sent, TrustStore? trusted, string purpose,
+        DateTime? at = null)
     {
         ILookup<string, ParsedCertificate> anchors = (trusted ?? TrustStore.OfSystem).Pool;
-        return ChainValidator.Validate(certificate, sent, anchors, purpose, WallClock.Now().UtcDateTime) is { } error
+        DateTime time = at ?? WallClock.Now().UtcDateTime;
+        return ChainValidator.Validate(certificate, sent, anchors, purpose, time) is { } error
             ? new Refusal(error.Reason, error.Certificate)
             : null;
     }

@@ -26,8 +26,9 @@ internal sealed class MemberTls
         var refusedClients = new RejectionLogger("rejected connection on client endpoint", time, log.ForContext<TlsListener>());
         var refusedPeers =
             new RejectionLogger("rejected connection on peer endpoint", time, log.ForContext<TlsListener>());
-        Clients = new TlsListener(clients, comparesAddress: false, refusedClients, resolver, time).Secure;
-        Metrics = new TlsListener(clients, !clients.Options.SkipClientSanVerification, refusedClients, resolver, time).Secure;
+        Callers = new ClientCertificates(time);
+        Clients = ForClients(comparesAddress: false);
+        Metrics = ForClients(!clients.Options.SkipClientSanVerification);
         var listener = new TlsListener(peers, !peers.Options.SkipClientSanVerification, refusedPeers, resolver, time);
         Peers = listen =>
         {
@@ -35,6 +36,9 @@ internal sealed class MemberTls
             listen.Protocols = HttpProtocols.Http1;
             listener.Secure(listen);
         };
+
+        Action<ListenOptions> ForClients(bool comparesAddress) =>
+            new TlsListener(clients, comparesAddress, refusedClients, resolver, time) { Callers = Callers }.Secure;
     }
 
     /// <summary>The settings for clients and for peers, each with the prefix of its flags.</summary>
@@ -42,6 +46,9 @@ internal sealed class MemberTls
 
     /// <summary>All loaded files of certificates and CRLs.</summary>
     public IReadOnlyList<ExpiringFile> Files { get; }
+
+    /// <summary>The certificates that clients use on the client and metrics listeners.</summary>
+    public ClientCertificates Callers { get; }
 
     /// <summary>Adds TLS to a client listener.</summary>
     public Action<ListenOptions> Clients { get; }

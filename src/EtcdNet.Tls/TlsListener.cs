@@ -30,6 +30,9 @@ internal sealed class TlsListener(TransportSecurity security, bool comparesAddre
     /// <summary>The handshake timeout, as in etcd. The DNS lookups afterwards get the same time again.</summary>
     public static readonly TimeSpan HandshakeTimeout = TimeSpan.FromSeconds(10);
 
+    /// <summary>Receives the validated certificates of callers; null if they are not recorded.</summary>
+    public ClientCertificates? Callers { get; init; }
+
     /// <summary>Adds TLS to the listener's connection pipeline.</summary>
     public void Secure(ListenOptions listen)
     {
@@ -57,12 +60,16 @@ internal sealed class TlsListener(TransportSecurity security, bool comparesAddre
             PipeReader.Create(tls, new StreamPipeReaderOptions(memory, leaveOpen: true, useZeroByteReads: true)),
             PipeWriter.Create(tls, new StreamPipeWriterOptions(memory, leaveOpen: true)));
         connection.Transport = inner;
+        Action? ended = security.Options.RequiresCertificate && feature.ClientCertificate is { } certificate
+            ? Callers?.Accept(certificate, connection.RemoteEndPoint)
+            : null;
         try
         {
             await next(connection).ConfigureAwait(false);
         }
         finally
         {
+            ended?.Invoke();
             await inner.Input.CompleteAsync().ConfigureAwait(false);
             try
             {
@@ -86,8 +93,9 @@ internal sealed class TlsListener(TransportSecurity security, bool comparesAddre
         using var either = CancellationTokenSource.CreateLinkedTokenSource(limit.Token, closing);
         try
         {
-            SslServerAuthenticationOptions options =
-                security.ForCaller(protocols, verdict => (isValidated, refusal) = (true, verdict));
+            SslServerAuthenticationOptions options = security.ForCaller(
+                protocols, verdict => (isValidated, refusal) = (true, verdict),
+                expired => Callers?.Reject(expired, connection.RemoteEndPoint));
             await tls.AuthenticateAsServerAsync(options, either.Token).ConfigureAwait(false);
             // Reject the client if the validation callback did not run. That happens in a resumed session, whose
             // certificate may have been validated against older CA or CRL files.

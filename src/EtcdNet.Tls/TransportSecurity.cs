@@ -104,8 +104,9 @@ internal sealed class TransportSecurity
     /// Receives the reason to reject the client's certificate, or null if it is accepted. Not called if no certificate
     /// is required.
     /// </param>
+    /// <param name="expired">Receives a certificate that is rejected only because it has expired lately.</param>
     public SslServerAuthenticationOptions ForCaller(
-        List<SslApplicationProtocol> protocols, Action<Refusal?> judged) => new()
+        List<SslApplicationProtocol> protocols, Action<Refusal?> judged, Action<X509Certificate2> expired) => new()
         {
             ServerCertificateContext = _identity!.Current.Context,
             ApplicationProtocols = protocols,
@@ -121,6 +122,8 @@ internal sealed class TransportSecurity
                 Refusal? refusal = certificate is X509Certificate2 shown
                     ? Judge(tls, shown, chain, CertificateChain.ClientPurpose)
                     : new Refusal("tls: client didn't provide a certificate", null);
+                if (refusal is not null && certificate is X509Certificate2 refused && HasOnlyExpired(refused, chain))
+                    expired(refused);
                 judged(refusal);
                 return refusal is null;
             },
@@ -157,11 +160,20 @@ internal sealed class TransportSecurity
             : new Refusal(CertificateNames.DescribeMismatch(certificate, host), certificate);
     }
 
+    private bool HasOnlyExpired(X509Certificate2 certificate, X509Chain? chain)
+    {
+        DateTime end = certificate.NotAfter.ToUniversalTime();
+        TimeSpan age = WallClock.Between(end, WallClock.Now());
+        return age > TimeSpan.Zero && age < Expiry.Notice
+            && Judge(tls: null, certificate, chain, CertificateChain.ClientPurpose, end) is null;
+    }
+
     /// <summary>Checks the chain (CA, validity and key usage), then the allowed names, then revocation.</summary>
-    private Refusal? Judge(object tls, X509Certificate2 certificate, X509Chain? chain, string purpose)
+    private Refusal? Judge(
+        object? tls, X509Certificate2 certificate, X509Chain? chain, string purpose, DateTime? at = null)
     {
         X509Certificate2Collection sent = CertificateChain.Sent(chain);
-        if (CertificateChain.Judge(certificate, sent, _trusted?.Current, purpose) is { } refusal)
+        if (CertificateChain.Judge(certificate, sent, _trusted?.Current, purpose, at) is { } refusal)
             return refusal;
         if (!IsAllowed(certificate))
             return new Refusal("client certificate authentication failed", certificate);

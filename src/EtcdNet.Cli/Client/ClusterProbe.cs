@@ -23,6 +23,7 @@ internal sealed class ClusterProbe : IDisposable
     // The time precedes all measurements, so that a slow probe cannot make a backup look older than it is.
     private readonly DateTimeOffset _time = WallClock.Now();
     private MemberListResponse? _list;
+    private List<EndpointProbe> _proxies = [];
     private Metadata? _token;
     private bool? _hasQuorum;
 
@@ -100,7 +101,7 @@ internal sealed class ClusterProbe : IDisposable
     }
 
     /// <inheritdoc/>
-    public void Dispose() => _probes.ForEach(static probe => probe.Dispose());
+    public void Dispose() => _probes.Union(_proxies).ToList().ForEach(static probe => probe.Dispose());
 
     private async Task DiscoverAsync()
     {
@@ -108,6 +109,10 @@ internal sealed class ClusterProbe : IDisposable
             _probes.Add(new EndpointProbe(url, _options));
         await LogInAsync().ConfigureAwait(false);
         await Task.WhenAll(_probes.Select(static probe => probe.ObserveAsync())).ConfigureAwait(false);
+        _proxies = _probes.FindAll(static probe => probe.IsProxy);
+        _probes.RemoveAll(static probe => probe.IsProxy);
+        if (_proxies.Count > 0 && _probes.Count == 0)
+            throw GrpcProxy.Error();
         // A member without a leader may have an outdated list.
         _list = (_probes.Find(static probe => probe is { MemberList: not null, Status.Leader: not 0 })
             ?? _probes.Find(static probe => probe.MemberList is not null))?.MemberList;
@@ -273,7 +278,8 @@ internal sealed class ClusterProbe : IDisposable
                 .. _probes.Except(members.Select(ProbeOf).OfType<EndpointProbe>()).Where(static each => each.IsWaiting)
                     .Select(static probe => probe.Report(new Member { ClientURLs = { probe.Url.Text } })),
             ],
-            UnusedEndpoints = [.. unused.Select(Describe)],
+            UnusedEndpoints =
+                [.. unused.Select(Describe), .. _proxies.Select(static one => $"{one.Url}, {GrpcProxy.Description}")],
             SilentEndpoints = [.. unused.Where(static probe => probe.MemberId == 0).Select(Describe)],
             ClientCertificate = _probes is [{ ClientCertificate: { } own }, ..] ? CertificateExpiry.Of(own) : null,
         };

@@ -70,6 +70,9 @@ internal sealed class EndpointProbe : IDisposable
 
     public MemberListResponse? MemberList { get; private set; }
 
+    /// <summary>Whether the endpoint is a <see cref="GrpcProxy"/>. It then has no member list.</summary>
+    public bool IsProxy { get; private set; }
+
     public string? MemberListError { get; private set; }
 
     public HashKVResponse? Hash { get; private set; }
@@ -136,6 +139,9 @@ internal sealed class EndpointProbe : IDisposable
         IsWaiting = wait is not null;
         (Status, Error) = (status.Response, wait ?? Explain(status.Error, _options.RequestTimeout));
         (MemberList, MemberListError) = (members.Response, Explain(members.Error, _options.RequestTimeout));
+        IsProxy = GrpcProxy.Made(MemberList);
+        if (IsProxy)
+            (MemberList, MemberListError) = (null, $"{Url} is {GrpcProxy.Description}");
     }
 
     /// <summary>Tries a linearizable read, and then observes the member again.</summary>

@@ -173,7 +173,9 @@ internal sealed class ScaleDown(ClientOptions options, int size, Action<string> 
                 .ConfigureAwait(false);
             MemberListResponse list = await connection.CallAsync(
                 EtcdMethods.MemberList, new() { Linearizable = true }, default).ConfigureAwait(false);
-            return new Contact(connection, status, list, null);
+            return GrpcProxy.Made(list)
+                ? new Contact(connection, null, null, ScaleDownPlan.Invalid(GrpcProxy.Error().Message))
+                : new Contact(connection, status, list, null);
         }
         catch (RpcException error)
         {

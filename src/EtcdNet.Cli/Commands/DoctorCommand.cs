@@ -72,7 +72,8 @@ internal static class DoctorCommand
         WriteWrapped(output, [Label("Why")], finding.Why);
         WriteWrapped(output, [Label("Fix")], finding.Fix);
         // A command is never wrapped, so that it can be copied.
-        output.WriteLine(Label("Run"), finding.Command);
+        if (finding.Command.Length > 0)
+            output.WriteLine(Label("Run"), finding.Command);
         output.WriteLine();
     }
 

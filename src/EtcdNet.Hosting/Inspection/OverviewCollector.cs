@@ -65,10 +65,14 @@ internal sealed class OverviewCollector(
         // A shutdown cancels the requests, which would make healthy members appear unreachable.
         if (stopping.IsCancellationRequested)
             throw EtcdError.Stopped.ToException();
+        // Where certificates are required, they identify the user of a suggested command.
+        bool needsUser = member.Administration.IsAuthEnabled
+            && members.All(static each => each.RequiresClientCertificate != true);
         var report = new ClusterReport(
             WallClock.Now(time), member.Status.Current.ClusterId, members, new FlagMentions())
         {
             IsFromPeerPorts = true,
+            ConnectionFlags = needsUser ? ["--user", "root"] : [],
             Alarms = [.. member.Machine.Alarms.Get(AlarmType.None)],
             IsAuthEnabled = member.Administration.IsAuthEnabled,
             CompactRevision = member.Machine.Store.CompactRevision,

@@ -51,6 +51,7 @@ internal sealed class SettingsReporter : IDisposable
         _restartable.Set(1);
         _began = _time.GetTimestamp();
         registry.AddBeforeCollectCallback(Refresh);
+        tls.Callers.Export(registry);
         tls.OnTrustChanged(RecordTrust);
         if (tls.Files.Count > 0)
             RecordTrust();
@@ -108,6 +109,7 @@ internal sealed class SettingsReporter : IDisposable
         SystemdUnit = SystemdService.Unit(),
         TrustRecord = _shared.RecordPath,
         Unchecked = uncheckedReason,
+        ClientCertificates = { _tls.Callers.Describe() },
     };
 
     private SettingsResponse Check()

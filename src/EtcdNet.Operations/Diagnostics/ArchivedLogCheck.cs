@@ -53,6 +53,7 @@ internal static class ArchivedLogCheck
         findings.Add(Finding.Problem("archive-behind", Finding.Warning,
             $"The archived log of {member.Name()} ({copied.Label("target")}) is {Wording.Duration(lag)} behind.",
             "Later writes cannot be restored from this destination yet, and the member's WAL grows meanwhile.",
-            "The member's log names the cause, such as a full or unwritable destination.", ShellCommand.Log(member)));
+            "The member's log names the cause, such as a full or unwritable destination.",
+            ShellCommand.Log(report, member)));
     }
 }

@@ -53,6 +53,6 @@ internal static class CoverageCheck
     // A login needs a leader. Without one, the member's log names the peers that it cannot reach.
     private static string NextCommand(ClusterReport report) =>
         report.Members.Where(MemberFacts.Responds).All(static member => member.HasLeader() == false)
-            ? ShellCommand.Log(report.Members.First(MemberFacts.Responds))
+            ? ShellCommand.Log(report, report.Members.First(MemberFacts.Responds))
             : ShellCommand.Etcdnet(report, "doctor" + (report.IsAuthEnabled == true ? " --user root" : ""));
 }

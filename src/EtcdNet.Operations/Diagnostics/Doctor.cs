@@ -49,6 +49,7 @@ internal static class Doctor
             (finding.Fix, finding.Command) = (Finding.SplitFirst, ShellCommand.Etcdnet(report, "alarm list"));
         findings.ForEach(finding => LocalAdvice.Apply(finding, report));
         string[] order = [Finding.Error, Finding.Warning, Finding.Info, Finding.Skipped, Finding.Ok];
+        findings = Merge(findings, report);
         return [.. order.SelectMany(severity => findings.Where(finding => finding.Severity == severity))];
 
         List<DoctorFinding> UnlessSplit(List<DoctorFinding> results) =>
@@ -84,5 +85,30 @@ internal static class Doctor
             .. Examine(report).Where(finding => finding.Severity == Finding.Error
                 && (finding.Check == "progress" || (finding.Check == "quorum" && hasNoLeader))),
         ];
+    }
+
+    /// <summary>Joins the findings that have the same problem and advice, and keeps all that they measured.</summary>
+    private static List<DoctorFinding> Merge(List<DoctorFinding> findings, ClusterReport report)
+    {
+        List<DoctorFinding> merged = [];
+        foreach (var same in findings.GroupBy(static each => (each.Check, each.Severity, each.Why, each.Fix,
+            each.Command, Kind: each.Problem.Length > 0 ? each.Problem : each.Measured)))
+        {
+            DoctorFinding first = same.First();
+            first.Measured = string.Join(' ', same.Select(static each => each.Measured).Distinct().Select(Split)
+                .GroupBy(static part => (IsOnMember: part.Member is not null, part.Text), static part => part.Member)
+                .Select(static fact => fact.Key.IsOnMember
+                    ? $"On {Wording.Names(fact.OfType<MemberReport>())}, {fact.Key.Text}"
+                    : fact.Key.Text));
+            merged.Add(first);
+        }
+        return merged;
+
+        (MemberReport? Member, string Text) Split(string measured) =>
+            report.Members.FirstOrDefault(each => measured.StartsWith(On(each), StringComparison.Ordinal)) is { } member
+                ? (member, measured[On(member).Length..])
+                : (null, measured);
+
+        static string On(MemberReport member) => $"On {member.Name()}, ";
     }
 }

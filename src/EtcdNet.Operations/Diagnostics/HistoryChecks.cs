@@ -70,7 +70,7 @@ internal static class HistoryChecks
                     + (report.Members.Any(static other => other.Status is not null && !other.IsEtcdNet())
                         ? " If the log names etcd members, add it again as etcd, or it may diverge again."
                         : ""),
-                    ShellCommand.Log(member))),
+                    ShellCommand.Log(report, member))),
         ];
         if (findings.Count > 0)
             return findings;

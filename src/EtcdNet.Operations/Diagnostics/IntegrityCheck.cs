@@ -19,7 +19,7 @@ internal static class IntegrityCheck
                 "Requests and backups that need the corrupted records fail on this member, and it may exit.",
                 "Check the disk; the log names the file. If other members are intact, restart this member, and it "
                 + "fetches their state. If it is the only member, first copy the readable keys, because it may not "
-                + "start again.", ShellCommand.Log(member)));
+                + "start again.", ShellCommand.Log(report, member)));
         }
         return findings.Count > 0 ? findings : [Finding.Pass("No member reports a corrupted store.")];
     }

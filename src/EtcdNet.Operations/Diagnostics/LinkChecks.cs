@@ -22,7 +22,7 @@ internal static class LinkChecks
                     ? "A replica is cut off whenever a voter that it cannot reach leads. The quorum is not affected."
                     : "Members that cannot reach each other cannot form a quorum together when another member fails.",
                 "Check routes, firewalls and peer certificates between them. The log on the host of "
-                + $"{broken[0].From.Name()} names the error.", ShellCommand.Log(broken[0].From)));
+                + $"{broken[0].From.Name()} names the error.", ShellCommand.Log(report, broken[0].From)));
         }
         foreach (var failing in pairs.Where(static pair => !IsBroken(pair)).GroupBy(DialFailure))
         {
@@ -42,7 +42,7 @@ internal static class LinkChecks
                 + $"{string.Join(", ", failing.Select(static pair => $"{pair.From.Name()} to {pair.To.Name()}"))}.",
                 "The existing connections hide this. A member that restarts or loses them may be unable to rejoin.",
                 $"{fix} before you restart any member. The log on the host of {from.Name()} names the error.",
-                ShellCommand.Log(from)));
+                ShellCommand.Log(report, from)));
         }
         if (findings.Count > 0)
             return findings;

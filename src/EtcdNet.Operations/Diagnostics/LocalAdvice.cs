@@ -32,21 +32,8 @@ internal static class LocalAdvice
     /// <summary>Rewrites a finding, as far as the running members have reported their settings.</summary>
     public static void Apply(DoctorFinding finding, ClusterReport report)
     {
-        if (finding.Problem.Length == 0 || Running(report) is not [_, ..] members)
-            return;
-        RenameSettings(finding, members, report.Names);
-        if (!ShellCommand.NeedsService(finding.Command))
-            return;
-        // A stopped member reports nothing, so it is assumed to run like the others.
-        if (members.All(static member => member.Settings is { SystemdUnit: "" }))
-        {
-            finding.Fix += " The members are not systemd services, so instead of the command, use the tool that starts "
-                + "them and keeps their logs, such as docker or kubectl.";
-        }
-        else if (members.All(static member => member.Settings is null))
-        {
-            finding.Fix += " The command assumes a systemd service.";
-        }
+        if (finding.Problem.Length > 0 && Running(report) is [_, ..] members)
+            RenameSettings(finding, members, report.Names);
     }
 
     private static MemberReport[] Running(ClusterReport report) => [.. report.Members.Where(MemberFacts.Responds)];
@@ -62,17 +49,12 @@ internal static class LocalAdvice
         string files = configured.Select(static member => member.Settings!.ConfigFile).Distinct().ToArray() is [var one]
             ? one
             : "their configuration files";
-        string? keys = names.KeysHint(finding.Fix, files);
         Func<string, string>? rename = configured.Length == members.Length ? names.AsKeys
             : members.All(static m => m.Settings?.UsesVariables == true) ? names.AsVariables
             : null;
         if (rename is not null)
             (finding.Measured, finding.Fix) = (rename(finding.Measured), rename(finding.Fix));
-        if (keys is not null && configured.Length > 0)
-        {
-            finding.Fix += rename is null
-                ? $" For {Wording.Names(configured)}, {keys}."
-                : $" The members read their settings only from {files}.";
-        }
+        else if (configured.Length > 0 && names.KeysHint(finding.Fix, files) is { } keys)
+            finding.Fix += $" For {Wording.Names(configured)}, {keys}.";
     }
 }

@@ -20,7 +20,7 @@ internal static class ProgressChecks
         foreach (MemberReport member in report.Members)
         {
             if (member.IsStalled() && !(hasStalledWal && member.StalledStages() is ["commit"]))
-                findings.Add(Stalled(member).About(member, report));
+                findings.Add(Stalled(member, report).About(member, report));
             else if (!member.IsStalled() && IsBehind(member, report))
                 findings.Add(Behind(member, report));
         }
@@ -61,7 +61,7 @@ internal static class ProgressChecks
         .Where(static error => error.StartsWith(StallPrefix, StringComparison.Ordinal))
         .Select(static error => error[StallPrefix.Length..].TrimEnd('.'));
 
-    private static DoctorFinding Stalled(MemberReport member)
+    private static DoctorFinding Stalled(MemberReport member, ClusterReport report)
     {
         (string name, string[] stages) = (member.Name(), member.StalledStages());
         string details = string.Join("; ", Explanations(member));
@@ -75,17 +75,17 @@ internal static class ProgressChecks
         if (stages.Contains("wal") || stages.Contains("apply"))
         {
             return Finding.Problem("stalled-disk", Finding.Error, measured, Why,
-                $"On the host of {name}, check the disk of the {(stages.Contains("wal") ? "WAL" : "data directory")} "
+                $"On the member's host, check the disk of the {(stages.Contains("wal") ? "WAL" : "data directory")} "
                 + "for errors, throttling and a frozen file system. The member continues as soon as the disk responds; "
                 + "a restart does not help. If the disk has failed, replace the member.", ShellCommand.KernelLog);
         }
         return stages.Contains("raft")
             ? Finding.Problem("stalled-raft", Finding.Error, measured, Why,
-                $"Its Raft loop does not run. Check the host of {name} for swapping and CPU limits, then restart the "
-                + "member.", ShellCommand.Service("restart", member))
+                "Its Raft loop does not run. Check the member's host for swapping and CPU limits, then restart it.",
+                ShellCommand.Service(report, "restart", member))
             : Finding.Problem("stalled-commit", Finding.Error, measured, Why,
-                $"Check the network between {name} and its peers, and the disks of the other members. Read the log on "
-                + $"the host of {name}.", ShellCommand.Log(member));
+                "Check the network between the member and its peers, and the disks of the other members. Read the log "
+                + "on its host.", ShellCommand.Log(report, member));
     }
 
     private static DoctorFinding Behind(MemberReport member, ClusterReport report)
@@ -101,7 +101,7 @@ internal static class ProgressChecks
                 + (later is null ? "." : isStuck ? " and does not advance." : ", but advances.");
         }
         return Finding.Problem("behind", isStuck ? Finding.Error : Finding.Warning, measured, Why,
-            $"If it has just started, wait until it has caught up. Otherwise check the disk of {member.Name()} and its "
-            + "link to the leader, and read the log on its host.", ShellCommand.Log(member));
+            "If it has just started, wait until it has caught up. Otherwise check the member's disk and its link "
+            + "to the leader, and read the log on its host.", ShellCommand.Log(report, member));
     }
 }

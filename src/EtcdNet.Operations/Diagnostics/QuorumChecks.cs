@@ -46,7 +46,7 @@ internal static class QuorumChecks
         {
             return [Finding.Problem("no-quorum", Finding.Error, measured, NoQuorum,
                 "Check that the members can reach each other's peer URLs and that their disks respond. Read the log "
-                + $"on the host of {responding[0].Name()}.", ShellCommand.Log(responding[0]))];
+                + $"on the host of {responding[0].Name()}.", ShellCommand.Log(report, responding[0]))];
         }
         MemberReport[] down = [.. voters.Where(static member => !member.Responds())];
         if (down.Any(HasRejectedCertificate))
@@ -58,7 +58,9 @@ internal static class QuorumChecks
                 : "Waiting members cannot join without a quorum. First check that each has its own volume and URLs.")
             + " If a majority is permanently lost, 'etcdnet recover' (in etcd, "
             + "--force-new-cluster) lets one survivor continue, but loses the writes that only the others had.",
-            isStopped ? ShellCommand.Service("start", responding[0]) : "etcdnet recover --help")];
+            isStopped
+                ? ShellCommand.Service(report, "start", down.FirstOrDefault(responding[0]))
+                : "etcdnet recover --help")];
     }
 
     /// <inheritdoc cref="Quorum"/>
@@ -99,7 +101,7 @@ internal static class QuorumChecks
                 $"Some members have a leader, but these do not: {Wording.Names(isolated)}.",
                 "A member without a leader receives no writes and does not count toward the quorum.",
                 $"Check the peer connections in the log on the host of {isolated[0].Name()}.",
-                ShellCommand.Log(isolated[0])));
+                ShellCommand.Log(report, isolated[0])));
         }
         if (findings.Count > 0)
             return findings;
@@ -145,9 +147,8 @@ internal static class QuorumChecks
     private static DoctorFinding NoResponse(ClusterReport report) => Finding.Problem("no-response", Finding.Error,
         "No endpoint responds." + Causes(report.Members),
         "Either the members are down, or the endpoints or TLS flags are wrong.",
-        "Check --endpoints, --cacert, --cert and --key. Then check on each host that the server is running. "
-        + "The command does that for a systemd service.",
-        "systemctl status etcdnet etcd");
+        "Check --endpoints, --cacert, --cert and --key. Then check on each host that the server is running.",
+        command: "");
 
     private static DoctorFinding Down(MemberReport member, int spare, bool isSplit, ClusterReport report)
     {
@@ -158,13 +159,12 @@ internal static class QuorumChecks
             ? "A learner does not vote, but cannot be promoted until it catches up."
             : Consequence(spare);
         string severity = spare > 0 || member.Member.IsLearner ? Finding.Warning : Finding.Error;
-        MemberReport running = report.Members.First(MemberFacts.Responds);
         if (member.IsDisplaced)
         {
             return Finding.Problem("member-displaced", severity, measured, why,
                 "A server runs at its URL, but not as this member. Read the log on its host: if it started without its "
                 + "data, stop it and correct --data-dir or mount the volume. If the URL is only wrong from here, add a "
-                + "working one to --endpoints.", ShellCommand.Log(running));
+                + "working one to --endpoints.", ShellCommand.Log(report, member));
         }
         if (HasRejectedCertificate(member))
             return Rejected(severity, measured, why, report);
@@ -181,10 +181,10 @@ internal static class QuorumChecks
             ? Finding.Problem("member-down", severity, measured, why,
                 $"Start the member on its host.{how} If it exits or already runs, its log says why it cannot join."
                 + replace,
-                ShellCommand.Service("start", running))
+                ShellCommand.Service(report, "start", member))
             : Finding.Problem("member-silent", severity, measured, why,
                 "Check its host and the network. If the process is stopped or hangs, restart it." + replace,
-                ShellCommand.Service("restart", running));
+                ShellCommand.Service(report, "restart", member));
     }
 
     private static DoctorFinding Rejected(string severity, string measured, string why, ClusterReport report) =>

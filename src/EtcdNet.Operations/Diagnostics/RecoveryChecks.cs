@@ -51,7 +51,8 @@ internal static class RecoveryChecks
                 ? Finding.Pass($"{learner.Name()} is a permanent learner.")
                 : Finding.Problem("promotion-blocked",
                     Finding.Info, $"Automatic promotion is waiting, because {Describe(blocker, report)}.",
-                    Why, $"If this persists, read the log on the host of {leader.Name()}.", ShellCommand.Log(leader));
+                    Why, $"If this persists, read the log on the host of {leader.Name()}.",
+                    ShellCommand.Log(report, leader));
         }
         if (leader?.Status is not { } leading || learner.Status is not { } status)
             return Finding.Skip($"The progress of the learner {learner.Name()} is unknown.");

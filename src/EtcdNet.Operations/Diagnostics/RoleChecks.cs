@@ -62,7 +62,7 @@ internal static class RoleChecks
             Wording.Sentence($"The replica {replica.Name()} {state}"), OnlyItsClients,
             "Start it if it is stopped. Otherwise check its disk and its link to the voters, and read the log on its "
             + $"host. If it is no longer needed, run 'etcdnet member remove {replica.HexId()}'.",
-            ShellCommand.Log(replica));
+            ShellCommand.Log(report, replica));
     }
 
     private static DoctorFinding? Ignored(MemberReport member, ClusterReport report)

@@ -26,7 +26,7 @@ internal static class SaturationCheck
     private static DoctorFinding Saturated(MemberReport member, ClusterReport report) => Finding.Problem(
         "cpu-saturated", Finding.Warning, $"{member.Name()} lacks CPU time, so its requests queue.",
         "Requests become slow and can time out, and a saturated leader delays the writes of all members.",
-        $"First give {member.Name()} more cores or a higher CPU limit, or stop other busy processes on its host. "
+        "First give the member more cores or a higher CPU limit, or stop other busy processes on its host. "
         + "If that is not enough, move watchers and serializable reads to replicas. Then check again.",
         SettingsChecks.CheckAgain(report));
 }

@@ -16,19 +16,17 @@ internal static class SecurityChecks
         foreach (MemberReport member in report.Members)
         {
             List<MetricValue> loaded = member.Metrics?.All(MetricNames.CertificateExpiry) ?? [];
-            foreach (MetricValue entry in loaded)
+            // Files that were issued together share a sentence.
+            foreach (var same in loaded.GroupBy(entry => (Subject: entry.Label("subject"), Kind: entry.Label("kind"),
+                When: Wording.Expiry(Remaining(entry.Value)), HasSuccessor: HasSuccessor(entry, loaded))))
             {
-                string file = $"\"{entry.Label("subject")}\" in --{entry.Label("flag")}";
-                if (entry.Label("kind") == "crl")
-                {
-                    if (Remaining(entry.Value) <= 0)
-                        findings.Add(ExpiredCrl(member, file));
-                    continue;
-                }
-                // During a rotation, a CA file also has the successor of the CA that expires.
-                bool hasSuccessor = entry.Label("kind") == "ca" && loaded.Exists(other => other.Label("kind") == "ca"
-                    && other.Label("flag") == entry.Label("flag") && Remaining(other.Value) >= WarningSeconds);
-                Measure(member, file, entry.Value, hasSuccessor);
+                string file = $"\"{same.Key.Subject}\" in "
+                    + string.Join(" and ", same.Select(static entry => "--" + entry.Label("flag")).Distinct());
+                double notAfter = same.Min(static entry => entry.Value);
+                if (same.Key.Kind != "crl")
+                    Measure(member, file, notAfter, same.Key.HasSuccessor);
+                else if (Remaining(notAfter) <= 0)
+                    findings.Add(ExpiredCrl(member, file, report));
             }
             if (member.PeerCertificate is { } peer)
                 Measure(member, $"\"{peer.Name}\" of the peer port", peer.NotAfter.ToUnixTimeSeconds(), false);
@@ -41,6 +39,7 @@ internal static class SecurityChecks
         }
         if (report.ClientCertificate is { } own)
             Measure(null, $"\"{own.Name}\" in --cert", own.NotAfter.ToUnixTimeSeconds(), hasSuccessor: false);
+        findings.AddRange(ClientCertificateCheck.Expiring(report));
         if (findings.Count > 0)
             return findings;
         return [double.IsFinite(first)
@@ -50,13 +49,18 @@ internal static class SecurityChecks
 
         double Remaining(double notAfter) => notAfter - report.Time.ToUnixTimeSeconds();
 
+        // During a rotation, a CA file also has the successor of the CA that expires.
+        bool HasSuccessor(MetricValue entry, List<MetricValue> loaded) => entry.Label("kind") == "ca"
+            && loaded.Exists(other => other.Label("kind") == "ca" && other.Label("flag") == entry.Label("flag")
+                && Remaining(other.Value) >= WarningSeconds);
+
         void Measure(MemberReport? member, string name, double notAfter, bool hasSuccessor)
         {
             double left = Remaining(notAfter);
             first = Math.Min(first, left);
             if (left >= WarningSeconds)
                 return;
-            string when = left > 0 ? $"expires in {Wording.Duration(left)}" : $"expired {Wording.Duration(-left)} ago";
+            string when = Wording.Expiry(left);
             findings.Add(Finding.Problem("certificate-expires",
                 left < ErrorSeconds && !hasSuccessor ? Finding.Error : Finding.Warning,
                 $"{(member is null ? "Your own" : $"On {member.Name()}, the")} certificate {name} {when}.",
@@ -67,13 +71,13 @@ internal static class SecurityChecks
                 + " If the init command created it, see 'etcdnet cert renew --help'.",
                 ShellCommand.Etcdnet(report, "doctor --skip-hash")));
         }
+    }
 
-        DoctorFinding ExpiredCrl(MemberReport member, string name) => Finding.Problem("crl-expired", Finding.Warning,
-            $"On {member.Name()}, the CRL of {name} has expired.",
+    private static DoctorFinding ExpiredCrl(MemberReport member, string name, ClusterReport report) =>
+        Finding.Problem("crl-expired", Finding.Warning, $"On {member.Name()}, the CRL of {name} has expired.",
             "The CRL stays in force, but lacks any later revocations.",
             "Replace the file on the member's host, then check again.",
             ShellCommand.Etcdnet(report, "doctor --skip-hash"));
-    }
 
     /// <summary>Whether a member uses peer TLS, but does not report its certificates.</summary>
     public static bool NeedsPeerCertificate(MemberReport member) =>

@@ -19,8 +19,8 @@ internal static class SettingsChecks
                     Wording.Sentence(
                         $"{member.Name()} would not start again: {string.Join("; ", member.Settings!.StartErrors)}"),
                     "It still runs with the files that it loaded earlier, until its next restart or reboot.",
-                    $"Do not restart it. Correct the files on the host of {member.Name()}, for example by copying its "
-                    + "own current files again. Then check again.", CheckAgain(report))),
+                    "Do not restart it. Correct the files on the member's host, for example by copying its own "
+                    + "current files again. Then check again.", CheckAgain(report))),
         ];
         findings.AddRange(report.Members
             .Where(static member => member.Settings is { StartErrors.Count: 0, ChangedFlags.Count: > 0 })
@@ -28,7 +28,7 @@ internal static class SettingsChecks
                 $"These settings of {member.Name()} have changed since it started: "
                 + $"{string.Join(", ", member.Settings!.ChangedFlags.Select(static flag => "--" + flag))}.",
                 "It is unknown whether they work with the other members, and a reboot would apply them unattended.",
-                $"Undo the change in {member.Settings.ConfigFile}, or restart {member.Name()} while the others are "
+                $"Undo the change in {member.Settings.ConfigFile}, or restart the member while the others are "
                 + "healthy. Then check again.", CheckAgain(report))));
         MemberReport[] stale = report.MemberListError is not null ? []
             : [.. report.Members.Where(m => !m.IsReplica(report) && m.Settings?.InitialCluster is [_, ..] list
@@ -67,7 +67,7 @@ internal static class SettingsChecks
             .Select(each => Finding.Problem("peer-certificate-rejected", Finding.Error,
                 Wording.Sentence($"Peers reject the certificate of {each.Member.Name()}: {each.Setting.RejectsOwn}"),
                 "The existing connections hide this. The member cannot rejoin after a restart.",
-                $"Install its current certificate and key on the host of {each.Member.Name()}. Then check again.",
+                "Install its current certificate and key on the member's host. Then check again.",
                 CheckAgain(report))));
         // No member dials the peer port of a sole member.
         findings.AddRange(all.Where(each => each.Setting.WrongHost.Length > 0
@@ -95,14 +95,14 @@ internal static class SettingsChecks
     {
         string measured = Wording.Sentence($"The certificate in --{(IsOfPeers(setting) ? "peer-" : "")}cert-file of "
             + $"{member.Name()} is for another host: {setting.WrongHost}");
-        string fix = $"Install a certificate for the advertised host of {member.Name()}. Then check again.";
+        const string Fix = "Install a certificate for the member's advertised host. Then check again.";
         return IsOfPeers(setting)
             ? Finding.Problem("peer-certificate-host", Finding.Error, measured,
                 "The existing connections hide this. The other members cannot connect to it after a restart.",
-                fix, CheckAgain(report))
+                Fix, CheckAgain(report))
             : Finding.Problem("server-certificate-host", Finding.Warning, measured,
                 "Clients that use its advertised URLs, as after syncing their endpoints, cannot connect to it.",
-                fix, CheckAgain(report));
+                Fix, CheckAgain(report));
     }
 
     private static DoctorFinding Differs(string flag, string variants, ClusterReport report) =>

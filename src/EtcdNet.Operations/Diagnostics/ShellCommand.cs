@@ -6,15 +6,13 @@ internal static class ShellCommand
     /// <summary>Shows the kernel's recent messages, which include I/O errors and blocked tasks.</summary>
     public const string KernelLog = "journalctl -k -n 50";
 
-    /// <summary>Shows a member's recent log on its host.</summary>
-    public static string Log(MemberReport member) => $"journalctl -u {Unit(member)} -n 50";
+    /// <summary>Shows a member's recent log on its host; empty unless the member is a systemd service.</summary>
+    public static string Log(ClusterReport report, MemberReport member) =>
+        Unit(report, member) is [_, ..] unit ? $"journalctl -u {Quote(unit)} -n 50" : "";
 
-    /// <summary>Starts or restarts the service that a member uses, on any host.</summary>
-    public static string Service(string verb, MemberReport member) => $"systemctl {verb} {Unit(member)}";
-
-    /// <summary>Whether a command is one of <see cref="Log"/> and <see cref="Service"/>.</summary>
-    public static bool NeedsService(string command) => command.StartsWith("journalctl -u ", StringComparison.Ordinal)
-        || command.StartsWith("systemctl ", StringComparison.Ordinal);
+    /// <summary>Starts or restarts a member on its host; empty unless the member is a systemd service.</summary>
+    public static string Service(ClusterReport report, string verb, MemberReport member) =>
+        Unit(report, member) is [_, ..] unit ? $"systemctl {verb} {Quote(unit)}" : "";
 
     /// <summary>Reads an HTTP resource of a member. curl has the same flags for TLS files as etcdctl.</summary>
     public static string Curl(ClusterReport report, MemberReport member, string path)
@@ -79,6 +77,8 @@ internal static class ShellCommand
     private static bool HasScheme(MemberReport member, string scheme) =>
         member.Url()?.StartsWith(scheme, StringComparison.Ordinal) == true;
 
-    private static string Unit(MemberReport member) => member.Settings?.SystemdUnit is [_, ..] unit ? Quote(unit)
-        : member is { Status: null, Metrics: null } || member.IsEtcdNet() ? "etcdnet" : "etcd";
+    // A stopped member reports nothing, so it is assumed to run like the others if they all agree.
+    private static string? Unit(ClusterReport report, MemberReport member) =>
+        (member.Responds() ? [member] : report.Members.Where(MemberFacts.Responds))
+            .Select(static each => each.Settings?.SystemdUnit).Distinct().ToArray() is [var unit] ? unit : null;
 }

@@ -151,7 +151,7 @@ internal static class TimingChecks
         return [Finding.Problem("leader-changes", Finding.Warning, measured,
             "Requests stall or fail during each election.",
             "Unless restarts, move-leader or priorities explain the changes, look for slow disks, packet loss or CPU "
-            + "starvation in the members' logs, or raise --election-timeout.", ShellCommand.Log(worst))];
+            + "starvation in the members' logs, or raise --election-timeout.", ShellCommand.Log(report, worst))];
     }
 
     private static double Earliest(MemberReport member) =>

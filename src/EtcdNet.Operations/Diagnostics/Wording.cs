@@ -24,6 +24,10 @@ internal static class Wording
         _ => $"{seconds / 86400:0} days",
     };
 
+    /// <summary>Says when something expires or has expired.</summary>
+    public static string Expiry(double secondsLeft) =>
+        secondsLeft > 0 ? $"expires in {Duration(secondsLeft)}" : $"expired {Duration(-secondsLeft)} ago";
+
     /// <summary>Formats a ratio as a percentage, rounded down.</summary>
     public static string Percent(double part, double whole) => $"{Math.Floor(part * 100 / whole):0}%";
 

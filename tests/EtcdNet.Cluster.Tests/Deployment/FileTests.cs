@@ -158,6 +158,14 @@ public sealed partial class FileTests
             $"etcdnet_certificate_expiry_timestamp_seconds{{job=\"etcd\",kind=\"{kind}\"}}", days * 86_400, firing);
 
     [Theory]
+    [InlineData("valid", "")]
+    [InlineData("expiring", "EtcdClientCertificateExpiresSoon")]
+    [InlineData("imminent", "EtcdClientCertificateExpiryImminent")]
+    [InlineData("rejected", "EtcdClientCertificateExpiryImminent")]
+    public Task Alerts_about_client_certificates_depend_on_the_state(string state, string firing) => AssertFiringAsync(
+        $"etcdnet_client_certificate_expiry_timestamp_seconds{{job=\"etcd\",state=\"{state}\"}}", 7200, firing);
+
+    [Theory]
     [InlineData("etcdnet_store_corrupted", 0, "")]
     [InlineData("etcdnet_store_corrupted", 1, "EtcdStoreCorrupted")]
     [InlineData("etcdnet_server_history_conflicts", 0, "")]

@@ -31,6 +31,9 @@ public sealed class ClientErrorTests
         await ExpectAsync("Use a name from the certificate", server.Url.Replace("127.0.0.1", "localhost"), trust);
         await ExpectAsync("set --cert and --key", server.Url, trust);
         await ExpectAsync("rejected the client certificate", server.Url, trust, "--cert", certificate, "--key", key);
+        DateTimeOffset now = DateTimeOffset.UtcNow;
+        (certificate, key) = authority.Issue("old", new() { From = now.AddMinutes(-20), To = now.AddMinutes(-10) });
+        await ExpectAsync($"--cert {certificate} expired at", server.Url, trust, "--cert", certificate, "--key", key);
         await ExpectAsync("use https:// in --endpoints", server.Url.Replace("https:", "http:"));
         await ExpectAsync("Use http:// in --endpoints", $"https://{plain}");
 

@@ -56,7 +56,9 @@ internal sealed class DoctorClient(params string[] flags)
         Assert.Equal(overview.Findings.Any(static finding => finding.Severity == "error") ? 1 : 0, result.ExitCode);
         Assert.All(
             overview.Findings.Where(static finding => finding.Severity is not ("ok" or "skipped")),
-            static finding => Assert.All([finding.Measured, finding.Why, finding.Fix, finding.Command], HasText));
+            static finding => Assert.All([finding.Measured, finding.Why, finding.Fix], HasText));
+        // The members of these tests are not services.
+        Assert.All(overview.Findings, static finding => Assert.DoesNotMatch("systemctl|journalctl -u", $"{finding}"));
         return overview;
 
         static void HasText(string text) => Assert.NotEqual("", text);

@@ -81,7 +81,7 @@ public sealed class DoctorClusterTests
             overview.Members is [_, _, { Role: "unreachable", Error: "no response within 2s" }]);
         await impatient.CureAsync("member-silent", async fix =>
         {
-            Assert.StartsWith("systemctl restart etcd", fix.Finding.Command, StringComparison.Ordinal);
+            Assert.Contains("restart it", fix.Finding.Fix, StringComparison.Ordinal);
             await fix.RunAsync();
             await group[2].KillAsync();
             await group[2].StartAsync();
@@ -94,7 +94,7 @@ public sealed class DoctorClusterTests
         await group[1].KillAsync();
         await impatient.CureAsync("majority-down member-down", async fix =>
         {
-            Assert.Equal($"systemctl start {product}", fix.Finding.Command);
+            Assert.StartsWith("Start the stopped members", fix.Finding.Fix, StringComparison.Ordinal);
             await doctor.UntilLineAsync("status", @"^m1 +\w+ +unreachable ");
             await fix.RunAsync();
             await Task.WhenAll(group[1].StartAsync(), group[2].StartAsync());
@@ -110,6 +110,33 @@ public sealed class DoctorClusterTests
             await fix.RunAsync();
             await Task.WhenAll(group.Select(static member => member.StartAsync()));
         });
+    }
+
+    [Theory]
+    [InlineData("")]
+    [InlineData("--resolver-prefix=proxies --resolver-ttl=60")]
+    public async Task A_grpc_proxy_is_named_and_not_taken_for_a_member(string flags)
+    {
+        await using ProcessCluster cluster =
+            await ProcessCluster.StartAsync(new() { Target = ServerTarget.EtcdNet, Size = 1 });
+        string address = $"127.0.0.1:{FreePorts.Take(1)[0]}";
+        await using Command proxy = Command.Start(ServerTarget.Oracle.Binary,
+        [
+            "grpc-proxy", "start", $"--endpoints={cluster[0].Endpoint}", $"--listen-addr={address}",
+            $"--advertise-client-url=http://{address}", $"--data-dir={cluster.At("proxy")}",
+            .. flags.Split(' ', StringSplitOptions.RemoveEmptyEntries),
+        ]);
+        var proxied = new DoctorClient("--endpoints", address);
+        await Deadline.UntilAsync(async () => (await proxied.RunAsync("get", "k")).ExitCode == 0, DoctorClient.Limit);
+        foreach (string command in (string[])["status", "doctor", "migrate plan", "scale-down 1"])
+        {
+            CommandResult result = await proxied.RunAsync(command.Split(' '));
+            Assert.True(result.ExitCode != 0 && result.Error.Contains("is a gRPC proxy"), $"{command}: {result}");
+        }
+
+        var both = new DoctorClient("--endpoints", $"{address},{cluster[0].Endpoint}");
+        Assert.Equal("m0", Assert.Single((await both.UntilHealthyAsync()).Members).Name);
+        Assert.Contains("a gRPC proxy", (await both.RunAsync("status")).Error, StringComparison.Ordinal);
     }
 
     [Fact]

@@ -103,6 +103,8 @@ public sealed class DoctorSecurityTests
         await server.StartAsync();
         await doctor.UntilAsync("certificate-expiry", "error", "CN=peer");
         await RenewAsync("peer");
+        if (product != "etcd")
+            await RenewAnotherClientAsync(doctor, authority, trusting);
 
         // The suggested command works only if it has the TLS flags.
         Task RenewAsync(string name) => doctor.CureAsync("certificate-expires", fix =>
@@ -217,6 +219,28 @@ public sealed class DoctorSecurityTests
 
     internal static CertificateWishes ExpiringIn(int days) =>
         new() { From = DateTimeOffset.UtcNow.AddDays(-10), To = DateTimeOffset.UtcNow.AddDays(days) };
+
+    private static async Task RenewAnotherClientAsync(
+        DoctorClient doctor, TestCertificates authority, string[] trusting)
+    {
+        await CallAsync(ExpiringIn(1) with { From = DateTimeOffset.UtcNow.AddDays(-100) });
+        await doctor.UntilAsync("certificate-expiry", "warning", "CN=app\", used from 127.0.0.1, expires in 24 h");
+        await CallAsync(ExpiringIn(90));
+        await doctor.UntilAsync("certificate-expiry", "ok");
+        Assert.Contains("app.pem expired at", (await CallAsync(ExpiringIn(-1))).Error, StringComparison.Ordinal);
+        await doctor.CureAsync("client-certificate-expires", async fix =>
+        {
+            Assert.EndsWith("expired 24 hours ago and is rejected.", fix.Finding.Measured, StringComparison.Ordinal);
+            await CallAsync(ExpiringIn(90));
+            await fix.RunAsync();
+        });
+
+        Task<CommandResult> CallAsync(CertificateWishes wishes)
+        {
+            (string Certificate, string Key) app = authority.Issue("app", wishes);
+            return new DoctorClient([.. trusting, "--cert", app.Certificate, "--key", app.Key]).RunAsync("get", "k");
+        }
+    }
 
     /// <summary>Starts three members that advertise plaintext URLs. The first also listens on a TLS URL.</summary>
     private static Task<ProcessCluster> StartClusterAsync(string product, TestCertificates authority, string tlsUrl)

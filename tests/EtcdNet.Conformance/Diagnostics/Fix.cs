@@ -9,8 +9,7 @@ namespace EtcdNet.Conformance.Diagnostics;
 internal sealed class Fix(DoctorClient doctor, DoctorFinding[] findings) : IDisposable
 {
     // These programs would act on the test machine, or may be missing. The test performs their part on its members.
-    private const string HostPrograms =
-        "systemctl() { :; }; journalctl() { :; }; timedatectl() { :; }; iostat() { :; }";
+    private const string HostPrograms = "journalctl() { :; }; timedatectl() { :; }; iostat() { :; }";
 
     private readonly TempDirectory _directory = new();
 
@@ -42,7 +41,8 @@ internal sealed class Fix(DoctorClient doctor, DoctorFinding[] findings) : IDisp
         HasRun = true;
         string path = string.Join(':', Path.GetDirectoryName(DoctorClient.Target("etcdnet").Binary),
             Environment.GetEnvironmentVariable("PATH"));
-        foreach (DoctorFinding finding in findings.DistinctBy(static finding => finding.Command))
+        foreach (DoctorFinding finding in findings.Where(static each => each.Command.Length > 0)
+            .DistinctBy(static finding => finding.Command))
         {
             string command = values.Aggregate(finding.Command,
                 static (text, pair) => text.Replace(pair.Placeholder, pair.Value, StringComparison.Ordinal));

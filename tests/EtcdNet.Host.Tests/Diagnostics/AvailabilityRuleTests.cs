@@ -34,7 +34,8 @@ public sealed class AvailabilityRuleTests(ITestOutputHelper output)
     public void Stalled_disks_of_a_majority_are_blamed_instead_of_the_leader_that_waits_for_them()
     {
         ClusterReport report = Of(Mesh(3, metrics: static n => Stall(n == 1 ? "commit" : "wal")));
-        Assert.Equal("no-quorum stalled-disk stalled-disk", Problems(report with { HasQuorum = true }));
+        Assert.Equal("no-quorum stalled-disk", Problems(report with { HasQuorum = true }));
+        Assert.Equal("m2 is stalled (stage wal). m3 is stalled (stage wal).", report.Check("progress").Measured);
     }
 
     [Fact]
@@ -94,7 +95,8 @@ public sealed class AvailabilityRuleTests(ITestOutputHelper output)
             .Select(n => n <= responding ? Up(n) : Down(n) with { Error = error, PeerCertificate = atPeerPort })];
         DoctorFinding[] findings = [.. Errors(Of(members)).Where(static one => one.Check != "certificate-expiry")];
         Assert.Equal(responding == 1, findings.Any(static finding => finding.Check == "quorum"));
-        Assert.Equal(3 - responding, findings.Count(static finding => finding.Check == "fault-tolerance"));
+        DoctorFinding unreachable = Assert.Single(findings, static finding => finding.Check == "fault-tolerance");
+        Assert.Equal(3 - responding, unreachable.Measured.Split(" is unreachable").Length - 1);
         Assert.All(findings, static finding =>
         {
             Assert.Contains("Do not restart", finding.Fix, StringComparison.Ordinal);
@@ -137,7 +139,8 @@ public sealed class AvailabilityRuleTests(ITestOutputHelper output)
         ClusterReport denied = Of(Up(1), Up(2) with { Status = null, Error = "set --user" });
         Assert.Equal("member-unchecked", Problems(denied));
         Assert.Equal("warning", (denied with { IsFromPeerPorts = true }).Check("coverage").Severity);
-        ClusterReport alone = Of(Up(1, "", static status => status.Leader = 0)) with { MemberListError = "timeout" };
+        MemberReport service = Up(1, "", static status => status.Leader = 0).AsService();
+        ClusterReport alone = Of(service) with { MemberListError = "timeout" };
         Assert.StartsWith("journalctl -u", alone.Check("coverage").Command, StringComparison.Ordinal);
     }
 

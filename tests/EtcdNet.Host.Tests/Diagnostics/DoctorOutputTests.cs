@@ -17,7 +17,11 @@ public sealed class DoctorOutputTests
     [Fact]
     public void A_problem_is_shown_in_full() => Assert.Matches(
         @"^ERROR    quorum\n  Found  .+\n  Why    .+\n  Fix    .+\n  Run    .+\n\n1 error, .+\n$",
-        Print(Of(Down(1)), "quorum"));
+        Print(Of(Up(1).AsService(), Down(2), Down(3)), "quorum"));
+
+    [Fact]
+    public void A_problem_without_a_command_ends_with_its_fix() =>
+        Assert.Matches(@"\n  Fix    .+\n\n1 error", Print(Of(Down(1)), "quorum"));
 
     [Fact]
     public void A_check_that_lacked_permission_is_shown() => Assert.Equal("""

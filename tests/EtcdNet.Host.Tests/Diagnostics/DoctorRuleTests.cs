@@ -141,6 +141,51 @@ public sealed class DoctorRuleTests(ITestOutputHelper output)
     }
 
     [Fact]
+    public void Findings_that_differ_only_in_the_member_or_file_are_merged()
+    {
+        static string Loaded(string subject, string flag, int days = 20) =>
+            $"{MetricNames.CertificateExpiry}{{subject=\"{subject}\",flag=\"{flag}\"}} {Now + (days * 86400)}\n";
+        string shared = Loaded("CN=all", "cert-file") + Loaded("CN=all", "peer-cert-file");
+        ClusterReport report = Of(
+            Up(1, shared), Up(2, shared + Loaded("CN=m2", "client-cert-file")), Up(3, Loaded("CN=m3", "cert-file", 1)));
+        Assert.Equal(
+            [
+                "On m3, the certificate \"CN=m3\" in --cert-file expires in 24 hours.",
+                "On m1, m2, the certificate \"CN=all\" in --cert-file and --peer-cert-file expires in 20 days. "
+                + "On m2, the certificate \"CN=m2\" in --client-cert-file expires in 20 days.",
+            ],
+            Doctor.Examine(report).Where(static one => one.Check == "certificate-expiry").Select(one => one.Measured));
+    }
+
+    [Theory]
+    [InlineData("valid", "info", "skipped")]
+    [InlineData("expiring", "warning", "warning")]
+    [InlineData("imminent", "error", "error")]
+    [InlineData("rejected", "error", "error")]
+    public void A_client_certificate_is_reported_once_and_without_its_name_to_other_users(
+        string state, string severity, string withoutNames)
+    {
+        MemberReport Seeing(int number, string seen) => Up(number) with
+        {
+            Settings = new()
+            {
+                ClientCertificates =
+                    { new ClientCertificate { Subject = "CN=app", Address = "h", Expires = Now + 60, State = seen } },
+            },
+        };
+        ClusterReport report = Of(Seeing(1, "valid"), Seeing(2, state));
+        DoctorFinding finding = Assert.Single(Doctor.Examine(report), static one => one.Check == "certificate-expiry");
+        Assert.Equal(severity, finding.Severity);
+        Assert.Matches("^The client certificate \"CN=app\", used from h, expires in 60 s[^.]*.$", finding.Measured);
+
+        var own = new CertificateExpiry("CN=app", DateTimeOffset.FromUnixTimeSeconds(Now + 60));
+        Assert.DoesNotContain(Doctor.Examine(report with { ClientCertificate = own }),
+            static one => one.Problem == "client-certificate-expires");
+        string metric = $"{MetricNames.ClientCertificateExpiry}{{state=\"{state}\"}} {Now + 60}";
+        Assert.Equal(withoutNames, Of(Up(1, metric)).Check("certificate-expiry").Severity);
+    }
+
+    [Fact]
     public void An_expired_certificate_is_reported_although_the_handshake_failed()
     {
         var expired = new CertificateExpiry("CN=m1", DateTimeOffset.FromUnixTimeSeconds(Now - 60));
@@ -274,7 +319,8 @@ public sealed class DoctorRuleTests(ITestOutputHelper output)
             Assert.Equal(30, findings.DistinctBy(static finding => finding.Check).Count());
             Assert.All(findings, static finding => Assert.NotEmpty(finding.Measured));
             Assert.All(findings.Where(static finding => finding.Severity is not ("ok" or "skipped")), static finding =>
-                Assert.True(finding is { Why.Length: > 0, Fix.Length: > 0, Command.Length: > 0 }, finding.Check));
+                Assert.True(finding is { Why.Length: > 0, Fix.Length: > 0 }
+                    and ({ Command.Length: > 0 } or { Problem: "no-response" }), finding.Check));
             // Without errors, every responding member except the replicas was measured.
             Assert.True(findings[0].Severity == "error"
                 || report.Members.All(member => !member.Responds() || member.Status is not null
@@ -304,6 +350,6 @@ public sealed class DoctorRuleTests(ITestOutputHelper output)
             _ => Up(number, metrics) with { Hash = new HashKVResponse { Hash = (uint)random.Next(2) } },
         };
         member.Member.IsLearner = random.Next(5) == 0;
-        return member;
+        return member.Responds() ? member.AsService() : member;
     }
 }

@@ -50,6 +50,10 @@ internal static class SampleCluster
             Error = "Connection refused",
         };
 
+    /// <summary>Makes a member report that it is a systemd service.</summary>
+    public static MemberReport AsService(this MemberReport member) =>
+        member with { Settings = new SettingsResponse { SystemdUnit = "etcdnet" } };
+
     public static ClusterReport Of(params MemberReport[] members) =>
         new(DateTimeOffset.FromUnixTimeSeconds(Now), 7, members, new FlagMentions()) { IsAuthEnabled = true };
 

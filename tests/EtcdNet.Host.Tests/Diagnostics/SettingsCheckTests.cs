@@ -56,8 +56,7 @@ public sealed class SettingsCheckTests
     [InlineData("flags variables", "Set --peer-trusted-ca-file and --endpoints.")]
     [InlineData("variables unknown", "Set --peer-trusted-ca-file and --endpoints.")]
     [InlineData("variables variables", "Set ETCD_PEER_TRUSTED_CA_FILE and --endpoints.")]
-    [InlineData("file file", "Set peer-transport-security.trusted-ca-file and --endpoints. The members read their "
-        + "settings only from /etc/m.yml.")]
+    [InlineData("file file", "Set peer-transport-security.trusted-ca-file and --endpoints.")]
     [InlineData("flags file", "Set --peer-trusted-ca-file and --endpoints. For m2, in /etc/m.yml, "
         + "--peer-trusted-ca-file is the key peer-transport-security.trusted-ca-file.")]
     public void Advice_names_a_setting_as_the_members_read_it(string sources, string fix)
@@ -76,15 +75,25 @@ public sealed class SettingsCheckTests
         Assert.Equal(command, LocalAdvice.Change(ClusterOf(sources), ("election-timeout", "5")).Command);
 
     [Theory]
-    [InlineData("file file", "systemctl start store", "")]
-    [InlineData("flags flags", "systemctl start etcdnet", "not systemd services")]
-    [InlineData("unknown unknown", "systemctl start etcdnet", "assumes a systemd service")]
-    public void A_stopped_member_is_assumed_to_run_like_the_others(string sources, string command, string note)
+    [InlineData("file file", "systemctl start store")]
+    [InlineData("file flags", "")]
+    [InlineData("flags flags", "")]
+    [InlineData("unknown unknown", "")]
+    public void A_stopped_member_is_assumed_to_run_like_the_others(string sources, string command)
     {
         MemberReport stopped = Down(3) with { Error = "Connection refused" };
         DoctorFinding finding = Of([.. ClusterOf(sources).Members, stopped]).Check("fault-tolerance");
-        Assert.Equal((command, note != ""), (finding.Command, finding.Fix.Contains("systemd")));
-        Assert.Contains(note, finding.Fix);
+        Assert.Equal(command, finding.Command);
+    }
+
+    [Theory]
+    [InlineData(0, "journalctl -u store -n 50")]
+    [InlineData(1, "")]
+    [InlineData(2, "")]
+    public void Only_a_service_has_a_journal(int index, string command)
+    {
+        ClusterReport report = ClusterOf("file flags unknown");
+        Assert.Equal(command, ShellCommand.Log(report, report.Members[index]));
     }
 
     [Theory]

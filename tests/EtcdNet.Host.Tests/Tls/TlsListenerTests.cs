@@ -23,6 +23,7 @@ public sealed class TlsListenerTests : IDisposable
     private readonly StringWriter _lines = new();
     private readonly ServerLog _log;
     private readonly ManualTimeProvider _time = new();
+    private readonly ClientCertificates _callers = new(TimeProvider.System);
 
     public TlsListenerTests() => _log = ServerLog.ToWriter(_lines, LogEventLevel.Information);
 
@@ -48,6 +49,32 @@ public sealed class TlsListenerTests : IDisposable
         Assert.Contains("CN=bob", _lines.ToString(), StringComparison.Ordinal);
         await Assert.ThrowsAnyAsync<HttpRequestException>(() => AskAsync(host, new TransportSecurity(new TlsOptions { TrustedCaFile = _root.Authority }, SslProtocols.None, null, _log.Logger)));
         await LoggedAsync("tls: client didn't provide a certificate");
+    }
+
+    [Fact]
+    public async Task Only_certificates_that_are_valid_or_have_merely_expired_are_recorded()
+    {
+        DateTimeOffset now = DateTimeOffset.UtcNow;
+        var expired = new CertificateWishes { From = now.AddMinutes(-20), To = now.AddMinutes(-10) };
+        using var stranger = new TestCertificates();
+        (string Certificate, string Key) revoked = _root.Issue("revoked", expired);
+        (string Certificate, string Key)[] refused =
+        [
+            stranger.Issue("foreign"), stranger.Issue("foreign-expired", expired), revoked,
+            _root.Issue("server-only", expired with { Purposes = [CertificateWishes.Server] }),
+            _root.Issue("elsewhere", new CertificateWishes { Names = ["10.0.0.1"] }), _root.Issue("late", expired),
+        ];
+        await using GrpcHost host = await StartAsync(Security(demands: true, crl: _root.Revoke(revoked.Certificate)));
+        foreach ((string certificate, string key) in refused)
+        {
+            TlsOptions files = Section("", "") with { CertFile = certificate, KeyFile = key };
+            var caller = new TransportSecurity(files, SslProtocols.None, null, _log.Logger);
+            await Assert.ThrowsAnyAsync<HttpRequestException>(() => AskAsync(host, caller));
+        }
+        await AskAsync(host, Security(demands: true, "alice"));
+        Assert.Equal(
+            ["CN=late 127.0.0.1 rejected", "CN=alice 127.0.0.1 valid"],
+            _callers.Describe().Select(static seen => $"{seen.Subject} {seen.Address} {seen.State}"));
     }
 
     [Fact]
@@ -106,7 +133,10 @@ public sealed class TlsListenerTests : IDisposable
 
     private async Task<GrpcHost> StartAsync(TransportSecurity security)
     {
-        var listener = new TlsListener(security, comparesAddress: true, new RejectionLogger("rejected connection", _time, _log.Logger), new SystemResolver(), _time);
+        var listener = new TlsListener(security, comparesAddress: true, new RejectionLogger("rejected connection", _time, _log.Logger), new SystemResolver(), _time)
+        {
+            Callers = _callers,
+        };
         var host = new GrpcHost(
             new GrpcServerOptions(),
             [new GrpcEndpoint { Address = new IPEndPoint(IPAddress.Loopback, 0), Secure = listener.Secure }],
