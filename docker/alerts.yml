@@ -207,6 +207,11 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} drops log lines: check its log collector, or the disk of its log file"
+      - alert: EtcdAuditLinesDropped
+        expr: increase(etcdnet_audit_log_dropped_lines_total{job="etcd"}[15m]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} drops audit lines: check the output of its --etcdnet-audit-log"
       - alert: EtcdStoreCorrupted
         expr: etcdnet_store_corrupted{job="etcd"} == 1
         labels: { severity: critical }

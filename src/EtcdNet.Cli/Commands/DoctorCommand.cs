@@ -18,8 +18,8 @@ internal static class DoctorCommand
         Checks a running EtcdNet or etcd cluster for problems and suggests fixes.
         It checks that the members share one history and agree on its data. It also checks quorum, progress, peer
         links, fault tolerance, alarms, latencies, clocks, leader changes, certificates, space, compaction, watchers,
-        versions, backups and open access, and whether the members would start again from their current files.
-        It changes no keys or settings.
+        versions, backups, the audit and open access, and whether the members would start again from their current
+        files. It changes no keys or settings.
 
         Exit codes:
           0  the essential checks ran, and no finding has the severity error

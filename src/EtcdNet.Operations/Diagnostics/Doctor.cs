@@ -43,6 +43,7 @@ internal static class Doctor
         Run("backup-age", BackupCheck.Age(report));
         Run("backup-log", ArchivedLogCheck.Continuity(report), needsMetrics: true);
         Run("empty-start", UnlessSplit(EmptyStartCheck.Backups(report)), needsMetrics: true);
+        Run("audit", AuditCheck.Gaps(report), needsMetrics: true);
         Run("open-access", SecurityChecks.OpenAccess(report));
         // A compaction would discard the history that is needed to reconcile the members.
         foreach (DoctorFinding finding in findings.Where(finding => isSplit && finding.Problem == "space-history"))

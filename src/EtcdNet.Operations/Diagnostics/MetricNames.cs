@@ -40,6 +40,8 @@ internal static class MetricNames
     public const string Diverged = "etcdnet_server_diverged";
     public const string CertificateExpiry = "etcdnet_certificate_expiry_timestamp_seconds";
     public const string ClientCertificateExpiry = "etcdnet_client_certificate_expiry_timestamp_seconds";
+    public const string AuditEnabled = "etcdnet_audit_log_enabled";
+    public const string AuditDropped = "etcdnet_audit_log_dropped_lines_total";
     public const string BackupUnrestored = "etcdnet_backup_unrestored";
     public const string BackupInterval = "etcdnet_backup_interval_seconds";
     public const string BackupTime = "etcdnet_backup_last_success_timestamp_seconds";

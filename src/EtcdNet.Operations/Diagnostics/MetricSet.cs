@@ -23,7 +23,8 @@ internal sealed class MetricSet
         or MetricNames.StoreCorrupted or MetricNames.History or MetricNames.HistoryConflicts or MetricNames.Diverged
         or MetricNames.CertificateExpiry or MetricNames.BackupInterval or MetricNames.BackupTime
         or MetricNames.BackupDuration or MetricNames.BackupFailures or MetricNames.BackupUnrestored
-        or MetricNames.BackupLogTime or MetricNames.BackupLogGapTime or MetricNames.ClientCertificateExpiry;
+        or MetricNames.BackupLogTime or MetricNames.BackupLogGapTime or MetricNames.ClientCertificateExpiry
+        or MetricNames.AuditEnabled or MetricNames.AuditDropped;
 
     /// <summary>Parses the Prometheus text format. Malformed lines and non-finite values are ignored.</summary>
     public static MetricSet Parse(string prometheusText)

@@ -158,6 +158,12 @@ public sealed partial class FileTests
             $"etcdnet_certificate_expiry_timestamp_seconds{{job=\"etcd\",kind=\"{kind}\"}}", days * 86_400, firing);
 
     [Theory]
+    [InlineData("0+1x70", "EtcdAuditLinesDropped")]
+    [InlineData("5x70", "")]
+    public Task Only_recently_dropped_audit_lines_raise_an_alert(string dropped, string firing) =>
+        AssertFiringAsync(firing, (Series("etcdnet_audit_log_dropped_lines_total", "a"), dropped));
+
+    [Theory]
     [InlineData("valid", "")]
     [InlineData("expiring", "EtcdClientCertificateExpiresSoon")]
     [InlineData("imminent", "EtcdClientCertificateExpiryImminent")]

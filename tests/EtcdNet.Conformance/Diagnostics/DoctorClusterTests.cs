@@ -13,7 +13,7 @@ public sealed class DoctorClusterTests
 {
     private static readonly string[] s_checks =
     [
-        "alarms", "backup-age", "backup-log", "certificate-expiry", "clock-offset", "compaction", "coverage",
+        "alarms", "audit", "backup-age", "backup-log", "certificate-expiry", "clock-offset", "compaction", "coverage",
         "cpu", "divergence", "empty-start", "fault-tolerance", "fsync-latency", "hash", "history", "join",
         "leader-changes", "learners", "limits", "open-access", "peer-latency", "peer-links", "progress", "quorum",
         "quota", "restart", "roles", "shared-files", "slow-watchers", "store-integrity", "version-skew",
@@ -137,6 +137,25 @@ public sealed class DoctorClusterTests
         var both = new DoctorClient("--endpoints", $"{address},{cluster[0].Endpoint}");
         Assert.Equal("m0", Assert.Single((await both.UntilHealthyAsync()).Members).Name);
         Assert.Contains("a gRPC proxy", (await both.RunAsync("status")).Error, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task Gaps_in_the_audit_are_reported_until_every_member_writes_it()
+    {
+        await using ProcessCluster cluster = await ProcessCluster.StartAsync(new()
+        {
+            Target = ServerTarget.EtcdNet,
+            Size = 2,
+            Flags = ["--unsafe-no-fsync"],
+        });
+        await cluster.Members[0].StartAsync("--etcdnet-audit-log=/dev/full");
+        await cluster.EtcdctlAsync("put k v");
+        await cluster.Doctor.CureAsync("audit-missing audit-dropped", async fix =>
+        {
+            foreach (ClusterMember member in cluster.Members)
+                await member.StartAsync($"--etcdnet-audit-log={cluster.At($"audit-{member.Number}.log")}");
+            await fix.RunAsync();
+        });
     }
 
     [Fact]

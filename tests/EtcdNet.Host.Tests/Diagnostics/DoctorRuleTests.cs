@@ -239,6 +239,17 @@ public sealed class DoctorRuleTests(ITestOutputHelper output)
         Assert.Equal(severity, report.Check("cpu").Severity);
     }
 
+    [Theory]
+    [InlineData("0", null, 0, "")]
+    [InlineData("1", "1", 0, "")]
+    [InlineData("1", "0", 0, "audit-missing")]
+    [InlineData("1", null, 0, "audit-missing")]
+    [InlineData("1", "1", 2, "audit-dropped")]
+    public void An_audit_must_be_complete(string first, string? second, int dropped, string problem) =>
+        Assert.Equal(problem, Of(
+            Up(1, $"{MetricNames.AuditEnabled} {first}\n{MetricNames.AuditDropped} {dropped}"),
+            Up(2, $"{MetricNames.AuditEnabled} {second}"), Down(3)).Check("audit").Problem);
+
     [Fact]
     public void Versions_differ_only_if_that_is_known()
     {
@@ -316,7 +327,7 @@ public sealed class DoctorRuleTests(ITestOutputHelper output)
             ClusterReport report = Of([.. Enumerable.Range(1, random.Next(1, 6)).Select(n => RandomMember(n, random))]);
             report = report with { HasQuorum = RandomFlag(random), IsAuthEnabled = RandomFlag(random) };
             IReadOnlyList<DoctorFinding> findings = Doctor.Examine(report);
-            Assert.Equal(30, findings.DistinctBy(static finding => finding.Check).Count());
+            Assert.Equal(31, findings.DistinctBy(static finding => finding.Check).Count());
             Assert.All(findings, static finding => Assert.NotEmpty(finding.Measured));
             Assert.All(findings.Where(static finding => finding.Severity is not ("ok" or "skipped")), static finding =>
                 Assert.True(finding is { Why.Length: > 0, Fix.Length: > 0 }
