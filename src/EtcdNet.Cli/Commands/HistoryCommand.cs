@@ -13,7 +13,7 @@ namespace EtcdNet.Cli.Commands;
 internal static class HistoryCommand
 {
     // The values of a page are read at the same time.
-    private const int PageVersions = 32;
+    private const int PageVersions = 16;
     private const int ShownBytesMax = 48;
 
     public static Command Definition { get; } = new("history", "KEY", """

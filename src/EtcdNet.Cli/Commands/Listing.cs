@@ -16,6 +16,7 @@ namespace EtcdNet.Cli.Commands;
 internal sealed class Listing(CommandCall call, string field)
 {
     private const int AttemptsMax = 3;
+    private const int BufferLength = 32 << 10;
     private const string RevisionTitle = "REVISION";
 
     private readonly long _limit = KeyArguments.NotNegative(call, "limit") is > 0 and var limit ? limit : long.MaxValue;
@@ -72,6 +73,10 @@ internal sealed class Listing(CommandCall call, string field)
                 text.Write((_count == 0 ? Line((RevisionTitle, titles)) : "") + Line(row(item)));
             }
             _count++;
+            if (text.GetStringBuilder().Length < BufferLength)
+                continue;
+            Write(text.ToString());
+            text.GetStringBuilder().Clear();
         }
         Write(text.ToString());
         _hasMore = hasMore || shown < items.Count;
