@@ -9,10 +9,10 @@ internal static class EmptyStartCheck
     {
         if (report.Members.All(static member => member.Metrics is null))
             return [Finding.Missing(report, "metrics")];
-        // With --etcdnet-join, members start empty beside backups only after the operator has discarded those.
-        MemberReport[] empty = JoinCheck.IsEnabled(report)
-            ? []
-            : [.. report.Members.Where(static member => Unrestored(member) is not null)];
+        // With --etcdnet-join alone, members start empty only after a discard, which need not stay in the settings.
+        bool joins = JoinCheck.IsEnabled(report);
+        MemberReport[] empty = [.. report.Members.Where(member =>
+            Unrestored(member) is not null && (!joins || member.Settings?.InitialCluster is [_, ..]))];
         if (empty.Length > 0)
             return [Problem(report, empty)];
         return [Finding.Pass("No member started empty beside backups that await a restore.", report.Members.Where(

@@ -250,6 +250,17 @@ public sealed class DoctorRuleTests(ITestOutputHelper output)
             Up(1, $"{MetricNames.AuditEnabled} {first}\n{MetricNames.AuditDropped} {dropped}"),
             Up(2, $"{MetricNames.AuditEnabled} {second}"), Down(3)).Check("audit").Problem);
 
+    [Theory]
+    [InlineData(0, "", "error")]
+    [InlineData(1, "", "ok")]
+    [InlineData(1, "m1=http://m1:1", "error")]
+    public void An_empty_start_is_an_error_unless_the_members_only_join(int joins, string list, string severity)
+    {
+        MemberReport member = Up(1, $"{MetricNames.JoinEnabled} {joins}\n{MetricNames.BackupUnrestored} 1");
+        Assert.Equal(
+            severity, Of(member with { Settings = new() { InitialCluster = list } }).Check("empty-start").Severity);
+    }
+
     [Fact]
     public void Versions_differ_only_if_that_is_known()
     {
