@@ -58,6 +58,10 @@ internal sealed record ClusterPlan(
             auto-compaction-mode: periodic
             auto-compaction-retention: 1h
 
+            # Who changed which key, without values. The files are rotated.
+            etcdnet-audit-log: {Quoted("audit.log", "/var/log/etcdnet/audit.log")}
+            etcdnet-audit-exclude: /registry/leases/,/registry/masterleases/,/registry/events/
+
             # These backups survive the loss of this host only if the directory is on other storage.
             backup-dir: {Quoted("backups", "/var/backups/etcdnet")}
             backup-interval: 6h

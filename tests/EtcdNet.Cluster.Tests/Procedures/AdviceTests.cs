@@ -61,6 +61,22 @@ public sealed class AdviceTests
     }
 
     [Fact]
+    public async Task The_audit_names_the_user_and_omits_the_leases_and_events_of_Kubernetes()
+    {
+        await using var site = new Site();
+        await site.CreateAsync();
+        await site.RunAsync("""
+            export ETCDCTL_ENDPOINTS=${ETCDCTL_ENDPOINTS%%,*}
+            for key in leases/node masterleases/10.0.0.1 events/pod pods/web; do etcdnet put /registry/$key 1; done
+            """);
+        string lines = "";
+        await Deadline.UntilAsync(
+            async () => (lines = (await site.TryAsync("grep /registry/ host1/log/audit.log")).Output).Contains("pods"),
+            Site.Limit);
+        Assert.Contains("\"user\":\"root\"", Assert.Single(lines.Trim().Split('\n')));
+    }
+
+    [Fact]
     public async Task A_revert_to_the_revision_of_a_deletion_names_the_one_before()
     {
         const string Advice =

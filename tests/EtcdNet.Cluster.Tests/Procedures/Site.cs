@@ -28,7 +28,7 @@ internal sealed class Site : IAsyncDisposable
     // An election on a busy machine would fail a step.
     private const string Create = """
         etcdnet init etcd1=127.0.0.1 etcd2=127.0.0.2 etcd3=127.0.0.3 --client-port $client_port --peer-port $peer_port
-        sed -i -E -e 's#"(/var)?/(etc|lib|backups)/etcdnet#"/proc/self/cwd/\2#' -e '$a election-timeout: 3000' \
+        sed -i -E -e 's#"(/var)?/(etc|lib|backups|log)/etcdnet#"/proc/self/cwd/\2#' -e '$a election-timeout: 3000' \
           cluster/*/etcdnet.yml
         etcdnet cert client leaked; etcdnet cert client orders
         cp -r cluster outdated

@@ -11,7 +11,7 @@ export blocks=$1 top=$1/hosts ETCDCTL_DIAL_TIMEOUT=30s ETCDCTL_COMMAND_TIMEOUT=3
 on() {
   host=$1 unshare --mount bash -eo pipefail -c 'mount --bind $top/$host/etc /etc/etcdnet
     mount --bind $top/$host/lib /var/lib; mount --bind $top/$host/backups /var/backups
-    cd $top/$host/home; eval "$0"' "$2"
+    mount --bind $top/$host/logs /var/log; cd $top/$host/home; eval "$0"' "$2"
 }
 ssh() { on "${1##*.}" "${*:2}"; }
 scp() { local to=${3%:}; cp "$1" "$2" "$top/${to##*.}/home"; }
@@ -51,7 +51,7 @@ ready() { local n; for n in 1 2 3; do retry grep 'ready to serve client requests
 install_package() {
   install -d $top/$1/etc
   install -d -m 700 $top/$1/home
-  install -d -m 700 -o etcdnet -g 54322 $top/$1/{lib,backups}/etcdnet
+  install -d -m 700 -o etcdnet -g 54322 $top/$1/{lib,backups,logs}/etcdnet
 }
 start_members() {
   local n
