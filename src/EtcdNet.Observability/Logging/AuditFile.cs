@@ -1,6 +1,7 @@
 using EtcdNet.Configuration.Options;
 using EtcdNet.Core.Logging;
 using EtcdNet.Runtime;
+using EtcdNet.Storage.Disk;
 using Serilog;
 
 namespace EtcdNet.Observability.Logging;
@@ -60,11 +61,7 @@ internal sealed class AuditFile(string path, LogRotation rotation, TimeProvider 
 
     private RotatingFile Create()
     {
-        string directory = Path.GetDirectoryName(_path) ?? _path;
-        if (OperatingSystem.IsWindows())
-            Directory.CreateDirectory(directory);
-        else
-            Directory.CreateDirectory(directory, LogFile.Private | UnixFileMode.UserExecute);
+        FileDisk.Create().CreateDirectoryWithParents(Path.GetDirectoryName(_path)!);
         return new RotatingFile(_path, rotation, time);
     }
 }

@@ -6,8 +6,7 @@ namespace EtcdNet.Observability.Logging;
 /// <summary>Opens and creates log files.</summary>
 internal static partial class LogFile
 {
-    /// <summary>The mode of a new file.</summary>
-    public const UnixFileMode Private = UnixFileMode.UserRead | UnixFileMode.UserWrite;
+    private const UnixFileMode Private = UnixFileMode.UserRead | UnixFileMode.UserWrite;
 
     /// <summary>F_SETFL of fcntl.</summary>
     private const int SetStatusFlags = 4;
