@@ -2,9 +2,7 @@ using System.Runtime.InteropServices;
 using EtcdNet.Cli.Terminal;
 using EtcdNet.Cli.Undo;
 using EtcdNet.Client;
-using EtcdNet.CommandClient;
 using EtcdNet.Configuration.Flags;
-using EtcdNet.Configuration.Options;
 using EtcdNet.Runtime;
 using EtcdNet.Storage.Progress;
 using Google.Protobuf;
@@ -46,10 +44,7 @@ internal sealed record BulkCall(
 
         async Task<int> RunAsync(CommandCall call)
         {
-            ClientOptions options = await ClientCommand.ReadOptionsAsync(call, flags).ConfigureAwait(false);
-            using var client =
-                new ClusterClient(new CommandSettings(options with { ResponseBytesMax = KeyScan.ResponseBytesMax }));
-            client.WaitForLimits = ClusterClient.BulkWait;
+            using ClusterClient client = await ClientCommand.CreatePagingClientAsync(call).ConfigureAwait(false);
             var progress = new ProgressMeter();
             using var display = new ProgressDisplay(call.Terminal.ErrorStream, progress, TimeProvider.System);
             TextWriter log = display.CreateLineWriter();
@@ -169,7 +164,8 @@ internal sealed record BulkCall(
         if (prefix.Span is [] or [(byte)'-', ..])
             words.Add(prefix.IsEmpty ? "--all-keys" : "--");
         // This is printed first so that it is also available after an interruption.
-        Print($"To undo this {Call.Name}, run the following before revision {revision} is compacted:");
+        Print($"To undo this {Call.Name} and all later changes under the prefix, run the following before revision "
+            + $"{revision} is compacted:");
         Print($"    {string.Join(' ', words)} {NextStep.Quote(prefix.ToStringUtf8())}");
     }
 

@@ -18,8 +18,8 @@ internal static partial class DumpCommands
         Command.Flag("prefix", FlagKind.Text, "", "Write the keys with this prefix in place of the input's."),
         Command.Flag("from-prefix", FlagKind.Text, "",
             "The input's prefix, for --prefix and --prune. By default, the one that the dump names."),
-        Command.Switch("prune", "Also delete the keys with the prefix that the input lacks. Asks first."),
-        Command.Switch("yes", "Do not ask for confirmation of --prune."),
+        Command.Switch("prune", "Also delete the keys with the prefix that the input lacks, unless they have leases."),
+        Command.Switch("yes", "Do not ask for the confirmation that --prune needs."),
         KeyArguments.AllKeys,
         Command.Switch("empty-values", "Accept output of etcdctl in which all values are empty."),
         Command.Switch("skip-encoding-check", "Accept input whose text was garbled by a wrong code page."),
@@ -39,8 +39,15 @@ internal static partial class DumpCommands
             revision = (await call.Cluster.HeaderAsync(to).ConfigureAwait(false)).Revision;
             IAsyncEnumerable<KeyChange> changes = KeyChange.BetweenAsync(
                 call.Cluster.ScanAsync(to, revision.Value), KeyScan.Of(keys.Read(from, to)));
+            long leased = 0;
             await foreach (KeyChange change in changes.ConfigureAwait(false))
-                await plan.AddAsync(change).ConfigureAwait(false);
+            {
+                // No file has the locks and registrations of running programs, and they expire by themselves.
+                if (change is { After: null, Before.Lease: not 0 })
+                    call.NoteKey("Not pruned because of its lease", change.Key, ++leased);
+                else
+                    await plan.AddAsync(change).ConfigureAwait(false);
+            }
         }
         else
         {
@@ -79,7 +86,7 @@ internal static partial class DumpCommands
         if (keys.Input.MayLackValues && !call.Flags.Bool("empty-values"))
             throw new IOException("the input has no values, as with --keys-only. If that is right, add --empty-values");
         if (keys.Input.IsPartial)
-            call.Note("Warning: the input was read with a limit, and does not have all keys of its range.");
+            call.Note("Warning: the input was read with a limit or filtered, and does not have all keys of its range.");
     }
 
     /// <summary>Returns the prefix that all keys of the input have, and the one that replaces it.</summary>
@@ -102,19 +109,36 @@ internal static partial class DumpCommands
             throw CommandArguments.Wrong("the empty prefix selects all keys, which needs --all-keys");
         if (keys.FindOutside(from) is { } key)
             throw new IOException($"the key {key.ToStringUtf8()} in the input does not have the prefix {old}");
-        // Moving /a/ to /b would write /bkey, and prune /beta too.
-        if (stated is null && !from.IsEmpty && !to.IsEmpty && from.Span.EndsWith("/"u8) != to.Span.EndsWith("/"u8))
-        {
-            throw CommandArguments.Wrong($"only one of --prefix and the input's prefix {old} ends with a slash. If "
-                + "that is intended, also give the input's prefix in --from-prefix");
-        }
         // A dump of a misspelled prefix is valid and empty.
         if (prunes && (keys.Input.Count == 0 ? "it has no keys" : keys.FindGap(from, stated)) is { } gap)
             throw new IOException($"--prune cannot use this input, because {gap}. Nothing was changed");
+        CheckSlashes(keys, from, to, isStated: stated is not null, prunes);
         return (from, to);
 
         ByteString? BytesOf(string flag) => call.Flags.IsGiven(flag)
             ? ArgumentEncoding.BytesOf(call.Call with { Words = [call.Flags.Text(flag)] }, 0)
             : null;
+    }
+
+    /// <summary>Rejects prefixes that probably lack their final slash.</summary>
+    private static void CheckSlashes(DumpKeys keys, ByteString from, ByteString to, bool isStated, bool prunes)
+    {
+        if (from.IsEmpty || to.IsEmpty)
+            return;
+        bool isNamed = keys.Input.Prefix is not null, hasSlash = to.Span.EndsWith("/"u8);
+        string old = from.ToStringUtf8(), name = to.ToStringUtf8();
+        // Moving /a/ to /b writes /bkey. A --from-prefix that the input needs anyway does not confirm deletions.
+        if (from.Span.EndsWith("/"u8) != hasSlash && (!isStated || (prunes && !isNamed)))
+        {
+            throw CommandArguments.Wrong($"only one of the prefixes {old} and {name} ends with a slash. If that is "
+                + $"intended, {(isStated ? "omit --prune" : "also give the first in --from-prefix")}");
+        }
+        // Pruning /b also deletes /beta, about which the keys under /a/ say nothing.
+        if (prunes && !hasSlash && !(isNamed && from == to)
+            && keys.FindOutside(ByteString.CopyFromUtf8(old + "/")) is null)
+        {
+            throw CommandArguments.Wrong($"all keys of the input are under {old}/, but --prune would also delete keys "
+                + $"beside {name}/. End both --from-prefix and --prefix with a slash");
+        }
     }
 }

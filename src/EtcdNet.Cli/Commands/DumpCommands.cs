@@ -40,7 +40,10 @@ internal static partial class DumpCommands
             LocationRestore.Describe(call.Log, source.Target!, restored, histories)).ConfigureAwait(false);
         // The new dump will name the prefix, which allows deletions.
         if (source?.Dump?.FindGap(call.Prefix) is { } gap)
-            throw new IOException($"the dump {source.Name} may lack keys with this prefix, because {gap}");
+        {
+            throw new IOException(
+                $"the dump {source.Name} may lack keys with this prefix, because {gap}. 'etcdnet load' accepts it");
+        }
         long revision = state?.Revision ?? await call.RevisionOrCurrentAsync(ToRevision.Name).ConfigureAwait(false);
         if (path is not null || !call.Call.Terminal.OutputStream.IsTerminal)
             call.Progress.Begin("reading the keys");

@@ -1,5 +1,6 @@
 using System.Buffers;
 using System.IO.Pipelines;
+using EtcdNet.Cli.Client;
 using EtcdNet.Cli.Undo;
 using EtcdNet.Client;
 using EtcdNet.Configuration.Flags;
@@ -127,7 +128,7 @@ internal sealed class KeySource(BulkCall call, RestoreTarget? target) : IDisposa
             call.Progress.End();
             onRestored(state, histories);
         });
-        store.ResponseBytesMax = KeyScan.ResponseBytesMax;
+        store.ResponseBytesMax = RangePages.ResponseBytesMax;
         long revision = store.CurrentRevision;
         return new SourceState(
             revision, Members: null,

@@ -56,7 +56,7 @@ internal sealed class DumpKeys : IDisposable
     /// <param name="prefix">The prefix.</param>
     /// <param name="stated">The prefix of the input according to the user, for an input that names none.</param>
     public string? FindGap(ByteString prefix, ByteString? stated = null) =>
-        Input.IsPartial ? "it was read with a limit"
+        Input.IsPartial ? "it was read with a limit or filtered"
         : (Input.Prefix ?? stated) is not { } own ? "it does not name the prefix that it was made from"
         : !prefix.Span.StartsWith(own.Span) ? $"it was made from the prefix {own.ToStringUtf8()}"
         : FindOutside(own) is { } key ? $"its key {key.ToStringUtf8()} is outside its prefix {own.ToStringUtf8()}"

@@ -22,14 +22,15 @@ internal sealed class DumpReader(Stream input)
     private string _field = "";
     private string _headerField = "";
     private int _documents;
+    private long _declaredCount;
     private bool _isAtEnd;
     private bool _isRecognized;
 
     /// <summary>The number of keys read so far.</summary>
     public long Count { get; private set; }
 
-    /// <summary>Whether the input is the result of a read with a limit that omitted keys.</summary>
-    public bool IsPartial { get; private set; }
+    /// <summary>Whether the input is the result of a read with a limit or a filter that omitted keys.</summary>
+    public bool IsPartial { get => field || _declaredCount > Count; private set; }
 
     /// <summary>Whether the input looks like the output of etcdctl with <c>--keys-only</c>.</summary>
     public bool MayLackValues { get; private set; }
@@ -164,7 +165,9 @@ internal sealed class DumpReader(Stream input)
         {
             if (_field == "format" && json.GetString() != DumpWriter.Format)
                 throw new FormatException($"unsupported format \"{json.GetString()}\"");
-            IsPartial |= _field == "more" && json.GetBoolean();
+            if (_field == "more" && json.GetBoolean())
+                IsPartial = true;
+            _declaredCount += _field == "count" && long.TryParse(json.ValueSpan, out long count) ? count : 0;
             _isRecognized |= _field is "keys" or "kvs" && json.TokenType == JsonTokenType.EndArray;
         }
         else if (_field == "header")

@@ -1,23 +1,16 @@
+using EtcdNet.Cli.Client;
 using EtcdNet.Client;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.Mvccpb;
 using EtcdNet.StateMachine.Inspection;
 using EtcdNet.Storage.Progress;
 using Google.Protobuf;
-using Grpc.Core;
 
 namespace EtcdNet.Cli.Undo;
 
 /// <summary>Reads the keys with a prefix in order, in pages of bounded size.</summary>
 internal static class KeyScan
 {
-    /// <summary>The largest accepted response. A larger one is requested again in parts.</summary>
-    public const int ResponseBytesMax = 32 << 20;
-
-    // Pages are large because etcd counts all remaining keys for each of them.
-    private const long PageBytes = 2 << 20;
-    private const long PageKeysMax = 10_000;
-
     /// <summary>Returns the request for the first key with a prefix.</summary>
     public static RangeRequest First(ByteString prefix, long revision) => new()
     {
@@ -58,28 +51,14 @@ internal static class KeyScan
         Func<RangeRequest, Task<RangeResponse>> range, ByteString prefix, long revision, ProgressMeter progress)
     {
         RangeRequest request = First(prefix, revision);
-        while (true)
+        RangeResponse page;
+        do
         {
-            RangeResponse page;
-            try
-            {
-                page = await range(request).ConfigureAwait(false);
-            }
-            catch (ClientCallException error) when (
-                error.StatusCode == StatusCode.ResourceExhausted && request.Limit > 1)
-            {
-                request.Limit = Math.Max(1, request.Limit / 16);
-                continue;
-            }
-            int bytes = page.CalculateSize();
-            progress.Add(bytes);
+            page = await RangePages.NextAsync(range, request).ConfigureAwait(false);
+            progress.Add(page.CalculateSize());
             foreach (KeyValue pair in page.Kvs)
                 yield return pair;
-            if (!page.More)
-                yield break;
-            byte[] next = [.. page.Kvs[^1].Key.Span, 0];
-            request.Key = ByteString.CopyFrom(next);
-            request.Limit = Math.Clamp(request.Limit * PageBytes / bytes, 1, Math.Min(PageKeysMax, request.Limit * 4));
         }
+        while (page.More);
     }
 }

@@ -52,6 +52,7 @@ public sealed class UndoCommandTests : IAsyncLifetime
     [InlineData("""{"header":{"prefix":"/a/"}}""", "no list of keys")]
     [InlineData("""{"keys":[]} {"keys":[{"key":"/a/1","value":""}],"header":{"prefix":"/a/"}}""", "does not name")]
     [InlineData("""{"header":{"prefix":"/a/"},"kvs":[{"key":"L2EvMQ==","value":"MQ=="}],"more":true}""", "a limit")]
+    [InlineData("""{"header":{"prefix":"/a/"},"kvs":[{"key":"L2EvMQ==","value":"MQ=="}],"count":2}""", "filtered")]
     public async Task An_input_that_may_lack_keys_deletes_nothing(string input, string cause)
     {
         await RunAsync("put /a/2 live");
@@ -110,8 +111,23 @@ public sealed class UndoCommandTests : IAsyncLifetime
             """);
         await RunAsync("put /s/c 3; load @in; load @in --from-prefix /s/ --prefix t:");
         Assert.Equal("/s/a 1 /s/b 2 /s/c 3 t:a 1 t:b 2", await KeysAsync());
-        await RunAsync("load @in --from-prefix /s/ --prune --yes");
+        await FailAsync("load @in --from-prefix /s/ --prefix /t --prune --yes", 2, "ends with a slash");
+        await FailAsync("load @in --from-prefix /s --prefix /t --prune --yes", 2, "keys beside /t/");
+        await FailAsync("load @in --from-prefix /s --prune --yes", 2, "keys beside /s/");
+        await RunAsync("load @in --from-prefix /s/ --prune --yes; dump /s @named; load @named --prune --yes");
         Assert.Equal("/s/a 1 /s/b 2 t:a 1 t:b 2", await KeysAsync());
+    }
+
+    [Theory]
+    [InlineData("")]
+    [InlineData("--leases keep")]
+    [InlineData("--leases detach")]
+    public async Task A_lock_is_neither_pruned_nor_drift(string leases)
+    {
+        string lease = (await RunAsync("put /a/1 1; dump /a/ @in; lease grant 600")).Split(' ')[1];
+        await RunAsync($"put /a/lock 1 --lease {lease}; load @in --prune --dry-run --exit-code {leases}");
+        await RunAsync($"put /a/stale 1; load @in --prune --yes {leases}");
+        Assert.Equal("/a/1 1 /a/lock 1", await KeysAsync());
     }
 
     [Fact]
