@@ -108,14 +108,17 @@ public sealed class SecureSetupTests
         },
         new Mark("etcdnet cert renew") { Before = StartLoad },
         new Mark("sudo install -o etcdnet -m 600 etcd1/*.crt") { Before = UpdateOthers },
-        new Mark("etcdnet revert /app/ --source")
+        new Mark("for host in $hosts; do ssh $host") { NotHere = "there is no SSH server" },
+        new Mark("grep -F -e") { NotHere = "RevertTests runs it" },
+        new Mark("etcdnet revert /app/ --source backups")
         {
+            Instead = "etcdnet revert /app/ --source before.db",
             Before = """
                 ETCDCTL_ENDPOINTS=${ETCDCTL_ENDPOINTS%%,*} etcdnet snapshot save before.db
                 etcdnet del --prefix /app/
                 """,
         },
-        new Mark("etcdnet load") { Before = "etcdnet del --prefix /app/" },
+        new Mark("etcdnet load app.json") { Before = "etcdnet del --prefix /app/" },
         new Mark("etcdnet cert revoke") { Before = CheckRenewal })
         .FollowAsync(
         [

@@ -1,4 +1,5 @@
 using System.Text.Json.Nodes;
+using EtcdNet.Conformance.Packages;
 using EtcdNet.Testing.Certificates;
 using EtcdNet.Testing.Processes;
 
@@ -17,10 +18,10 @@ public sealed class RevertTests
     private static readonly TimeSpan s_limit = TimeSpan.FromMinutes(2);
 
     [Fact]
-    public async Task Compacted_config_maps_return_from_a_backup_while_other_writes_continue()
+    public async Task The_manual_finds_who_deleted_config_maps_and_restores_them_beside_newer_ones()
     {
         ServerTarget.RequireEtcdNet();
-        using var backups = new TempDirectory();
+        using var files = new TempDirectory();
         using var authority = new TestCertificates();
         (string certificate, string key) = authority.Issue("member");
         ServerPlace place = ServerPlace.OnLoopback("member");
@@ -28,9 +29,9 @@ public sealed class RevertTests
         await using ServerProcess server = ServerProcess.Create(
             ServerTarget.EtcdNet, place, null, "--listen-client-urls", $"http://{place.Endpoint},{url}",
             "--cert-file", certificate, "--key-file", key, "--trusted-ca-file", authority.Authority,
-            "--backup-interval=1h", "--backup-log", "--backup-dir", backups.Path);
+            "--backup-interval=1h", "--backup-log", "--backup-dir", files.At("backups"),
+            "--client-cert-auth", "--etcdnet-audit-log", files.At("audit.log"));
         await server.StartAsync();
-        using var files = new TempDirectory();
         await File.WriteAllTextAsync(files.At("encryption.yaml"), Encryption);
         await using ApiServer api = await ApiServer.StartAsync(
             authority, url, "--encryption-provider-config", files.At("encryption.yaml"));
@@ -39,20 +40,16 @@ public sealed class RevertTests
         foreach (string name in (string[])["a", "b", "c"])
             await api.RunAsync(null, "create", "-n", "shop", "configmap", name, $"--from-literal=color=red-{name}");
         string expected = await ListAsync("shop"), before = await RevisionAsync();
-        string[] revert = ["revert", Prefix, "--to-revision", before, "--yes"];
         using var stop = new CancellationTokenSource();
         Task<int> writer = WriteAsync(api, stop.Token);
         try
         {
             await api.RunAsync(null, "delete", "-n", "shop", "configmaps", "--all");
             Assert.Matches("(?s)ConfigMap.*red-a", (await EtcdnetAsync("diff", Prefix, "--from", before)).Output);
+            await api.RunAsync(null, "create", "-n", "shop", "configmap", "newer", "--from-literal=color=green");
+            expected += await ListAsync("shop");
             await EtcdnetAsync("compaction", await RevisionAsync());
-            Assert.Contains("has been compacted", (await EtcdnetAsync(revert)).Error, StringComparison.Ordinal);
-            Assert.Empty(await ListAsync("shop"));
-
-            // The log reaches the backup directory a few seconds after a write.
-            await Deadline.UntilAsync(
-                async () => (await EtcdnetAsync([.. revert, "--source", backups.Path])).ExitCode == 0, s_limit);
+            await FollowManualAsync(files.Path, server.Endpoint);
         }
         finally
         {
@@ -75,6 +72,35 @@ public sealed class RevertTests
 
         async Task<string> RevisionAsync() =>
             $"{JsonNode.Parse((await EtcdnetAsync("get", "none", "-w", "json")).Output)!["header"]!["revision"]}";
+    }
+
+    /// <summary>Finds the deletions in the audit log, and restores the state before the first from backups.</summary>
+    private static async Task FollowManualAsync(string folder, string endpoint)
+    {
+        string[] page = await File.ReadAllLinesAsync(Path.Combine(PackageScript.Repository, "docs/operations/undo.md"));
+        long revision = 0;
+        string[] lines = [];
+        await Deadline.UntilAsync(
+            async () => (lines = (await RunAsync("grep -F")).Output.TrimEnd().Split('\n')).Length == 3, s_limit);
+        JsonNode first = JsonNode.Parse(lines[0])!;
+        Assert.Equal("kube-apiserver-etcd-client", (string?)first["certificate"]);
+        Assert.InRange((DateTimeOffset)first["ts"]!, DateTimeOffset.UtcNow.AddHours(-1), DateTimeOffset.UtcNow);
+        revision = lines.Min(static line => (long)JsonNode.Parse(line)!["revision"]!) - 1;
+
+        CommandResult live = await RunAsync("etcdnet revert /app/ --to-revision $REV --keep-newer");
+        Assert.Contains("has been compacted", live.Error, StringComparison.Ordinal);
+        // The log reaches the backup directory a few seconds after a write.
+        await Deadline.UntilAsync(
+            async () => (await RunAsync("etcdnet revert /app/ --source backups")).ExitCode == 0, s_limit);
+
+        Task<CommandResult> RunAsync(string start) => Command.RunAsync("bash",
+        [
+            "-c", $"cd \"$1\"; REV={revision}\n"
+                + $"etcdnet() {{ \"$0\" \"$@\" --endpoints {endpoint} --command-timeout=1m; }}\n"
+                + page.First(line => line.StartsWith(start, StringComparison.Ordinal))
+                    .Replace("/app/", Prefix, StringComparison.Ordinal),
+            ServerTarget.EtcdNet.Binary, folder,
+        ]);
     }
 
     private static async Task<int> WriteAsync(ApiServer api, CancellationToken stop)
