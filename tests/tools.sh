@@ -55,6 +55,7 @@ install_packages() {
     need systemd-analyze systemd
     need adduser adduser
     need chromium chromium
+    need firefox-esr firefox-esr
     need pk12util libnss3-tools
     /usr/bin/python3 -c 'import etcd' 2>/dev/null || missing+=(python3-etcd)
     /usr/bin/python3 -c 'import etcd3' 2>/dev/null || missing+=(python3-etcd3)

@@ -101,7 +101,13 @@ internal static class UsageCommand
         }
         TextTable groups = new TextTable("PREFIX", "KEYS", "LIVE", "HISTORY", "SHARE").AlignRight(1, 2, 3, 4);
         foreach (UsageGroup group in usage.Groups)
-            AddGroup(groups, Name(group.Prefix, group.IsTruncated), group, total);
+        {
+            // A group whose folders are groups too has only the keys outside them.
+            bool isPart = group is { Prefix.IsEmpty: false, IsTruncated: false }
+                && usage.Groups.Count(each => each.Prefix.Span.StartsWith(group.Prefix.Span)) > 1;
+            string note = isPart ? " (keys at this level)" : "";
+            AddGroup(groups, Name(group.Prefix, group.IsTruncated) + note, group, total);
+        }
         if (usage.Other is { } other)
             AddGroup(groups, "(other prefixes)", other, total);
         AddGroup(groups, $"(total at revision {usage.Revision})", usage.Total, total);

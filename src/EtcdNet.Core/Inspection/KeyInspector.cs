@@ -70,7 +70,8 @@ public sealed class KeyInspector : IDisposable
     /// <exception cref="EtcdException">As <see cref="UsageAsync"/>, or the text is too long.</exception>
     public async ValueTask<SearchResponse> SearchAsync(SearchRequest request, CallContext call)
     {
-        if (request.Text.Length > KeySearch.TextBytesMax)
+        if (request.Text.Length > KeySearch.TextBytesMax
+            || request.EquivalentText.Length > KeySearch.EquivalentBytesMax)
         {
             string message = $"the search text is longer than {KeySearch.TextBytesMax} bytes";
             throw new EtcdError(Protocol.GrpcStatus.InvalidArgument, message).ToException();

@@ -20,7 +20,8 @@ internal static class InspectionMethods
 
     public static IReadOnlyList<GrpcMethod> Of(CallGate gate, RunningMember member, Lazy<InspectionService> service) =>
     [
-        Unary(gate, "Session", SessionRequest.Parser, (_, call) => service.Value.SessionAsync(call), RpcTraits.Always),
+        Unary(gate, "Session", SessionRequest.Parser, (request, call) => service.Value.SessionAsync(request, call),
+            RpcTraits.Always),
         Unary(gate, "Browse", BrowseRequest.Parser, (request, call) => member.Keys.BrowseAsync(request, call)),
         Unary(gate, "KeyHistory", KeyHistoryRequest.Parser,
             (request, call) => member.Keys.KeyHistoryAsync(request, call)),

@@ -4,11 +4,14 @@ using EtcdNet.Core;
 using EtcdNet.Core.Calls;
 using EtcdNet.Core.Consensus;
 using EtcdNet.Core.Metrics;
+using EtcdNet.Core.Services;
 using EtcdNet.Core.Serving;
 using EtcdNet.Operations.Backups;
 using EtcdNet.Protocol.Etcdnetpb;
 using EtcdNet.Runtime;
 using EtcdNet.StateMachine.Auth;
+using EtcdNet.StateMachine.Inspection;
+using Google.Protobuf;
 
 namespace EtcdNet.Hosting.Inspection;
 
@@ -32,8 +35,8 @@ internal sealed class InspectionService(
     private static readonly TimeSpan s_settingsTimeout = TimeSpan.FromSeconds(4);
 
     /// <summary>Describes the caller, and the member too if the caller may call Status.</summary>
-    /// <exception cref="StateMachine.Errors.EtcdException">InvalidAuthToken.</exception>
-    public async ValueTask<SessionResponse> SessionAsync(CallContext call)
+    /// <exception cref="StateMachine.Errors.EtcdException">InvalidAuthToken, AuthOldRevision.</exception>
+    public async ValueTask<SessionResponse> SessionAsync(SessionRequest request, CallContext call)
     {
         if (member.Serving.State.HasFlag(ServingState.Joining))
             return new SessionResponse { AuthEnabled = true };
@@ -54,6 +57,15 @@ internal sealed class InspectionService(
             (MemberRole.Arbiter, false) => "arbiter",
             _ => "",
         };
+        // An inherited ID continues the history that had none.
+        response.History = member.View.History is { IsInherited: false, Id: var id } ? id : 0;
+        response.OtherUrls.AddRange(member.Machine.Members.Members.Select(ClusterService.ToMessage)
+            .Where(other => other.ID != member.Status.Current.MemberId).SelectMany(static other => other.ClientURLs));
+        if (request.HasPrefix)
+        {
+            response.Readable.AddRange(KeySelection.Of(request.Prefix.Memory, auth, caller).Ranges.Select(static part =>
+                new WatchedRange { Key = ByteString.CopyFrom(part.Key), RangeEnd = ByteString.CopyFrom(part.End) }));
+        }
         return response;
     }
 

@@ -11,6 +11,10 @@ public sealed class KeySelection
     /// <summary>The common prefix of the selected keys.</summary>
     public ReadOnlyMemory<byte> Prefix { get; }
 
+    /// <summary>The intervals as the key and range end of a request.</summary>
+    public IEnumerable<(byte[] Key, byte[] End)> Ranges =>
+        Intervals.Select(static interval => (interval.Start, interval.End ?? [0]));
+
     internal List<Interval> Intervals { get; } = [];
 
     /// <summary>Intersects a prefix with the ranges that a caller may read.</summary>

@@ -57,7 +57,10 @@ public sealed class UsageTests : IDisposable
         using var client = new EtcdClient(server.ClientUrl);
         foreach (string key in (string[])["/registry/pods/default/a", "/registry/events/default/b", "compact_rev_key"])
             _ = (await client.PutAsync(key, "v")).Answer;
-        Assert.Contains("\n/registry/events/ ", await UsageAsync(), StringComparison.Ordinal);
+        _ = (await client.PutAsync("/registry/health", "v")).Answer;
+        string table = await UsageAsync();
+        Assert.Contains("\n/registry/events/ ", table, StringComparison.Ordinal);
+        Assert.Contains("\n/registry/ (keys at this level) ", table, StringComparison.Ordinal);
         Assert.Contains("\n/registry/pods/default/ ", await UsageAsync("/registry/p"), StringComparison.Ordinal);
         Assert.Contains("\n/ ", await UsageAsync("--depth", "1"), StringComparison.Ordinal);
         Assert.Equal(await UsageAsync("-w", "json", "--depth", "1"), await UsageAsync("-w", "json"));

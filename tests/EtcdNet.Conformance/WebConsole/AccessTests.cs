@@ -39,7 +39,7 @@ public sealed class AccessTests(ConsoleFixture console)
         }
         await OpenAsync(page.Rows("Users", "root"), "Delete");
         await page.ClickAsync("Delete");
-        await Expect(page.Dialog).ToContainTextAsync("Invalid auth management");
+        await Expect(page.Dialog).ToContainTextAsync("The root user cannot be deleted while authentication is enabled");
     });
 
     [Fact]
@@ -77,6 +77,24 @@ public sealed class AccessTests(ConsoleFixture console)
         await page.SeeAsync("revoke it, then grant the new one");
     });
 
+    [Fact]
+    public Task Similar_names_differ_and_a_phone_shows_the_actions() => VisitAsync("access", async (page, http) =>
+    {
+        await HttpUsers.EnableAsync(http, "alice", "alice ");
+        await page.Page.SetViewportSizeAsync(375, 700);
+        await page.SignInAsync("root", "root");
+        await Expect(page.Rows("Users").Locator("strong")).ToHaveTextAsync(["alice", @"alice\x20", "root"]);
+        Assert.Empty(await page.Page.EvaluateAsync<string[]>("""
+            [...document.querySelectorAll('main button')]
+              .filter(button => button.getBoundingClientRect().right > innerWidth).map(button => button.outerHTML)
+            """));
+        await page.AssertAccessibleAsync();
+
+        // This member has no backups, so the overview suggests a snapshot.
+        await page.NavigateAsync("Overview");
+        await Expect(page.Page.GetByText("etcdnet snapshot save")).ToContainTextAsync("--user root");
+    });
+
     private static async Task AddRoleAsync(ConsolePage page)
     {
         await page.ClickAsync("New role");
@@ -85,14 +103,24 @@ public sealed class AccessTests(ConsoleFixture console)
         await GrantAsync("Read and write", "Prefix", "/team/");
         await GrantAsync("Read", "Range", "a", @"b\xff");
         await GrantAsync("Write", "All keys");
+        await EnterAsync("Read", "Range", "/z", "/a");
+        await page.ClickAsync("Grant");
+        await page.SeeAsync("its end does not come after its first key");
+        await page.ClickAsync("Cancel");
+        await Expect(page.Page.Locator("dialog, .refreshing")).ToHaveCountAsync(0);
 
-        async Task GrantAsync(string access, string scope, params string[] keys)
+        async Task EnterAsync(string access, string scope, params string[] keys)
         {
             await OpenAsync(page.Rows("Roles", Role), "Grant permission");
             await page.Find(AriaRole.Combobox, "Access").SelectOptionAsync(access);
             await page.Find(AriaRole.Combobox, "Applies to").SelectOptionAsync(scope);
             for (int i = 0; i < keys.Length; i++)
                 await page.Dialog.GetByRole(AriaRole.Textbox).Nth(i).FillAsync(keys[i]);
+        }
+
+        async Task GrantAsync(string access, string scope, params string[] keys)
+        {
+            await EnterAsync(access, scope, keys);
             if (scope == "Range")
                 await page.AssertAccessibleAsync();
             await SubmitAsync(page, "Grant");

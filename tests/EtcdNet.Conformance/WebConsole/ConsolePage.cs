@@ -11,6 +11,8 @@ internal sealed class ConsolePage
 {
     private static readonly string s_axe = new BundledAxeScriptProvider().GetScript();
 
+    private TaskCompletionSource<IDialog>? _question;
+
     private ConsolePage(IPage page) => Page = page;
 
     public IPage Page { get; }
@@ -45,6 +47,8 @@ internal sealed class ConsolePage
         console.Page.PageError += (_, error) => problems.Enqueue($"page error: {error}");
         console.Page.Dialog += (_, dialog) =>
         {
+            if (console._question?.TrySetResult(dialog) == true)
+                return;
             problems.Enqueue($"dialog: {dialog.Message}");
             _ = dialog.DismissAsync();
         };
@@ -73,6 +77,16 @@ internal sealed class ConsolePage
         await (await Dialog.CountAsync() > 0 ? Dialog : Page.Locator("#app"))
             .GetByRole(AriaRole.Button, new() { Name = button, Exact = true }).ClickAsync();
 
+    /// <summary>Runs an action at which the browser must ask a question, and answers it.</summary>
+    public async Task AnswerAsync(Func<Task> action, bool yes)
+    {
+        _question = new(TaskCreationOptions.RunContinuationsAsynchronously);
+        Task acting = action();
+        IDialog question = await _question.Task.WaitAsync(ConsoleScenario.Limit);
+        await (yes ? question.AcceptAsync() : question.DismissAsync());
+        await acting;
+    }
+
     /// <summary>Waits until a text is visible.</summary>
     public Task SeeAsync(string text) => Page.GetByText(text).Filter(new() { Visible = true }).First.WaitForAsync();
 
@@ -96,6 +110,9 @@ internal sealed class ConsolePage
         await Page.GetByLabel("Password").FillAsync(password);
         await ClickAsync("Sign in");
     }
+
+    /// <summary>Continues the session with a token that the member rejects.</summary>
+    public Task ExpireSessionAsync() => Page.EvaluateAsync("sessionStorage.setItem('etcdnet.token', 'expired')");
 
     public async Task StartWatchAsync(string prefix)
     {

@@ -76,6 +76,24 @@ internal sealed class ConsoleScenario : IAsyncDisposable
         (await CallAsync<PutResponse>(
             "KV/Put", new PutRequest { Key = Bytes(key), Value = Bytes(value), Lease = lease })).Header.Revision;
 
+    /// <summary>Puts many keys with empty values.</summary>
+    public async Task PutAllAsync(IEnumerable<string> keys, long lease = 0)
+    {
+        foreach (string[] chunk in keys.Chunk(125))
+        {
+            IEnumerable<RequestOp> puts =
+                chunk.Select(key => new RequestOp { RequestPut = new PutRequest { Key = Bytes(key), Lease = lease } });
+            await CallAsync<TxnResponse>("KV/Txn", new TxnRequest { Success = { puts } });
+        }
+    }
+
+    /// <summary>Reads the keys whose names start with a folder and a slash.</summary>
+    public async Task<KeyValue[]> ListAsync(string folder) =>
+    [
+        .. (await CallAsync<RangeResponse>(
+            "KV/Range", new RangeRequest { Key = Bytes($"{folder}/"), RangeEnd = Bytes($"{folder}0") })).Kvs,
+    ];
+
     public Task DeleteAsync(string key) =>
         CallAsync<DeleteRangeResponse>("KV/DeleteRange", new DeleteRangeRequest { Key = Bytes(key) });
 

@@ -29,6 +29,12 @@ public sealed class FailoverTests(ConsoleFixture console) : IAsyncLifetime
             await Expect(page.Find(AriaRole.Group, "Members up")).ToContainTextAsync("1 of 1 replica up");
             await cluster.Members[0].StopAsync();
             await page.SeeAsync("this replica is cut off from the voters");
+
+            // Without its member, the page claims nothing about the cluster, and links to the other members.
+            await cluster.Members[1].Server.KillAsync();
+            await Expect(page.Find(AriaRole.Group, "Members up")).ToContainTextAsync("Unknown");
+            await Expect(page.Page.GetByRole(AriaRole.Alert).GetByRole(AriaRole.Link))
+                .ToHaveAttributeAsync("href", $"{cluster.Members[0].Server.ClientUrl}console/");
         });
     }
 

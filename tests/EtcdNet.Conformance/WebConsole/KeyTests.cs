@@ -1,4 +1,5 @@
 using System.Text;
+using System.Text.Json;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Testing;
 using Microsoft.Playwright;
@@ -97,6 +98,34 @@ public sealed class KeyTests(ConsoleFixture console)
         });
     }
 
+    [Fact]
+    public async Task Edits_in_firefox_preserve_the_other_bytes_and_the_lease()
+    {
+        // The key as a link shows it, its value, the typed text and the new value. Typing begins at the start.
+        (string Shown, string Key, string Value, string Typed, string Saved)[] edits =
+        [
+            ("lf", "lf", "\n\ta \n", "x\n", "x\n\n\ta \n"),
+            ("crlf", "crlf", "\u00ef\u00bb\u00bfa\r\n", "\u00e9\n", "\u00ef\u00bb\u00bf\u00c3\u00a9\r\na\r\n"),
+            (@"\xff\x00", "\u00ff\0", "\0\u00ff\rA\n", "c3", "\u00c3\0\u00ff\rA\n"),
+        ];
+        await using var firefox = new Firefox();
+        await firefox.OpenAsync(new Uri(Cluster.Servers[0].ClientUrl, "/console/#/keys"));
+        foreach (var (shown, key, value, typed, saved) in edits)
+        {
+            await Cluster.PutAsync($"/firefox/{key}", value, ConsoleScenario.LeaseId);
+            string name = JsonSerializer.Serialize($"/firefox/{shown}");
+            await firefox.UntilAsync($"location.hash = '#/keys?key=' + encodeURIComponent({name})");
+            await firefox.UntilAsync($"document.querySelector('h2.key')?.textContent === {name}");
+            await firefox.PressAsync("Edit");
+            await firefox.TypeAsync(typed);
+            await firefox.PressAsync("Review");
+            await firefox.PressAsync("Save");
+            await firefox.UntilAsync("!document.querySelector('dialog')");
+            await Cluster.AssertValueAsync($"/firefox/{key}", saved);
+            Assert.Equal(ConsoleScenario.LeaseId, (await Cluster.GetAsync($"/firefox/{key}"))!.Lease);
+        }
+    }
+
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
@@ -132,18 +161,19 @@ public sealed class KeyTests(ConsoleFixture console)
     public async Task A_large_folder_is_loaded_a_page_at_a_time()
     {
         string[] names = [.. Enumerable.Range(0, 250).Select(static n => $"{n:000}")];
-        foreach (string[] chunk in names.Chunk(125))
-        {
-            IEnumerable<RequestOp> puts = chunk.Select(static name =>
-                new RequestOp { RequestPut = new PutRequest { Key = ConsoleScenario.Bytes($"/paged/{name}") } });
-            await Cluster.CallAsync<TxnResponse>("KV/Txn", new TxnRequest { Success = { puts } });
-        }
+        await Cluster.PutAllAsync(names.Select(static name => $"/paged/{name}"));
         await console.VisitAsync("keys?prefix=/paged/", async page =>
         {
             ILocator rows = page.Page.GetByRole(AriaRole.Treeitem);
             await Expect(rows).ToHaveTextAsync([.. names[..200], "Load more"]);
             await rows.Last.ClickAsync();
             await Expect(rows).ToHaveTextAsync(names);
+
+            await page.GoAsync("keys?key=/paged/240");
+            await Expect(page.Find(AriaRole.Treeitem, "240")).ToHaveAttributeAsync("aria-selected", "true");
+            await Expect(page.Find(AriaRole.Treeitem, "240")).ToBeInViewportAsync();
+            await page.Find(AriaRole.Treeitem, "Show from the start").ClickAsync();
+            await page.Find(AriaRole.Treeitem, "000").WaitForAsync();
         });
     }
 

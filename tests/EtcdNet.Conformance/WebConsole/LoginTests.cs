@@ -21,6 +21,7 @@ public sealed class LoginTests(ConsoleFixture console)
         await page.Page.ReloadAsync();
         await page.SeeAsync(ConsoleScenario.Markup);
         await page.ClickAsync("Sign out");
+        await page.SeeAsync("a copy of it stays valid until it expires");
         await page.Page.ReloadAsync();
         await page.SeeAsync("Sign in to EtcdNet");
         Assert.Empty(await page.Page.Context.CookiesAsync());

@@ -39,6 +39,15 @@ public sealed class ScriptPropertyTests(ConsoleFixture console)
         """);
 
     [Fact]
+    public Task Only_a_new_value_that_looks_like_json_gets_a_warning() => CheckAsync(TestSeed.Next(), """
+        input = pick(['[core]\n', '[[table]]\n', '[::1]:80', '[2020-01-02] ', '{{ name }}', 'a']) + bytes();
+        check(brokenJson('', input) === null, 'other text gets no warning');
+        const json = encodeText(JSON.stringify(pick([{ a: bytes() }, [bytes()], [{}], [1, 2]])));
+        check(brokenJson('', input = json) === null, 'JSON gets no warning');
+        check(brokenJson('', input = json.slice(0, -1)) !== null, 'truncated JSON gets a warning');
+        """);
+
+    [Fact]
     public Task A_diff_turns_the_old_lines_into_the_new_lines() => CheckAsync(TestSeed.Next(), """
         const before = list(40, () => pick('abcdef'));
         const after = before.flatMap(line => next(8) ? line : list(3, () => pick('abcdef')));
@@ -77,7 +86,8 @@ public sealed class ScriptPropertyTests(ConsoleFixture console)
         string failure = await page.Page.EvaluateAsync<string>($$"""
             async seed => {
               const { encodeText, formatKey, parseKey, prefixEnd } = await import('/console/core/bytes.js');
-              const { editableEncoding, fromEditable, indentJson, toEditable } = await import('/console/core/value.js');
+              const { brokenJson, editableEncoding, fromEditable, indentJson, toEditable } =
+                await import('/console/core/value.js');
               const { diffLines } = await import('/console/core/diff.js');
               const { keyHref } = await import('/console/core/route.js');
               const { squarify } = await import('/console/views/usage/squarify.js');

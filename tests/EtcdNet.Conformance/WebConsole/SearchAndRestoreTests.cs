@@ -32,6 +32,7 @@ public sealed class SearchAndRestoreTests(ConsoleFixture console) : IAsyncLifeti
         await page.SeeAsync("No matches");
         await SearchAsync(page, new string('x', 257));
         await page.SeeAsync("longer than 256 bytes");
+        await Expect(page.Page.GetByText("Retrying")).ToHaveCountAsync(0);
         await page.Find(AriaRole.Searchbox, "Search names").ClearAsync();
         await page.Find(AriaRole.Treeitem, "app/").WaitForAsync();
     });

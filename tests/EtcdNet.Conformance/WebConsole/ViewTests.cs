@@ -288,7 +288,7 @@ public sealed class ViewTests(ConsoleFixture console)
     {
         ILocator lease = page.Rows("Leases", "000000000001ea5e");
         await Expect(lease.GetByRole(AriaRole.Timer)).ToHaveTextAsync(new Regex(@"^(1h|[45]\dm)"));
-        await lease.GetByText("Show keys").ClickAsync();
+        await lease.GetByText(new Regex(@"^\d+ keys$")).ClickAsync();
         await Expect(lease.GetByRole(AriaRole.Link)).ToContainTextAsync([ConsoleScenario.Markup, "/app/leader"]);
     }
 

@@ -5,6 +5,7 @@ using EtcdNet.StateMachine.Inspection;
 using EtcdNet.StateMachine.Tests.Auth;
 using EtcdNet.StateMachine.Tests.Support;
 using EtcdNet.Testing;
+using Google.Protobuf;
 using AccessType = EtcdNet.Protocol.Authpb.Permission.Types.Type;
 
 namespace EtcdNet.StateMachine.Tests.Inspection;
@@ -72,6 +73,37 @@ public sealed class KeyBrowserTests(ITestOutputHelper output)
         Assert.Equal(
             names.Zip(revisions).Reverse().Skip(1).Take(200),
             found.Entries.Select(static entry => (entry.Name.ToStringUtf8(), entry.ModRevision)));
+    }
+
+    [Fact]
+    public void A_search_finds_any_part_of_a_key_in_any_case_and_as_bytes()
+    {
+        int seed = TestSeed.Next();
+        output.WriteLine($"seed {seed}");
+        var random = new Random(seed);
+        // The cases of some of these letters differ in length.
+        string[][] letters =
+        [
+            ["a", "A"], ["\u00e9", "\u00c9"], ["\u0436", "\u0416"], ["\u03c3", "\u03c2", "\u03a3"],
+            ["\u00df", "\u1e9e"], ["\u2c65", "\u023a"], ["\U00010428", "\U00010400"],
+        ];
+        KeySelection all = KeySelection.Of(default, AuthView.Initial, Caller.Anonymous);
+        for (int round = 0; round < 100; round++)
+        {
+            string[][] word = random.GetItems(letters, random.Next(1, 9));
+            byte[] key = [0xff, .. Spell(word), 0xc3];
+            var machine = new Machine();
+            machine.Put(Encoding.Latin1.GetString(key));
+            Assert.Equal(1, Count(Spell(word[random.Next(word.Length)..])));
+            Assert.Equal(1, Count(key[random.Next(key.Length)..]));
+            Assert.Equal(0, Count(Spell([.. word, letters[1]])));
+
+            long Count(byte[] text) =>
+                KeySearch.Run(machine.Store, all, new() { Text = ByteString.CopyFrom(text) }, default).Total;
+        }
+
+        byte[] Spell(string[][] word) =>
+            Encoding.UTF8.GetBytes(string.Concat(word.Select(cases => cases[random.Next(cases.Length)])));
     }
 
     private static string RandomKey(Random random, int lengthMax) =>

@@ -4,7 +4,7 @@ import { latestOnly, poll } from './core/poll.js';
 import { showLogin } from './shell/login.js';
 import { showShell } from './shell/shell.js';
 import { restoreTheme } from './shell/theme.js';
-import { detachDialog } from './ui/dialog.js';
+import { detachDialog, hasUnsavedInput } from './ui/dialog.js';
 import { fill, h, patch } from './ui/dom.js';
 import { errorState, loading } from './ui/states.js';
 
@@ -20,18 +20,27 @@ const nextSignal = latestOnly();
  */
 let interrupted = null;
 
-/** @param {boolean} hasExpired */
-function requireLogin(hasExpired) {
+/** What the views keep for the user, such as a watch, while other views or the login form are shown. */
+let memory = {};
+
+/** @param {{hasExpired?: boolean, hasSignedOut?: boolean}} cause */
+function requireLogin(cause) {
   token.clear();
   detachDialog();
   fill(document.getElementById('toasts'));
-  showLogin(root, nextSignal(), { hasExpired, hasEdit: Boolean(interrupted?.restore) }, start);
+  showLogin(root, nextSignal(), { ...cause, hasEdit: Boolean(interrupted?.restore) }, start);
+}
+
+function forgetUser() {
+  interrupted = null;
+  memory = {};
+  // The address has the user's key name and search text.
+  history.replaceState(null, '', '#/');
 }
 
 function signOut() {
-  interrupted = null;
-  history.replaceState(null, '', '#/');
-  requireLogin(false);
+  forgetUser();
+  requireLogin({ hasSignedOut: true });
 }
 
 function start() {
@@ -47,7 +56,7 @@ function start() {
 
   function expire() {
     keepDialog();
-    requireLogin(Boolean(token.get()));
+    requireLogin({ hasExpired: Boolean(token.get()) });
   }
 
   const showSplash = content => patch(root, h('main.login', null, h('h1.hidden-label', null, 'EtcdNet'), content));
@@ -67,11 +76,9 @@ function start() {
     if (latest.auth_enabled && !latest.user) return expire();
     if (!session || identify(latest) !== identify(session)) {
       keepDialog();
-      const mayResume = !interrupted?.user || !latest.auth_enabled || interrupted.user === latest.user;
-      // The address has the previous user's key name and search text.
-      if (!mayResume) history.replaceState(null, '', '#/');
-      showState = showShell(root, nextShellSignal(), latest, signOut);
-      if (mayResume) interrupted?.restore?.();
+      if (interrupted?.user && latest.auth_enabled && interrupted.user !== latest.user) forgetUser();
+      showState = showShell(root, nextShellSignal(), latest, memory, signOut);
+      interrupted?.restore?.();
       interrupted = null;
     }
     session = latest;
@@ -79,5 +86,8 @@ function start() {
   });
 }
 
+addEventListener('beforeunload', event => {
+  if (hasUnsavedInput() || interrupted?.restore) event.preventDefault();
+});
 restoreTheme();
 start();

@@ -5,8 +5,8 @@ const TIMEOUT_MS = 10_000;
 
 /** gRPC status codes. NETWORK means that no response arrived. */
 export const Code = Object.freeze({
-  NETWORK: -1, CANCELED: 1, UNKNOWN: 2, DEADLINE_EXCEEDED: 4, PERMISSION_DENIED: 7, INTERNAL: 13, UNAVAILABLE: 14,
-  UNAUTHENTICATED: 16,
+  NETWORK: -1, CANCELED: 1, UNKNOWN: 2, INVALID_ARGUMENT: 3, DEADLINE_EXCEEDED: 4, PERMISSION_DENIED: 7,
+  RESOURCE_EXHAUSTED: 8, INTERNAL: 13, UNAVAILABLE: 14, UNAUTHENTICATED: 16,
 });
 
 export class ApiError extends Error {
@@ -25,6 +25,11 @@ export class ApiError extends Error {
 
   get isDenied() {
     return this.code === Code.PERMISSION_DENIED || this.message === 'permission denied';
+  }
+
+  /** Whether the same request would fail again. */
+  get isPermanent() {
+    return this.isDenied || this.code === Code.INVALID_ARGUMENT;
   }
 
   get isCompacted() {
@@ -54,14 +59,15 @@ export const token = {
 };
 
 /**
- * Sends a request. With needsLeader, a member without a leader fails it immediately instead of waiting.
- * @type {(path: string, body: object, signal: AbortSignal, needsLeader: boolean) => Promise<Response>}
+ * Sends the messages of a call. With needsLeader, a member without a leader fails it immediately instead of waiting.
+ * @type {(path: string, messages: object[], signal: AbortSignal, needsLeader: boolean) => Promise<Response>}
  */
-export function post(path, body, signal, needsLeader) {
+export function post(path, messages, signal, needsLeader) {
   const headers = { 'Content-Type': 'application/json', 'X-EtcdNet-Console': '1' };
   if (token.get()) headers.Authorization = token.get();
   if (needsLeader) headers['Grpc-Metadata-hasleader'] = 'true';
-  return fetch(`api/${path}`, { method: 'POST', headers, body: JSON.stringify(body), signal, cache: 'no-store' });
+  const body = messages.map(message => JSON.stringify(message)).join('\n');
+  return fetch(`api/${path}`, { method: 'POST', headers, body, signal, cache: 'no-store' });
 }
 
 /**
@@ -86,7 +92,7 @@ export async function call(path, body = {}, { signal, timeout = TIMEOUT_MS, need
   let response;
   let text;
   try {
-    response = await post(path, body, signal ? AbortSignal.any([signal, deadline]) : deadline, needsLeader);
+    response = await post(path, [body], signal ? AbortSignal.any([signal, deadline]) : deadline, needsLeader);
     text = await response.text();
   } catch {
     signal?.throwIfAborted();

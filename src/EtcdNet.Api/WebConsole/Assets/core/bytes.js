@@ -92,7 +92,13 @@ export const escapeHidden = text => hasHidden(text) ? splitHidden(text).join('')
  * Formats bytes as one line of printable text. {@link parseKey} is the inverse.
  * @type {(bytes: Bytes) => string}
  */
-export const formatKey = bytes => escapeHidden(decodeLossless(bytes).replace(/[\\\n\t]/g, escapeCharacter));
+export const formatKey = bytes => escapeHidden(decodeLossless(bytes).replace(/[\\\n\t]|^ | $/g, escapeCharacter));
+
+/**
+ * Formats the name of a user or a role, with escapes for the white space that a reader would miss.
+ * @type {(name: string) => string}
+ */
+export const formatName = name => name.replace(/^ | $|(?<= ) |[^\S ]/g, escapeCharacter);
 
 /**
  * Parses text with the escapes \\, \n, \r, \t, \xNN and \u{N}. Any other backslash is literal.
@@ -116,3 +122,9 @@ export function prefixEnd(prefix) {
   }
   return '\0';
 }
+
+/**
+ * Returns the fields of a request that select all keys with a prefix.
+ * @type {(prefix: Bytes) => {key: string, range_end: string}}
+ */
+export const prefixRange = prefix => ({ key: toBase64(prefix || '\0'), range_end: toBase64(prefixEnd(prefix)) });

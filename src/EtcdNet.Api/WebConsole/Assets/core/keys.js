@@ -1,6 +1,6 @@
 // Reads keys, and writes them with a guard on their revision.
 import { call } from './api.js';
-import { fromBase64, toBase64 } from './bytes.js';
+import { fromBase64, prefixRange, toBase64 } from './bytes.js';
 
 /** @import { Bytes } from './bytes.js' */
 /**
@@ -14,7 +14,10 @@ import { fromBase64, toBase64 } from './bytes.js';
  * @property {string} [description] The readable form of a Kubernetes value.
  */
 
+/** @typedef {{prefix: Bytes, revision: string, total: number, names: Bytes[]}} Preview names are the first keys. */
+
 const WRITE_TIMEOUT_MS = 20_000;
+const PREVIEW_KEYS = 10;
 
 /** Dispatches "change" after each attempt to write, so that the views reload. */
 export const keyEvents = new EventTarget();
@@ -38,6 +41,14 @@ export async function readKey(key, signal, fields = {}) {
   return kv;
 }
 
+async function transact(request) {
+  try {
+    return await call('kv/txn', request, { timeout: WRITE_TIMEOUT_MS });
+  } finally {
+    keyEvents.dispatchEvent(new Event('change'));
+  }
+}
+
 /**
  * Puts or deletes a key only if it has not changed. A put keeps the key's lease.
  * @param {Bytes} key
@@ -50,14 +61,31 @@ export async function writeKey(key, shown, value) {
   const operation = value === null
     ? { request_delete_range: target }
     : { request_put: { ...target, value: toBase64(value), ignore_lease: Boolean(shown?.lease) } };
-  try {
-    const response = await call('kv/txn', {
-      compare: [{ ...target, target: 'MOD', result: 'EQUAL', mod_revision: shown?.mod_revision ?? '0' }],
-      success: [operation],
-      failure: [{ request_range: target }],
-    }, { timeout: WRITE_TIMEOUT_MS });
-    return { succeeded: Boolean(response.succeeded), current: decode(response.responses[0].response_range?.kvs?.[0]) };
-  } finally {
-    keyEvents.dispatchEvent(new Event('change'));
-  }
+  const response = await transact({
+    compare: [{ ...target, target: 'MOD', result: 'EQUAL', mod_revision: shown?.mod_revision ?? '0' }],
+    success: [operation],
+    failure: [{ request_range: target }],
+  });
+  return { succeeded: Boolean(response.succeeded), current: decode(response.responses[0].response_range?.kvs?.[0]) };
+}
+
+/** @type {(prefix: Bytes, signal: AbortSignal) => Promise<Preview>} */
+export async function previewPrefix(prefix, signal) {
+  const request = { ...prefixRange(prefix), keys_only: true, limit: PREVIEW_KEYS };
+  const { header, count = 0, kvs = [] } = await call('kv/range', request, { signal });
+  return { prefix, revision: header.revision, total: Number(count), names: kvs.map(kv => fromBase64(kv.key)) };
+}
+
+/**
+ * Deletes the keys of a preview, unless a key with the prefix was created or changed after it.
+ * @type {(preview: Preview) => Promise<{deleted: number, revision: string} | null>}
+ */
+export async function deletePrefix({ prefix, revision }) {
+  const range = prefixRange(prefix);
+  const { succeeded, header, responses } = await transact({
+    compare: [{ ...range, target: 'MOD', result: 'LESS', mod_revision: String(BigInt(revision) + 1n) }],
+    success: [{ request_delete_range: range }],
+  });
+  if (!succeeded) return null;
+  return { deleted: Number(responses[0].response_delete_range.deleted ?? 0), revision: header.revision };
 }

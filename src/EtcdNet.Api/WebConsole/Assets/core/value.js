@@ -9,6 +9,9 @@ const PRETTY_LENGTH_MAX = 8 << 20;
 const SPACED_HEX_BYTES_MAX = 64 << 10;
 const BYTE_ORDER_MARK = '\xef\xbb\xbf';
 
+// Templates, INI sections, log lines and IPv6 addresses also begin with a brace or a bracket.
+const LIKE_JSON = /^\s*(\{(?![{%#])|\[\s*[{"]|\[[\d\s.]*,)/;
+
 // Hidden characters that belong to ordinary text: the non-joiner, the joiner and the tags of a flag emoji.
 const JOINERS = /[\u200c\u200d]|\u{1f3f4}[\u{e0030}-\u{e007a}]{3,7}\u{e007f}/gu;
 
@@ -20,11 +23,12 @@ export const splitMark = bytes =>
   bytes.startsWith(BYTE_ORDER_MARK) ? [BYTE_ORDER_MARK, bytes.slice(BYTE_ORDER_MARK.length)] : ['', bytes];
 
 /**
- * Returns the syntax error if an edit turns a JSON object or array into something that is not JSON.
+ * Returns the syntax error if an edit breaks a JSON object or array, or if a new value only looks like one.
  * @type {(before: Bytes, after: Bytes) => string | null}
  */
 export function brokenJson(before, after) {
   const [old, current] = [before, after].map(bytes => decodeText(splitMark(bytes)[1]));
+  if (old === '') return LIKE_JSON.test(current ?? '') ? jsonError(current) : null;
   if (old === null || !/^\s*[[{]/.test(old) || jsonError(old)) return null;
   return current === null ? 'The value is not UTF-8' : jsonError(current);
 }

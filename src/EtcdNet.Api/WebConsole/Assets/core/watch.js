@@ -1,13 +1,21 @@
-// Watches a prefix and resumes from the last revision after a disconnect.
-import { ApiError, Code, post, toError } from './api.js';
-import { prefixEnd, toBase64 } from './bytes.js';
+// Watches the readable keys of a prefix and resumes from the last revision after a disconnect.
+import { ApiError, call, Code, post, toError } from './api.js';
+import { prefixRange, toBase64 } from './bytes.js';
 import { poll } from './poll.js';
 
+/**
+ * How far a watch has come. A new watch needs only the prefix.
+ * @typedef {object} WatchPosition
+ * @property {import('./bytes.js').Bytes} prefix
+ * @property {string} [history]
+ * @property {{range: object, next: bigint}[]} [parts] The watched ranges and their next revisions.
+ * @property {boolean} [isPartial] Whether the user may read only some keys of the prefix.
+ */
 /**
  * @typedef {object} WatchListener
  * @property {() => void} connected
  * @property {(events: any[]) => void} received
- * @property {(revision: string) => void} compacted Events before this revision may have been missed.
+ * @property {(reason: string) => void} missed Events may have been missed. The watch continues.
  * @property {(error: ApiError) => void} interrupted The watch will reconnect.
  * @property {(error: ApiError) => void} failed The watch has ended.
  */
@@ -15,26 +23,44 @@ import { poll } from './poll.js';
 const RETRY_MS = 1000;
 const CONNECT_TIMEOUT_MS = 10_000;
 
-/**
- * Watches until the signal is aborted. The connection is closed while the page is hidden.
- * @type {(prefix: import('./bytes.js').Bytes, signal: AbortSignal, listener: WatchListener) => void}
- */
-export function watchPrefix(prefix, signal, listener) {
-  const range = { key: toBase64(prefix || '\0'), range_end: toBase64(prefixEnd(prefix)), progress_notify: true };
-  let next = 0n;
+/** Sets the position of a new watch, and of one whose revisions belong to a store that was replaced. */
+async function locate(position, signal, listener) {
+  const prefix = toBase64(position.prefix);
+  // This read is linearizable, so a member that is only behind does not seem to have gone back.
+  const { revision } = await call('inspection/browse', { prefix, limit: 1 }, { signal });
+  const { history, readable } = await call('inspection/session', { prefix }, { signal });
+  const next = BigInt(revision) + 1n;
+  if (position.parts) {
+    if (history === position.history && position.parts.every(part => part.next <= next)) return;
+    listener.missed('The store was restored or replaced, which may have undone the earlier events. '
+      + `The watch resumed after revision ${revision}.`);
+  }
+  // If nothing is readable, the member rejects the whole prefix.
+  const whole = prefixRange(position.prefix);
+  const parts = (readable ?? [whole]).map(range => ({ range, next }));
+  const isPartial = parts[0].range.key !== whole.key || parts[0].range.range_end !== whole.range_end;
+  Object.assign(position, { history, parts, isPartial });
+}
 
+/**
+ * Watches until the signal is aborted, and advances the position. The connection is closed while the page is hidden.
+ * @type {(position: WatchPosition, signal: AbortSignal, listener: WatchListener) => void}
+ */
+export function watchPrefix(position, signal, listener) {
   /** Handles one response, and returns false if the watch must be created again. */
   function handle(result) {
+    const part = position.parts[result.watch_id - 1];
     if (result.compact_revision) {
-      next = BigInt(result.compact_revision);
-      listener.compacted(result.compact_revision);
+      part.next = BigInt(result.compact_revision);
+      listener.missed(
+        `The history before revision ${part.next} was compacted while the watch was behind. It resumed there.`);
       return false;
     }
     if (result.canceled) throw toError({ message: result.cancel_reason ?? 'the member canceled the watch' });
     const revision = BigInt(result.events?.at(-1).kv.mod_revision ?? result.header.revision);
-    // The first response of a resumed watch has the current revision, but older events still follow.
-    if (revision >= next && (!result.created || next === 0n)) next = revision + 1n;
+    // The first response has the current revision, but older events may still follow.
     if (result.created) listener.connected();
+    else if (revision >= part.next) part.next = revision + 1n;
     if (result.events) listener.received(result.events);
     return true;
   }
@@ -42,11 +68,14 @@ export function watchPrefix(prefix, signal, listener) {
   poll(signal, RETRY_MS, async () => {
     const connection = new AbortController();
     const close = () => connection.abort();
-    const timer = setTimeout(close, CONNECT_TIMEOUT_MS);
+    let timer;
     document.addEventListener('visibilitychange', close, { signal: connection.signal });
     try {
-      const request = { create_request: { ...range, start_revision: String(next) } };
-      const response = await post('watch', request, AbortSignal.any([signal, connection.signal]), true);
+      await locate(position, signal, listener);
+      timer = setTimeout(close, CONNECT_TIMEOUT_MS);
+      const requests = position.parts.map(({ range, next }, index) =>
+        ({ create_request: { ...range, watch_id: index + 1, start_revision: String(next), progress_notify: true } }));
+      const response = await post('watch', requests, AbortSignal.any([signal, connection.signal]), true);
       for await (const line of readLines(response)) {
         clearTimeout(timer);
         signal.throwIfAborted();

@@ -17,13 +17,15 @@ const noQuorum = () => [
 /**
  * @param {HTMLElement} root
  * @param {AbortSignal} signal
- * @param {{hasExpired: boolean, hasEdit: boolean}} state
+ * @param {{hasExpired?: boolean, hasSignedOut?: boolean, hasEdit: boolean}} state
  * @param {() => void} onsuccess
  */
-export function showLogin(root, signal, { hasExpired, hasEdit }, onsuccess) {
+export function showLogin(root, signal, { hasExpired, hasSignedOut, hasEdit }, onsuccess) {
   const name = h('input', { autocomplete: 'username', autocapitalize: 'none', spellcheck: 'false', required: true });
   const password = h('input', { type: 'password', autocomplete: 'current-password' });
-  const messages = h('div', null, hasExpired && notice('warning', 'Session expired.', 'Sign in again to continue.'));
+  const messages = h('div', null, hasExpired && notice('warning', 'Session expired.', 'Sign in again to continue.'),
+    hasSignedOut && notice('info', 'Signed out.', 'This browser has forgotten your token, but a copy of it stays valid '
+      + 'until it expires or your password is changed.'));
   const submit = button('Sign in', null, { type: 'submit', class: 'primary' });
   const quorum = h('div.stack');
   const checkQuorum = poll(signal, QUORUM_POLL_MS, async () => {

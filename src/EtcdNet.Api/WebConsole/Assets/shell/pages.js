@@ -15,6 +15,7 @@ import { showUsage } from '../views/usage/usage.js';
  * @param {AbortSignal} signal
  * @param {URLSearchParams} params
  * @param {any} session A SessionResponse.
+ * @param {Record<string, any>} memory Outlives the view, until the user signs out.
  * @returns {((params: URLSearchParams) => void) | void}
  */
 

@@ -7,11 +7,44 @@ import { button, toast } from './widgets.js';
 
 /** @type {(title: string, ...children: Child[]) => HTMLDialogElement} */
 export function openDialog(title, ...children) {
-  const dialog = h('dialog', { 'aria-label': title, onclose: () => dialog.remove() }, h('h2', null, title), children);
+  const dialog = h('dialog', { 'aria-label': title, onclose: () => dialog.remove(), onkeydown, oncancel },
+    h('h2', null, title), children);
+
+  // Closing a busy dialog would hide the outcome without canceling the write.
+  function mayClose() {
+    return dialog.ariaBusy !== 'true' && (!dialog.matches('.unsaved') || confirm('Discard your changes?'));
+  }
+  function oncancel(event) {
+    if (event.cancelable && !mayClose()) event.preventDefault();
+  }
+  function onkeydown(event) {
+    // The browser ignores the cancel handler for a second Escape.
+    if (event.key === 'Escape' && !event.isComposing) {
+      event.preventDefault();
+      if (mayClose()) dialog.close();
+    }
+    if (event.key === 'Enter' && event.repeat && event.target.matches('button')) event.preventDefault();
+  }
+  dialog.addEventListener('click', ignoreDoubleClick, { capture: true });
   document.body.append(dialog);
   dialog.showModal();
   return dialog;
 }
+
+/** The second click of a double click would press the button that the first one put under the pointer. */
+function ignoreDoubleClick(event) {
+  if (event.detail < 2 || !event.target.closest('button')) return;
+  event.preventDefault();
+  event.stopPropagation();
+}
+
+/**
+ * Keeps what the user types into a dialog until it is saved or canceled.
+ * @type {(dialog: HTMLDialogElement) => HTMLDialogElement}
+ */
+export const guardInput = dialog => Object.assign(dialog, { oninput: () => dialog.classList.add('unsaved') });
+
+export const hasUnsavedInput = () => document.querySelector('dialog[open].unsaved') !== null;
 
 /**
  * Removes the open dialog from the page.
@@ -39,8 +72,6 @@ export async function submitDialog(dialog, messages, write) {
   if (dialog.ariaBusy === 'true') return;
   const setBusy = isBusy => {
     dialog.ariaBusy = String(isBusy);
-    // Closing the dialog would hide the outcome without canceling the write.
-    dialog.oncancel = () => !isBusy;
     for (const control of dialog.querySelectorAll('button')) control.disabled = isBusy;
   };
   const focused = document.activeElement;
@@ -52,8 +83,8 @@ export async function submitDialog(dialog, messages, write) {
   setBusy(false);
   if (!problem) return dialog.close();
   fill(messages, problem);
-  if (dialog.isConnected) focused.focus();
-  else toast(problem.textContent);
+  if (!dialog.isConnected) toast(problem.textContent);
+  else (focused.isConnected ? focused : dialog.querySelector('[autofocus]'))?.focus();
 }
 
 /**
@@ -68,7 +99,7 @@ export function openForm(title, action, fields, write) {
   }
   const dialog = openDialog(title, messages, h('form.stack', { onsubmit }, fields, h('div.dialog-actions', null,
     button('Cancel', () => dialog.close()), button(action, null, { type: 'submit', class: 'primary' }))));
-  return dialog;
+  return guardInput(dialog);
 }
 
 /**

@@ -36,6 +36,9 @@ export function explain(error) {
   if (error.message.includes('database space exceeded')) {
     return { title: 'The database is full', text: 'Delete keys, compact, defragment, and disarm the NOSPACE alarm.' };
   }
+  if (/request is too large|(received message|JSON value) larger than max/.test(error.message)) {
+    return { title: 'The value is too large', text: 'Shorten it, or raise --max-request-bytes on every member.' };
+  }
   return {
     title: error.code === Code.NETWORK ? 'Member unreachable' : 'The request failed',
     text: sentence(error.message),
@@ -70,7 +73,7 @@ export function errorState(error, ...children) {
  * @param {AbortSignal} signal
  * @param {number} interval Infinity loads the data once, with retries.
  * @param {() => Promise<T>} load
- * @param {(data: T) => Child} render
+ * @param {(data: T, isStale: boolean) => Child} render
  * @returns {{element: HTMLElement, refresh: () => void, redraw: () => void}}
  */
 export function live(signal, interval, load, render) {
@@ -83,9 +86,9 @@ export function live(signal, interval, load, render) {
     if (loadedAt) {
       const text = failure && `${explain(failure).text} Last updated at ${timeOfDay(loadedAt)}. Retrying…`;
       patch(element, failure && notice('warning', 'This data is stale.', text),
-        h('div.stack', { class: failure && 'stale' }, render(data)));
+        h('div.stack', { class: failure && 'stale' }, render(data, Boolean(failure))));
     } else if (failure) {
-      patch(element, errorState(failure, !failure.isDenied && h('p.muted', null, 'Retrying…')));
+      patch(element, errorState(failure, !failure.isPermanent && h('p.muted', null, 'Retrying…')));
     }
   }
 
@@ -97,11 +100,11 @@ export function live(signal, interval, load, render) {
       failure = null;
     } catch (error) {
       failure = error;
-      if (error.isDenied) data = loadedAt = undefined;
+      if (error.isPermanent) data = loadedAt = undefined;
     }
     element.classList.remove('refreshing');
     if (!signal.aborted) redraw();
-    return failure && !failure.isDenied ? RETRY_MS : interval;
+    return failure && !failure.isPermanent ? RETRY_MS : interval;
   });
   return { element, refresh, redraw };
 }

@@ -1,5 +1,5 @@
 // Small components that the views share.
-import { formatKey, fromBase64, prefixEnd } from '../core/bytes.js';
+import { formatKey, formatName, fromBase64, prefixEnd } from '../core/bytes.js';
 import { count } from '../core/format.js';
 import { keyHref } from '../core/route.js';
 import { h } from './dom.js';
@@ -104,6 +104,9 @@ export const truncatedKey = start => `${formatKey(start.slice(0, 128))}…`;
 /** @type {(key: Bytes) => HTMLElement} */
 export const keyText = key => h('span.key', null, shortKey(key));
 
+/** @type {(name: string) => HTMLElement} */
+export const nameText = name => h('strong.wrap', null, formatName(name));
+
 /** @type {(key: Bytes) => HTMLElement} */
 export const keyLink = key => h('a.key', { href: keyHref(key) }, shortKey(key));
 
@@ -120,6 +123,16 @@ export function keyRange(range) {
   if (end === '\0') return key === '' || key === '\0' ? describe('All keys') : describe('From', keyText(key));
   if (end === prefixEnd(key)) return describe('Prefix', keyText(key));
   return describe('Range', keyText(key), muted('up to, not including'), keyText(end));
+}
+
+/**
+ * Saves a file that is named after a key or a prefix.
+ * @type {(blob: Blob, name: Bytes) => void}
+ */
+export function download(blob, name) {
+  const url = URL.createObjectURL(blob);
+  h('a', { href: url, download: formatKey(name) }).click();
+  setTimeout(() => URL.revokeObjectURL(url), 10_000);
 }
 
 /** @param {string} message */

@@ -1,12 +1,20 @@
 // The dialogs that change users and roles. Each makes one write, so a change is never applied in part.
-import { call } from '../core/api.js';
-import { parseKey, prefixEnd, toBase64 } from '../core/bytes.js';
+import { ApiError, call } from '../core/api.js';
+import { formatName, parseKey, prefixEnd, toBase64 } from '../core/bytes.js';
 import { confirmAction, openForm } from '../ui/dialog.js';
 import { h } from '../ui/dom.js';
 import { notice } from '../ui/states.js';
-import { keyRange, toast } from '../ui/widgets.js';
+import { keyRange, nameText, toast } from '../ui/widgets.js';
 
 export const ACCESS = { READ: 'Read', WRITE: 'Write', READWRITE: 'Read and write' };
+
+/** What the error "invalid auth management" means for each call. */
+const CAUSES = {
+  'user/delete': 'the root user cannot be deleted while authentication is enabled',
+  'user/revoke': 'the root user cannot lose the root role while authentication is enabled',
+  'role/delete': 'the root role cannot be deleted while authentication is enabled',
+  'role/grant': 'the range is empty, because its end does not come after its first key',
+};
 
 /** Dispatches "change" after each attempt to change a user or a role. */
 export const accessEvents = new EventTarget();
@@ -14,7 +22,6 @@ export const accessEvents = new EventTarget();
 const field = (label, control) => h('label.field', null, label, control);
 const input = props => h('input', { required: true, spellcheck: 'false', autocomplete: 'off', ...props });
 const choice = (options, onchange) => h('select', { onchange }, options.map(option => h('option', null, option)));
-const named = name => h('strong.wrap', null, name);
 
 /** Shows or hides a field. A hidden one is disabled, so that the form does not require it. */
 function setShown(control, isShown) {
@@ -25,6 +32,9 @@ async function change(path, request, message) {
   try {
     await call(`auth/${path}`, request);
     toast(message);
+  } catch (error) {
+    const cause = error.message === 'invalid auth management' && CAUSES[path];
+    throw cause ? new ApiError(error.code, cause) : error;
   } finally {
     accessEvents.dispatchEvent(new Event('change'));
   }
@@ -53,7 +63,7 @@ export function addUser() {
 export function changePassword(name) {
   const { fields, submit } = passwordFields();
   const text = ' will have to sign in again. A user that was added without a password cannot get one.';
-  openForm('Change password', 'Change', [h('p', null, named(name), text), fields],
+  openForm('Change password', 'Change', [h('p', null, nameText(name), text), fields],
     () => submit(password => change('user/changepw', { name, password }, 'The password was changed.')));
 }
 
@@ -64,24 +74,24 @@ export function addRole() {
 }
 
 /** @param {string} name */
-export const deleteUser = name => confirmAction('Delete user?', [named(name), ' will lose all access.'], 'Delete',
+export const deleteUser = name => confirmAction('Delete user?', [nameText(name), ' will lose all access.'], 'Delete',
   () => change('user/delete', { name }, 'The user was deleted.'));
 
 /** @param {string} role */
-export const deleteRole = role => confirmAction('Delete role?', ['All users will lose the role ', named(role), '.'],
+export const deleteRole = role => confirmAction('Delete role?', ['All users will lose the role ', nameText(role), '.'],
   'Delete', () => change('role/delete', { role }, 'The role was deleted.'));
 
 /** @type {(user: string, roles: string[]) => void} */
 export function grantRole(user, roles) {
   // Nothing is selected at first, because the first role may be root.
-  const role = Object.assign(choice(['', ...roles]), { required: true });
-  openForm('Grant role', 'Grant', [h('p', null, 'To the user ', named(user)), field('Role', role)],
+  const role = Object.assign(choice(['', ...roles.map(formatName)]), { required: true });
+  openForm('Grant role', 'Grant', [h('p', null, 'To the user ', nameText(user)), field('Role', role)],
     () => change('user/grant', { user, role: roles[role.selectedIndex - 1] }, 'The role was granted.'));
 }
 
 /** @type {(name: string, role: string) => void} */
 export const revokeRole = (name, role) =>
-  confirmAction('Revoke role?', [named(name), ' will lose the role ', named(role), '.'], 'Revoke',
+  confirmAction('Revoke role?', [nameText(name), ' will lose the role ', nameText(role), '.'], 'Revoke',
     () => change('user/revoke', { name, role }, 'The role was revoked.'));
 
 /** @param {string} name */
@@ -99,7 +109,7 @@ export function grantPermission(name) {
     setShown(end, scope.value === 'Range');
   }
   openForm('Grant permission', 'Grant', [
-    h('p', null, 'To the role ', named(name), '. This replaces a permission for exactly the same keys.'),
+    h('p', null, 'To the role ', nameText(name), '. This replaces a permission for exactly the same keys.'),
     field('Access', access), field('Applies to', scope), field('Key', key), field('Up to, not including', end),
   ], () => {
     const [start, range_end] = ranges[scope.value](parseKey(key.value)).map(toBase64);
@@ -111,5 +121,5 @@ export function grantPermission(name) {
 
 /** @type {(role: string, permission: {key?: string, range_end?: string}) => void} */
 export const revokePermission = (role, { key, range_end }) => confirmAction('Revoke permission?',
-  [named(role), ' will lose this permission: ', keyRange({ key, range_end })], 'Revoke',
+  [nameText(role), ' will lose this permission: ', keyRange({ key, range_end })], 'Revoke',
   () => change('role/revoke', { role, key, range_end }, 'The permission was revoked.'));

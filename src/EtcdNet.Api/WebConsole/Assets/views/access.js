@@ -1,10 +1,11 @@
 // The Users and roles view.
 import { call, loadEach } from '../core/api.js';
+import { formatName } from '../core/bytes.js';
 import { count } from '../core/format.js';
 import { fill, h } from '../ui/dom.js';
 import { empty, live, notice } from '../ui/states.js';
 import {
-  badge, button, card, clampPage, iconButton, keyRange, memberCommand, muted, pageHeader, pager, table,
+  badge, button, card, clampPage, iconButton, keyRange, memberCommand, muted, nameText, pageHeader, pager, table,
 } from '../ui/widgets.js';
 import * as editor from './access-editor.js';
 
@@ -16,8 +17,8 @@ function userCells({ name, roles = [] }, allRoles) {
   // The root role can be granted even if it was never added.
   const others = [...new Set([...allRoles, 'root'])].filter(role => !roles.includes(role));
   const granted = role => [
-    badge(role, role === 'root' ? 'info' : 'neutral'),
-    iconButton(`Revoke ${role}`, 'close', () => editor.revokeRole(name, role)), ' ',
+    badge(formatName(role), role === 'root' ? 'info' : 'neutral'),
+    iconButton(`Revoke ${formatName(role)}`, 'close', () => editor.revokeRole(name, role)), ' ',
   ];
   return [roles.length ? h('div.wrap', null, roles.map(granted)) : muted('No roles'), [
     others.length > 0 && action('Grant role', () => editor.grantRole(name, others)),
@@ -58,8 +59,7 @@ function section({ title, kind, field, columns, cells }, signal) {
     page = target;
     view.refresh();
   }
-  const toRow = (item, roles) =>
-    ({ key: item.name, cells: [h('strong.wrap', null, item.name), ...cells(item, roles)] });
+  const toRow = (item, roles) => ({ key: item.name, cells: [nameText(item.name), ...cells(item, roles)] });
   const view = live(signal, Infinity, load, ({ items, roles, shownPage, total }) => card(title, muted(count(total)),
     total
       ? h('div.access', null, table(title, columns, items.map(item => toRow(item, roles))))

@@ -1,5 +1,6 @@
 // The Clients view: this member's connections and recent slow requests.
 import { call } from '../core/api.js';
+import { formatName } from '../core/bytes.js';
 import { count, decimal, duration, latency, timeOfDay } from '../core/format.js';
 import { fill, h } from '../ui/dom.js';
 import { empty, live } from '../ui/states.js';
@@ -36,7 +37,7 @@ function clientTable(clients, now) {
       key: client.id,
       cells: [
         [h('code', null, client.address), h('div.detail.agent', { title: client.user_agent }, client.user_agent)],
-        client.user ? h('span.wrap', null, client.user) : muted('Anonymous'),
+        client.user ? h('span.wrap', null, formatName(client.user)) : muted('Anonymous'),
         duration((now - client.connected_at) / 1000),
         client.rate === undefined ? muted('–') : decimal(client.rate),
         count(client.requests),

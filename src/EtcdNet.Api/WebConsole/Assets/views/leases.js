@@ -1,7 +1,7 @@
-// The Leases view. It reads the remaining time only for the current page, and a lease's keys only when they are shown.
+// The Leases view. It reads the remaining time and the keys only for the leases of the current page.
 import { call, loadEach } from '../core/api.js';
 import { fromBase64 } from '../core/bytes.js';
-import { count, duration, leaseId, plural } from '../core/format.js';
+import { duration, leaseId, plural } from '../core/format.js';
 import { poll } from '../core/poll.js';
 import { href } from '../core/route.js';
 import { fill, h } from '../ui/dom.js';
@@ -10,7 +10,8 @@ import { badge, bar, card, clampPage, keyLink, muted, pageHeader, pager, table }
 
 const POLL_MS = 5000;
 const PAGE_SIZE = 25;
-const KEYS_MAX = 100;
+const KEYS_PAGE_SIZE = 100;
+const REREAD_MS_PER_KEY = 5;
 
 function remaining({ TTL = 0, grantedTTL, readAt }) {
   if (Number(TTL) < 0) return badge('Expired');
@@ -20,11 +21,22 @@ function remaining({ TTL = 0, grantedTTL, readAt }) {
     bar(fraction, fraction < 0.2 ? 'warning' : 'info'), h('span', { role: 'timer' }, duration(seconds)));
 }
 
-function keyList({ keys = [], hasKeys }) {
-  if (!hasKeys || !keys.length) return h('p.muted', null, hasKeys ? 'No keys are attached.' : 'Loading…');
-  return h('ul.plain-list', null,
-    keys.slice(0, KEYS_MAX).map(key => fromBase64(key)).sort().map(key => h('li', null, keyLink(key))),
-    keys.length > KEYS_MAX && h('li.muted', null, `and ${count(keys.length - KEYS_MAX)} more`));
+function keyList(keys, wanted, onpage) {
+  const page = clampPage(wanted, KEYS_PAGE_SIZE, keys.length);
+  return [
+    h('ul.plain-list', null,
+      keys.slice(page * KEYS_PAGE_SIZE, (page + 1) * KEYS_PAGE_SIZE).map(key => h('li', null, keyLink(key)))),
+    pager(page, KEYS_PAGE_SIZE, keys.length, onpage),
+  ];
+}
+
+/** Only a list of all keys tells their number, so a long list is read less often than the remaining time. */
+async function readLease(ID, previous, signal) {
+  const isDue = !previous || performance.now() - previous.listedAt > previous.keys.length * REREAD_MS_PER_KEY;
+  const { keys = [], ...lease } = await call('lease/timetolive', { ID, keys: isDue }, { signal });
+  const readAt = performance.now();
+  const listing = isDue ? { keys: keys.map(key => fromBase64(key)).sort(), listedAt: readAt } : previous;
+  return { ...lease, ID, readAt, keys: listing.keys, listedAt: listing.listedAt };
 }
 
 /** Lists the IDs in order. The member sorts leases by expiry, which changes with every renewal. */
@@ -42,39 +54,44 @@ function parseId(text) {
 /** @type {import('../shell/pages.js').View} */
 export function showLeases(root, signal, params, session) {
   const only = params.get('id');
-  const open = new Set();
+  const search = h('input.mono', {
+    type: 'search', 'aria-label': 'Search IDs', placeholder: 'Search IDs', spellcheck: 'false', oninput: () => goTo(0),
+  });
+  /** @type {Map<string, number>} The page of keys of each lease whose keys are shown. */
+  const open = new Map();
   let page = 0;
+  let rows = [];
 
   async function load() {
-    const ids = only ? parseId(only) : await listIds(signal);
+    const text = search.value.trim().toLowerCase();
+    const ids = only ? parseId(only) : (await listIds(signal)).filter(id => leaseId(id).includes(text));
     const shownPage = page = clampPage(page, PAGE_SIZE, ids.length);
-    const rows = await loadEach(ids.slice(page * PAGE_SIZE, (page + 1) * PAGE_SIZE), async ID => {
-      const hasKeys = Boolean(only) || open.has(ID);
-      const lease = await call('lease/timetolive', { ID, keys: hasKeys }, { signal });
-      return { ...lease, ID, hasKeys, readAt: performance.now() };
-    });
-    return { rows, shownPage, total: ids.length };
+    rows = await loadEach(ids.slice(page * PAGE_SIZE, (page + 1) * PAGE_SIZE),
+      ID => readLease(ID, rows.find(lease => lease.ID === ID), signal));
+    return { rows, shownPage, total: ids.length, text };
   }
 
-  function keysCell(lease) {
-    function ontoggle(event) {
-      if (!event.target.open) return open.delete(lease.ID);
-      open.add(lease.ID);
-      view.refresh();
+  function keysCell({ ID, keys }) {
+    function showPage(target) {
+      open.set(ID, target);
+      view.redraw();
     }
-    return only ? keyList(lease) : h('details', { ontoggle }, h('summary', null, 'Show keys'), keyList(lease));
+    if (!keys.length) return muted('None');
+    const total = plural(keys.length, 'key');
+    const list = (only || open.has(ID)) && keyList(keys, open.get(ID) ?? 0, showPage);
+    const ontoggle = event => event.target.open ? showPage(0) : open.delete(ID);
+    return only ? [h('p', null, total), list] : h('details', { ontoggle }, h('summary', null, total), list);
   }
 
   function goTo(target) {
     page = target;
-    open.clear();
     view.refresh();
   }
 
-  const view = live(signal, POLL_MS, load, ({ rows, shownPage, total }) => {
+  const view = live(signal, POLL_MS, load, ({ rows, shownPage, total, text }) => {
     if (!total || (only && Number(rows[0].TTL) < 0)) {
-      return h('div.card', null, only
-        ? empty('clock', 'Lease not found', 'It has expired or was revoked.')
+      return h('div.card', null, only || text
+        ? empty('clock', 'Lease not found', 'It has expired or was revoked, or the ID is wrong.')
         : empty('clock', 'No leases', 'Clients use leases for keys that expire, such as locks and registrations.'));
     }
     return card('Active leases', muted(plural(total, 'lease')),
@@ -90,6 +107,6 @@ export function showLeases(root, signal, params, session) {
   poll(signal, 1000, view.redraw);
   fill(root,
     pageHeader('Leases', 'When a lease expires, its keys are deleted.',
-      only && session.is_admin && h('a.button', { href: href('leases') }, 'Show all leases')),
+      only ? session.is_admin && h('a.button', { href: href('leases') }, 'Show all leases') : search),
     view.element);
 }

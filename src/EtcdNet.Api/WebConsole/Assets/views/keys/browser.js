@@ -11,7 +11,8 @@ import { KeyTree } from './tree.js';
  * @param {AbortSignal} signal
  * @param {(changes: object) => string} link Builds a link to this view with some parameters changed.
  * @param {() => void} onrefresh
- * @returns {{element: HTMLElement, reload: () => void, update: (params: URLSearchParams) => void}}
+ * @returns {{element: HTMLElement, reload(): void, outdate(): void, update(params: URLSearchParams): void}}
+ *   outdate reloads the tree soon. It does not repeat a search, which scans all keys.
  */
 export function createBrowser(signal, link, onrefresh) {
   const nextSignal = latestOnly(signal);
@@ -54,5 +55,5 @@ export function createBrowser(signal, link, onrefresh) {
         prefixInput, button('Go', null, { type: 'submit' }), iconButton('Refresh', 'refresh', onrefresh)),
       h('div.toolbar', null, searchInput, scope)),
     path, pane);
-  return { element, reload: () => list.reload(), update };
+  return { element, reload: () => list.reload(), outdate: () => list.outdate?.(), update };
 }

@@ -5,9 +5,17 @@ import { fromBase64, toBase64 } from '../../core/bytes.js';
 /** @import { Bytes } from '../../core/bytes.js' */
 /** @typedef {{name: Bytes, is_folder?: boolean, keys?: string, keys_is_lower_bound?: boolean}} Entry */
 
+/** Returns a lower name, so close that hardly any key lies in between. */
+function justBefore(name) {
+  const last = name.charCodeAt(name.length - 1);
+  return name.slice(0, -1) + (last ? `${String.fromCharCode(last - 1)}\xff\xff\xff\xff` : '');
+}
+
 export class Folder {
   /** @type {Entry[]} */
   entries = [];
+  /** @type {Bytes} The entries begin after this name. It is empty unless earlier entries were skipped. */
+  start = '';
   hasMore = true;
   isLoading = false;
   /** @type {Error | null} */
@@ -32,6 +40,28 @@ export class Folder {
     return this.#load([], this.entries.length, signal);
   }
 
+  /**
+   * Whether the entry that leads to a key would be among the loaded ones.
+   * @param {Bytes} key
+   */
+  covers(key) {
+    const name = this.#entryOf(key);
+    return name > this.start && (!this.hasMore || name <= this.entries.at(-1)?.name);
+  }
+
+  /**
+   * Loads the page that begins with the entry that leads to a key, or the first page.
+   * @type {(key: Bytes | null, signal: AbortSignal) => Promise<void>}
+   */
+  seek(key, signal) {
+    this.start = key ? justBefore(this.#entryOf(key)) : '';
+    return this.#load([], 1, signal);
+  }
+
+  #entryOf(key) {
+    return key.slice(0, key.indexOf('/', this.prefix.length) + 1 || key.length);
+  }
+
   async #load(entries, wanted, signal) {
     const generation = ++this.#generation;
     this.isLoading = true;
@@ -40,7 +70,7 @@ export class Folder {
       let page;
       do {
         const last = entries.at(-1);
-        const position = { after: toBase64(last?.name ?? ''), after_is_folder: last?.is_folder };
+        const position = { after: toBase64(last?.name ?? this.start), after_is_folder: last?.is_folder };
         page = await call('inspection/browse', { prefix: toBase64(this.prefix), ...position }, { signal });
         entries = entries.concat(page.entries?.map(entry => ({ ...entry, name: fromBase64(entry.name) })) ?? []);
       } while (page.more && page.entries && entries.length < wanted);

@@ -9,15 +9,16 @@ import { button, pageHeader } from '../../ui/widgets.js';
 import { createBrowser } from './browser.js';
 import { createDetail } from './detail.js';
 import { openEditor } from './editor.js';
+import { openDeletePrefix, openExport } from './prefix-dialog.js';
 import { createWatchPanel } from './watch-panel.js';
 
 /** @type {import('../../shell/pages.js').View} */
-export function showKeys(root, signal, initialParams) {
+export function showKeys(root, signal, initialParams, session, memory) {
   const nextDetailSignal = latestOnly(signal);
   const detailPane = h('section.card.key-detail', { 'aria-label': 'Selected key' });
-  const watch = createWatchPanel(signal);
   const link = changes => href('keys', { ...route, ...changes });
   const browser = createBrowser(signal, link, reload);
+  const watch = createWatchPanel(signal, memory, browser.outdate);
   let route, prefix, key, detail;
 
   function reload() {
@@ -43,6 +44,8 @@ export function showKeys(root, signal, initialParams) {
 
   fill(root,
     pageHeader('Keys', 'Browse, search, edit and watch the keys that you may read.',
+      button('Export', () => openExport(prefix), { icon: 'download' }),
+      button('Delete prefix', () => openDeletePrefix(prefix), { icon: 'trash' }),
       button('New key', () => openEditor(null, prefix), { icon: 'plus', class: 'primary' })),
     h('div.keys', null, browser.element, detailPane),
     watch.element);

@@ -1,6 +1,6 @@
 // Lists the existing or deleted keys whose names contain a text. It takes the place of the tree.
 import { call } from '../../core/api.js';
-import { fromBase64, toBase64 } from '../../core/bytes.js';
+import { decodeText, encodeText, fromBase64, toBase64 } from '../../core/bytes.js';
 import { count, plural } from '../../core/format.js';
 import { h } from '../../ui/dom.js';
 import { empty, live } from '../../ui/states.js';
@@ -9,6 +9,12 @@ import { keyText } from '../../ui/widgets.js';
 /** @import { Bytes } from '../../core/bytes.js' */
 
 const TIMEOUT_MS = 60_000;
+
+/** Returns the text with its accents decomposed or composed, if that changes it. The member cannot normalize text. */
+function otherForm(bytes) {
+  const text = decodeText(bytes) ?? '';
+  return encodeText(['NFC', 'NFD'].map(form => text.normalize(form)).find(other => other !== text) ?? '');
+}
 
 /**
  * @param {{prefix: Bytes, text: Bytes, deleted: boolean}} query
@@ -38,7 +44,9 @@ export function createSearch({ prefix, text, deleted }, signal, link) {
       h('p.detail', { role: 'status' }, summary), h('ol', { 'aria-label': 'Matches' }, entries.map(item)));
   }
 
-  const request = { prefix: toBase64(prefix), text: toBase64(text), deleted };
+  const request = {
+    prefix: toBase64(prefix), text: toBase64(text), equivalent_text: toBase64(otherForm(text)), deleted,
+  };
   const load = () => call('inspection/search', request, { signal, timeout: TIMEOUT_MS });
   const { element, refresh, redraw } = live(signal, Infinity, load, render);
   function select(key) {

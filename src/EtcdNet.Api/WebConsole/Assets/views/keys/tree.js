@@ -17,6 +17,7 @@ export class KeyTree {
   /** @type {Map<Bytes, Folder>} The open folders, including the root. */
   #open = new Map();
   #selected = '';
+  #isOutdated = false;
   #root;
   #signal;
   #onselect;
@@ -33,7 +34,11 @@ export class KeyTree {
     this.#open.set(prefix, this.#root);
     this.element.addEventListener('focusin', () => this.#updateTabStop());
     this.#load(this.#root, this.#root.loadMore(signal)).then(() => this.#reveal(true));
-    poll(signal, RETRY_MS, () => this.#reload(folder => folder.error && !folder.error.isDenied && !folder.isLoading));
+    poll(signal, RETRY_MS, () => {
+      const isDue = this.#isOutdated || !this.#root.entries.length;
+      this.#isOutdated &&= [...this.#open.values()].some(folder => folder.isLoading);
+      return this.#reload(folder => !folder.isLoading && (folder.error ? !folder.error.isDenied : isDue));
+    });
   }
 
   /** @param {Bytes} key */
@@ -46,6 +51,11 @@ export class KeyTree {
 
   reload() {
     this.#reload(() => true).then(() => this.#reveal(false));
+  }
+
+  /** Reloads the open folders soon. */
+  outdate() {
+    this.#isOutdated = true;
   }
 
   async #reload(isWanted) {
@@ -63,13 +73,19 @@ export class KeyTree {
   /** Opens the folders that contain the selected key and, at first, a folder that is the only entry. */
   async #reveal(isFirstLoad) {
     let folder = this.#root;
+    let scrolls = isFirstLoad;
     for (let depth = 0; folder && depth < AUTO_OPEN_DEPTH; depth++) {
       const isOnly = isFirstLoad && depth === 0 && folder.entries.length === 1;
+      const key = this.#selected;
+      if (key && key.startsWith(folder.prefix) && !folder.isLoading && !folder.error && !folder.covers(key)) {
+        await this.#load(folder, folder.seek(key, this.#signal));
+        scrolls = true;
+      }
       const next = folder.entries.find(entry => entry.is_folder && (isOnly || this.#selected.startsWith(entry.name)));
       if (next && !this.#open.has(next.name)) await this.#toggle(next.name);
       folder = next && this.#open.get(next.name);
     }
-    if (isFirstLoad) this.element.querySelector('[aria-selected=true]')?.scrollIntoView({ block: 'nearest' });
+    if (scrolls) this.element.querySelector('[aria-selected=true]')?.scrollIntoView({ block: 'nearest' });
   }
 
   async #toggle(prefix) {
@@ -90,8 +106,8 @@ export class KeyTree {
   }
 
   #render() {
-    const { entries, error, hasMore, prefix } = this.#root;
-    if (entries.length) {
+    const { entries, error, hasMore, prefix, start } = this.#root;
+    if (entries.length || start) {
       const failure = [...this.#open.values()].find(folder => folder.error)?.error;
       patch(this.element, failure && errorNotice(failure),
         h('div.tree', { role: 'tree', 'aria-label': 'Keys' }, this.#rows(this.#root, 1)));
@@ -128,9 +144,13 @@ export class KeyTree {
         child && this.#rows(child, level + 1),
       ];
     });
-    const onclick = event => this.#loadMore(folder, event.currentTarget);
-    return [rows, folder.hasMore && row({ key: `more ${folder.prefix}`, class: 'tree-more', onclick },
-      h('span.indent'), folder.isLoading ? 'Loading…' : 'Load more')];
+    const action = (label, onclick) => row({ key: `${label} ${folder.prefix}`, class: 'tree-more', onclick },
+      h('span.indent'), folder.isLoading ? 'Loading…' : label);
+    return [
+      folder.start && action('Show from the start', () => this.#load(folder, folder.seek(null, this.#signal))),
+      rows,
+      folder.hasMore && action('Load more', event => this.#loadMore(folder, event.currentTarget)),
+    ];
   }
 
   /** Makes exactly one row reachable with the Tab key. */

@@ -6,7 +6,7 @@ import { muted, segmented } from '../../ui/widgets.js';
 
 /** @import { Bytes } from '../../core/bytes.js' */
 
-const HINTS = { text: 'UTF-8', crlf: 'UTF-8 with CRLF line endings', hex: 'Two digits per byte; spaces are ignored' };
+const LINE_ENDINGS = { text: 'LF', crlf: 'CRLF' };
 
 /**
  * @param {Bytes} initial
@@ -15,19 +15,41 @@ const HINTS = { text: 'UTF-8', crlf: 'UTF-8 with CRLF line endings', hex: 'Two d
  */
 export function createValueInput(initial, report) {
   const toolbar = h('div.input-header');
-  const area = h('textarea.mono', { 'aria-label': 'Value', rows: 14, spellcheck: 'false', autocapitalize: 'none' });
+  const area = h('textarea.mono', {
+    'aria-label': 'Value', rows: 14, spellcheck: 'false', autocapitalize: 'none',
+    onpaste: event => receive(event.clipboardData), ondrop: event => receive(event.dataTransfer),
+  });
   let encoding;
   let mark; // A byte order mark stays out of the textarea, where it could be deleted or displaced unseen.
 
-  function show(bytes, chosen) {
+  function setEncoding(chosen) {
     encoding = chosen;
-    [mark, bytes] = encoding === 'hex' ? ['', bytes] : splitMark(bytes);
-    const hint = HINTS[encoding] + (mark && '; the byte order mark is kept');
-    area.classList.toggle('unwrapped', encoding === 'hex');
-    area.value = toEditable(bytes, encoding);
-    area.setSelectionRange(0, 0);
+    const isHex = encoding === 'hex';
+    const hint = isHex ? 'Two digits per byte; spaces are ignored' : `UTF-8${mark && '; the byte order mark is kept'}`;
+    area.classList.toggle('unwrapped', isHex);
     patch(toolbar, h('span', null, h('strong', null, 'Value'), ' ', muted(hint)),
-      segmented('Encoding', ['Text', 'Hex'], encoding === 'hex' ? 'Hex' : 'Text', convert));
+      segmented('Encoding', ['Text', 'Hex'], isHex ? 'Hex' : 'Text', convert),
+      !isHex && segmented('Line endings', Object.values(LINE_ENDINGS), LINE_ENDINGS[encoding],
+        option => setEncoding(option === 'LF' ? 'text' : 'crlf')));
+  }
+
+  function show(bytes, chosen) {
+    [mark, bytes] = chosen === 'hex' ? ['', bytes] : splitMark(bytes);
+    area.value = toEditable(bytes, chosen);
+    area.setSelectionRange(0, 0);
+    setEncoding(chosen);
+  }
+
+  /** A textarea drops the carriage returns of pasted text. The first lines of a value choose its line endings. */
+  function receive(data) {
+    const text = data.getData('text/plain');
+    if (encoding === 'hex' || !text.includes('\r')) return;
+    const isCrlf = !/\r(?!\n)|(?<!\r)\n/.test(text);
+    const rest = area.value.slice(0, area.selectionStart) + area.value.slice(area.selectionEnd);
+    if (isCrlf && !(initial + rest).includes('\n')) setEncoding('crlf');
+    if (isCrlf && encoding === 'crlf') return;
+    report(notice('warning', 'The pasted line endings were changed.',
+      `All lines of this value end with ${LINE_ENDINGS[encoding]}. Use Hex to mix line endings.`));
   }
 
   function read() {

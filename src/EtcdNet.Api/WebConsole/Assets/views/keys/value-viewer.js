@@ -1,9 +1,9 @@
 // Shows a value in one of several formats. A large value is rendered in parts, so that the page stays responsive.
-import { decodeLossless, formatKey, splitHidden, toArray } from '../../core/bytes.js';
+import { decodeLossless, splitHidden, toArray } from '../../core/bytes.js';
 import { percent } from '../../core/format.js';
 import { detect, HEX_ROW_BYTES, hexRow } from '../../core/value.js';
 import { fill, h, patch } from '../../ui/dom.js';
-import { button, muted, segmented } from '../../ui/widgets.js';
+import { button, download, muted, segmented } from '../../ui/widgets.js';
 
 /** @import { KeyValue } from '../../core/keys.js' */
 
@@ -41,10 +41,9 @@ function renderPart(format, source, start, isBinary) {
 }
 
 /** @param {KeyValue} kv */
-function download({ key, value }) {
-  const url = URL.createObjectURL(new Blob([toArray(value)], { type: 'application/octet-stream' }));
-  h('a', { href: url, download: formatKey(key.slice(key.lastIndexOf('/') + 1).slice(0, 100)) || 'value' }).click();
-  setTimeout(() => URL.revokeObjectURL(url), 10_000);
+function downloadValue({ key, value }) {
+  const name = key.slice(key.lastIndexOf('/') + 1).slice(0, 100) || 'value';
+  download(new Blob([toArray(value)], { type: 'application/octet-stream' }), name);
 }
 
 /** @param {KeyValue} kv */
@@ -66,7 +65,7 @@ export function valueViewer(kv) {
 
   function show(format) {
     patch(toolbar, segmented('Format', Object.keys(sources).filter(name => sources[name]), format, show),
-      button('Download', () => download(kv), { icon: 'download', class: 'quiet' }));
+      button('Download', () => downloadValue(kv), { icon: 'download', class: 'quiet' }));
     output.classList.toggle('hex', format === 'Hex');
     fill(output);
     append(format, 0);

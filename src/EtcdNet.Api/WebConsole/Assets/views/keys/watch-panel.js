@@ -31,26 +31,29 @@ function eventTable(events, total) {
 }
 
 /**
+ * A running watch pauses when the signal is aborted, and the next panel with the same memory catches up.
  * @param {AbortSignal} signal
+ * @param {Record<string, any>} memory
+ * @param {() => void} onchange Called when the watched keys have changed.
  * @returns {{element: HTMLElement, suggest: (prefix: import('../../core/bytes.js').Bytes) => void}}
  */
-export function createWatchPanel(signal) {
+export function createWatchPanel(signal, memory, onchange) {
   const nextSignal = latestOnly(signal);
   const input = h('input.mono', { 'aria-label': 'Prefix to watch', placeholder: 'All keys', spellcheck: 'false' });
   const toggle = button('Start watch', null, { type: 'submit' });
   const [status, output] = [h('span', { role: 'status', 'aria-label': 'Watch status' }), h('div.events')];
-  let watch = { events: [], total: 0 };
+  const watch = memory.watch ??= { events: [], total: 0 };
   let timer;
 
   function render() {
-    const { state, events, total, error, compactedAt } = watch;
+    const { state, events, total, error, gap, position } = watch;
     timer = undefined;
     input.readOnly = Boolean(state);
     patch(toggle, state ? 'Stop watch' : 'Start watch');
     patch(status, state && badge(state, state === 'Watching' ? 'ok' : 'warning'));
     patch(output, error && errorNotice(error),
-      compactedAt && notice('warning', 'Events may be missing.',
-        `The history before revision ${compactedAt} was compacted while the watch was behind. It resumed there.`),
+      gap && notice('warning', 'Events may be missing.', gap),
+      state && position.isPartial && notice('info', 'Partial watch.', 'It covers only the keys that you may read.'),
       events.length ? eventTable(events, total) : h('p.muted.padded', null,
         state ? 'Waiting for changes…' : 'Start a watch to see the changes under a prefix as they happen.'));
   }
@@ -60,24 +63,38 @@ export function createWatchPanel(signal) {
     timer ??= setTimeout(render, RENDER_DELAY_MS);
   }
 
-  function onsubmit(event) {
-    event.preventDefault();
-    const watchSignal = nextSignal();
-    watch = watch.state ? { ...watch, state: null, error: null } : { state: 'Connecting', events: [], total: 0 };
-    render();
-    if (!watch.state) return;
-    watchPrefix(parseKey(input.value), watchSignal, {
+  function start() {
+    Object.assign(watch, { state: 'Connecting', error: null });
+    input.value = formatKey(watch.position.prefix);
+    watchPrefix(watch.position, nextSignal(), {
       connected: () => update({ state: 'Watching', error: null }),
-      received: events => update({
-        events: [...events.slice(-EVENTS_MAX).map(summarize).reverse(), ...watch.events].slice(0, EVENTS_MAX),
-        total: watch.total + events.length,
-      }),
-      compacted: compactedAt => update({ compactedAt }),
+      received(events) {
+        const latest = [...events.slice(-EVENTS_MAX).map(summarize).reverse(), ...watch.events];
+        update({ events: latest.slice(0, EVENTS_MAX), total: watch.total + events.length });
+        onchange();
+      },
+      missed(gap) {
+        update({ gap });
+        onchange();
+      },
       interrupted: error => update({ state: 'Reconnecting', error }),
       failed: error => update({ state: null, error }),
     });
   }
 
+  function onsubmit(event) {
+    event.preventDefault();
+    if (watch.state) {
+      nextSignal();
+      Object.assign(watch, { state: null, error: null });
+    } else {
+      Object.assign(watch, { position: { prefix: parseKey(input.value) }, events: [], total: 0, gap: null });
+      start();
+    }
+    render();
+  }
+
+  if (watch.state) start();
   render();
   return {
     element: card('Live watch', [status, h('form.actions', { onsubmit }, input, toggle)], output),

@@ -41,6 +41,10 @@ export function summary(all, findings) {
       quotaUsed(fullest) > 0 && `${percent(quotaUsed(fullest))} of the ${size(fullest.quota_bytes)} quota`));
 }
 
+/** Takes the place of the summary while this member gives no overview. */
+export const unknownSummary = () => h('div.stats', null,
+  ['Status', 'Leader', 'Members up', 'Database size'].map(label => stat(label, 'Unknown', 'No current report')));
+
 /** @type {(members: any[], refresh: () => void) => Child} */
 export function alarms(members, refresh) {
   const disarm = (member, alarm) => confirmAction(`Disarm the ${alarm} alarm?`,

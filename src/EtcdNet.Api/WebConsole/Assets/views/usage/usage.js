@@ -24,24 +24,37 @@ const loadUsage = (prefix, signal) =>
   call('inspection/usage', { prefix: toBase64(prefix), descend: true }, { signal, timeout: TIMEOUT_MS });
 
 const browseHref = prefix => href('keys', { prefix: formatKey(prefix) });
+const usageHref = prefix => href('usage', { prefix: formatKey(prefix) });
 
-/** A folder links to its own usage. A truncated name and the keys outside folders link to the key browser. */
-function describeGroup(group, prefix) {
-  const name = fromBase64(group.prefix);
+function sumOf(groups) {
+  const sum = field => groups.reduce((total, group) => total + Number(group[field] ?? 0), 0);
+  return { keys: sum('keys'), live_bytes: sum('live_bytes'), history_bytes: sum('history_bytes') };
+}
+
+/**
+ * A folder links to its own usage. A truncated name and the keys outside folders link to the key browser. A group
+ * whose folders are groups too has only the keys outside them, so the sum of the whole folder is added.
+ */
+function describeGroup(group, { groups, other }, prefix) {
+  const { name } = group;
   const relative = name.slice(prefix.lastIndexOf('/') + 1);
   if (group.is_truncated) {
-    return { label: truncatedKey(relative), link: browseHref(name.length > prefix.length ? name : prefix) };
+    return { group, label: truncatedKey(relative), link: browseHref(name.length > prefix.length ? name : prefix) };
   }
-  return name.length > prefix.length
-    ? { label: shortKey(relative), link: href('usage', { prefix: formatKey(name) }) }
-    : { label: '(keys at this level)', link: browseHref(prefix) };
+  if (name.length <= prefix.length) return { group, label: '(keys at this level)', link: browseHref(prefix) };
+  const folder = { group, label: shortKey(relative), link: usageHref(name) };
+  const parts = groups.filter(part => part.name.startsWith(name));
+  if (parts.length === 1) return folder;
+  const direct = { group, label: `${folder.label} (keys at this level)`, link: browseHref(name) };
+  return other ? direct : [{ ...folder, group: sumOf(parts), isSum: true }, direct];
 }
 
 /** Lists the groups by weight. */
-function toItems({ groups = [], other = {} }, prefix, measure) {
-  const items = groups.map(group => ({ group, weight: measure(group), ...describeGroup(group, prefix) }))
-    .sort((a, b) => b.weight - a.weight);
-  return MEASURES.Total(other) ? [...items, { group: other, weight: measure(other), label: 'Other prefixes' }] : items;
+function toItems({ groups = [], other }, prefix, measure) {
+  const named = groups.map(group => ({ ...group, name: fromBase64(group.prefix) }));
+  const items = named.flatMap(group => describeGroup(group, { groups: named, other }, prefix))
+    .map(item => ({ ...item, weight: measure(item.group) })).sort((a, b) => b.weight - a.weight);
+  return other ? [...items, { group: other, weight: measure(other), label: 'Other prefixes' }] : items;
 }
 
 function groupTable(items, total) {
@@ -67,9 +80,9 @@ function keyCard(title, keys = []) {
 }
 
 /** @type {import('../../shell/pages.js').View} */
-export function showUsage(root, signal, params) {
+export function showUsage(root, signal, params, session, memory) {
   const prefix = parseKey(params.get('prefix') ?? '');
-  const state = { measure: 'Total', page: 0 };
+  const state = memory.usage = { measure: memory.usage?.measure ?? 'Total', page: 0 };
   function update(changes) {
     Object.assign(state, changes);
     view.redraw();
@@ -90,7 +103,7 @@ export function showUsage(root, signal, params) {
         stat('Live data', size(total.live_bytes), 'Current versions'),
         stat('History', size(total.history_bytes), 'A compaction would remove this')),
       card('By prefix', segmented('Size by', Object.keys(MEASURES), state.measure, name => update({ measure: name })),
-        treemap(items, format, Math.max(200, root.clientWidth)),
+        treemap(items.filter(item => !item.isSum), format, Math.max(200, root.clientWidth)),
         groupTable(items.slice(page * PAGE_SIZE, (page + 1) * PAGE_SIZE), measure(total)),
         pager(page, PAGE_SIZE, items.length, target => update({ page: target }))),
       h('div.columns', null, keyCard('Largest keys', usage.largest), keyCard('Most written keys', usage.most_written)),
@@ -103,6 +116,6 @@ export function showUsage(root, signal, params) {
     pageHeader('Usage', 'What fills the store. Select a prefix to drill down.',
       h('a.button', { href: browseHref(prefix) }, 'Browse keys'),
       button('Refresh', view.refresh, { icon: 'refresh' })),
-    breadcrumbs(prefix, ancestor => href('usage', { prefix: formatKey(ancestor) })),
+    breadcrumbs(prefix, usageHref),
     view.element);
 }
