@@ -53,6 +53,8 @@ internal sealed class ConfigurationSource(
     public IEnumerable<string> FindChanges(FlagValues values) => values.Given.Union(used.Values.Given)
         .Where(name => values.Text(name) != used.Values.Text(name))
         .Except(["initial-cluster", "initial-cluster-state", "initial-cluster-token", "force-new-cluster"])
+        // A running member learns of the others from its cluster, so only switching joins on or off needs a restart.
+        .Where(name => name != "etcdnet-join" || values.Text(name).Length == 0 || used.Values.Text(name).Length == 0)
         .Order(StringComparer.Ordinal);
 
     /// <summary>Creates a loader that logs nothing. Each can be used once.</summary>

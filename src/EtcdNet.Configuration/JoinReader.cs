@@ -13,8 +13,8 @@ internal static class JoinReader
     private const string Join = "etcdnet-join", Token = "etcdnet-join-token-file", Recovery = "etcdnet-join-recovery";
     private const int TokenLengthMin = 16;
 
-    private static readonly string[] s_replaced =
-        ["initial-cluster", "initial-cluster-state", "discovery", "discovery-srv", "discovery-endpoints"];
+    private static readonly string[] s_static = ["initial-cluster", "initial-cluster-state"];
+    private static readonly string[] s_discovery = ["discovery", "discovery-srv", "discovery-endpoints"];
 
     private static readonly (string Flag, string Value)[] s_defaults =
         [("etcdnet-auto-promote", "true"), ("etcdnet-auto-promote-after", "5s")];
@@ -50,7 +50,8 @@ internal static class JoinReader
             throw new ConfigurationException($"--{Join} requires --{Token}, or https peer URLs with --peer-cert-file "
                 + "and --peer-trusted-ca-file, because a member that joins receives all data");
         }
-        if (Array.FindAll(s_replaced, values.IsGiven) is [_, ..] ignored)
+        IEnumerable<string> replaced = HasListForRestore(values) ? s_discovery : [.. s_static, .. s_discovery];
+        if (replaced.Where(values.IsGiven).ToArray() is [_, ..] ignored)
             log.With(("flags", ignored)).Warning("ignoring bootstrap flags, because --" + Join + " replaces them");
         foreach ((string flag, string value) in s_defaults.Where(entry => !values.IsGiven(entry.Flag)))
             values.Set(FlagTable.ByName[flag], value, values.Origin(Join));
@@ -67,6 +68,12 @@ internal static class JoinReader
             OldDiscoveryUrl = "",
         };
     }
+
+    /// <summary>Whether <c>--initial-cluster</c> has all URLs of the join list, and so can serve a restore.</summary>
+    public static bool HasListForRestore(FlagValues values) => values.IsGiven("initial-cluster")
+        && !values.Urls(Join).Select(static url => url.Text)
+            .Except(values.Text("initial-cluster").Split(',').Select(static entry => entry.Split('=', 2)[^1].Trim()))
+            .Any();
 
     /// <summary>Returns the shared secret, or null if none is configured.</summary>
     /// <exception cref="ConfigurationException">The file is unreadable or too short.</exception>

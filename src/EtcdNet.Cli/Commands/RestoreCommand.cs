@@ -90,7 +90,7 @@ internal static class RestoreCommand
             Report(call.Terminal.Output, plan, member);
         }
         // With automatic joining, one member is restored alone and the others join it.
-        if (plan.Cluster.Count > 1 || settings?.HasJoin != true)
+        if (plan.Cluster.Count > 1 || settings?.HasJoin != true || !hasClusterFlag)
             warnings.OfOtherMembers(plan, member, ClusterSetting(call, hasClusterFlag ? null : settings));
         bump.WarnOfReuse(call.Terminal.Error, member, revisions);
         NextStep.Write(call.Terminal.ErrorStream, Advice(plan, state is null ? "file" : "state", settings));

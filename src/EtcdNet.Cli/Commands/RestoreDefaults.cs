@@ -77,10 +77,11 @@ internal static class RestoreDefaults
                 throw CommandArguments.Wrong($"--{Cluster} is required because the server finds its peers by "
                     + $"discovery ({discovery} in {settings.File}). List all members as NAME=PEER_URL, with commas");
             }
-            if (settings.HasJoin)
+            if (settings.HasJoin && !JoinReader.HasListForRestore(settings.Values))
             {
-                throw CommandArguments.Wrong($"--{Cluster} is required because {settings.File} sets etcdnet-join. "
-                    + $"Restore only one member, with --{Cluster} NAME=PEER_URL, and start the others empty");
+                throw CommandArguments.Wrong($"--{Cluster} is required because {settings.File} sets etcdnet-join, "
+                    + $"but no {Cluster} with the same members. Restore only one member, with --{Cluster} "
+                    + "NAME=PEER_URL, and start the others empty; or correct both lists on all members");
             }
         }
         InheritCluster(flags, settings.Values, log);

@@ -42,7 +42,7 @@ internal static partial class SetupCommands
         Define("cert move", "NAME=HOST",
             "Changes the hosts in a member's certificates and configuration file.", Move, s_days),
         Define("cert sync", "", """
-            Writes the list of members to each member's initial-cluster and to the targets of Prometheus.
+            Writes the list of members to each member's configuration file and to the targets of Prometheus.
             The list has the members whose folders are not revoked. Run it after you have added or removed a member.
             The voters' list omits the replicas, because a restore makes every listed member a voter.
             """, Sync),
@@ -118,7 +118,7 @@ internal static partial class SetupCommands
         Print(call, $"""
             Wrote {call.Flags.Text(s_output.Name)}. Keep it private and back it up, because it has the keys of the CAs.
 
-            1. Start the members.
+            1. Start the members. The cluster begins about ten seconds after the last one has started.
             {string.Join('\n', members.Select(member => StartSteps(plan, folder, member)))}
 
             2. Enable authentication. The password is for the web console.
@@ -196,7 +196,7 @@ internal static partial class SetupCommands
             string role = call.Flags.IsGiven("role") ? call.Flags.Text("role") : kept?.Role ?? "member";
             if (kept?.Role == role && kept.For(member).PeerUrls == kept.PeerUrls)
             {
-                Print(call, """
+                Print(call, kept.HasJoin ? "Its etcdnet.yml is unchanged." : """
                     Its etcdnet.yml is unchanged. If the member joins again without its data, set initial-cluster and
                     initial-cluster-state there to the values from 'etcdnet member add'.
                     """);
@@ -223,9 +223,13 @@ internal static partial class SetupCommands
             yield return $"max-learners is now {own.MaxLearners}, to leave room for the replacement of a voter. Copy "
                 + $"the etcdnet.yml of {string.Join(", ", raised)}\n   to their hosts, and restart them one at a time.";
         }
-        yield return "Register the member. If this prints other members, correct initial-cluster.\n"
-            + $"    etcdnet member add {member.Name} --learner --peer-urls {NextStep.Quote(own.PeerUrls)}";
-        yield return $"Install the folder on {member.Hosts[0]} as for the other members, and start the member.";
+        if (!own.HasJoin)
+        {
+            yield return "Register the member. If this prints other members, correct initial-cluster.\n"
+                + $"    etcdnet member add {member.Name} --learner --peer-urls {NextStep.Quote(own.PeerUrls)}";
+        }
+        yield return $"Install the folder on {member.Hosts[0]} as for the other members, and start the member."
+            + (own.HasJoin ? " It joins by itself." : "");
         string sync = $"\n    etcdnet cert sync --output {NextStep.Quote(call.Flags.Text(s_output.Name))}";
         if (own.IsReplica)
         {
@@ -233,9 +237,10 @@ internal static partial class SetupCommands
             yield return $"Give the endpoint {own.ClientUrl} to the clients that should use the replica.";
             yield break;
         }
-        yield return $"Run 'etcdnet member promote' with the ID from step {(raised.Length > 0 ? 2 : 1)}.";
+        if (!own.HasJoin)
+            yield return $"Run 'etcdnet member promote' with the ID from step {(raised.Length > 0 ? 2 : 1)}.";
         yield return
-            "Update the other members' initial-cluster, because a restore reads it, and copy their etcdnet.yml." + sync;
+            "Update the other members' lists, because a restore reads them, and copy their etcdnet.yml." + sync;
         if (own.Role != "arbiter")
             yield return "Add the member's client URL to ca/endpoints in this folder, and to each client.env.";
     }
@@ -250,8 +255,8 @@ internal static partial class SetupCommands
             Updated {folder.OfMember(member.Name)} for {string.Join(", ", member.Hosts)}.
             If the member keeps its address, only copy the *.crt files to it. Otherwise:
 
-            1. Register the address, with the ID from 'etcdnet member list'.
-                etcdnet member update ID --peer-urls {NextStep.Quote(moved.PeerUrls)}
+            1. Register the address.
+                etcdnet member update {member.Name} --peer-urls {NextStep.Quote(moved.PeerUrls)}
             2. Install the folder on {member.Hosts[0]}, and restart the member there with its data.
             3. Copy each other member's etcdnet.yml to its host. Its initial-cluster now has the new address, which a
                restore needs. They need no restart.

@@ -122,7 +122,7 @@ internal sealed class ClusterFolder(string root, DateTimeOffset now)
         return [.. names.Where((_, index) => all[index].MaxLearners != limit)];
     }
 
-    /// <summary>Lists the active members in each file that sets initial-cluster. Returns the voters' list.</summary>
+    /// <summary>Lists the active members in initial-cluster and etcdnet-join. Returns the voters' list.</summary>
     public string WriteInitialCluster()
     {
         string[] names = ActiveMembers;
@@ -136,7 +136,7 @@ internal sealed class ClusterFolder(string root, DateTimeOffset now)
         string list = MemberConfiguration.ListOf(all.Where(static member => !member.IsReplica));
         string whole = MemberConfiguration.ListOf(all);
         // No file is written unless all can be changed.
-        Write(names, Array.ConvertAll(all, member => member.Listing(member.IsReplica ? whole : list)));
+        Write(names, Array.ConvertAll(all, member => member.Listing(member.IsReplica ? whole : list).WithVoters(all)));
         return list;
     }
 

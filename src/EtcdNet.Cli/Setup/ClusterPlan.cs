@@ -37,6 +37,8 @@ internal sealed record ClusterPlan(
             advertise-client-urls: {ClientUrl(member)}
             listen-peer-urls: https://{member.ListenHost}:{PeerPort}
             initial-advertise-peer-urls: {PeerUrl(member)}
+            etcdnet-join: {string.Join(',', Members.Select(PeerUrl))}
+            # Only a restore reads this list, unless you remove etcdnet-join.
             initial-cluster: {string.Join(',', Members.Select(other => $"{other.Name}={PeerUrl(other)}"))}
             initial-cluster-token: "{Token}"
             initial-cluster-state: new

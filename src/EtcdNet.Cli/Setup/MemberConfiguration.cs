@@ -13,6 +13,7 @@ internal sealed class MemberConfiguration
     public const string FileName = "etcdnet.yml";
 
     private const string ClientKey = "advertise-client-urls", PeerKey = "initial-advertise-peer-urls";
+    private const string JoinKey = "etcdnet-join";
 
     private static readonly string[] s_listeners =
         ["listen-client-urls", "listen-client-http-urls", "listen-peer-urls", "listen-metrics-urls"];
@@ -38,6 +39,9 @@ internal sealed class MemberConfiguration
 
     /// <summary>The value of initial-cluster.</summary>
     public string InitialCluster => _values.Text("initial-cluster");
+
+    /// <summary>Whether the member adds and replaces itself.</summary>
+    public bool HasJoin => _values.Text(JoinKey).Length > 0;
 
     /// <summary>The member's name.</summary>
     public string Name => _values.Text("name");
@@ -73,9 +77,16 @@ internal sealed class MemberConfiguration
         members.SelectMany(static member => member.UrlsOf(PeerKey), static (member, url) => $"{member.Name}={url}"));
 
     /// <summary>Returns the settings with which the member joins the others.</summary>
-    public MemberConfiguration Joining(IEnumerable<MemberConfiguration> others) =>
-        With("initial-cluster", ListOf(others.Append(this))).With("initial-cluster-state", "existing")
-            .With("force-new-cluster", "false");
+    public MemberConfiguration Joining(IReadOnlyList<MemberConfiguration> others) =>
+        With("initial-cluster", ListOf([.. others, this])).With("initial-cluster-state", "existing")
+            .With("force-new-cluster", "false").WithVoters([.. others, this]);
+
+    /// <summary>Returns the settings with the voters among some members in etcdnet-join, if that is set.</summary>
+    public MemberConfiguration WithVoters(IEnumerable<MemberConfiguration> members) =>
+        HasJoin && members.Where(static one => !one.IsReplica).Select(static one => one.PeerUrls).ToArray()
+            is [_, ..] urls
+            ? With(JoinKey, string.Join(',', urls))
+            : this;
 
     /// <summary>Returns the settings with another role.</summary>
     public MemberConfiguration WithRole(string role) => With("etcdnet-role", role);

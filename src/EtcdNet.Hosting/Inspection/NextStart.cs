@@ -46,9 +46,14 @@ internal sealed class NextStart(EtcdOptions running, ConfigurationSource? source
             // A restore reads the list from the file or the variable. Other ways to bootstrap do not need it.
             if (report.ConfigFile.Length > 0 || (report.UsesVariables && next.NamesInitialCluster))
             {
-                bool isUsed = next is { Join: null, Discovery: null, DiscoverySrv: "", OldDiscoveryUrl: "" };
-                report.InitialCluster = isUsed ? Redactor.Of(next.InitialCluster.ToString()) : "";
-                if (isUsed)
+                report.InitialCluster = Redactor.Of(next switch
+                {
+                    { Join: not null } when loader?.Values is { } values && values.IsGiven("initial-cluster") =>
+                        string.Join(',', values.List("initial-cluster")),
+                    { Join: null, Discovery: null, DiscoverySrv: "", OldDiscoveryUrl: "" } => $"{next.InitialCluster}",
+                    _ => "",
+                });
+                if (report.InitialCluster.Length > 0)
                     report.Shared.Add(SharedSettings.Of("initial-cluster-token", "set", [next.Member.ClusterToken]));
             }
         }

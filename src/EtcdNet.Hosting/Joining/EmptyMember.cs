@@ -7,6 +7,7 @@ using EtcdNet.Operations.Migration;
 using EtcdNet.Peer.Bootstrap;
 using EtcdNet.Protocol.Etcdnetpb;
 using EtcdNet.Storage;
+using EtcdNet.Storage.Disk;
 using EtcdNet.Storage.Progress;
 using Microsoft.AspNetCore.Http;
 
@@ -44,7 +45,8 @@ internal sealed class EmptyMember(JoinSession session, WaitReporter reporter, Pr
     public async Task<JoinStep?> RunAsync(CancellationToken cancellation)
     {
         long began = session.Time.GetTimestamp();
-        while (!DataDirectoryProbe.IsIn(session.Options.DataDir))
+        CreateLocalBackupDirectory();
+        while (!await HasDataAsync(cancellation).ConfigureAwait(false))
         {
             bool mayBootstrap = session.Time.GetElapsedTime(began) >= _bootstrapDelay;
             JoinStep step = await AskAsync(cancellation).ConfigureAwait(false);
@@ -70,6 +72,34 @@ internal sealed class EmptyMember(JoinSession session, WaitReporter reporter, Pr
     }
 
     public static ulong NewId() => (BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(8)) >> 1) | (1UL << 60);
+
+    // With a source, the member restores itself, and repeats a restore that has failed.
+    private Task<bool> HasDataAsync(CancellationToken cancellation) => session.Options.Recovery.HasSource
+        ? Task.FromResult(DataDirectoryProbe.IsIn(session.Options.DataDir))
+        : RestoreWatch.HasMemberAsync(session.Options.DataDir, wait =>
+        {
+            _plan = null;
+            reporter.Report(wait);
+        }, cancellation);
+
+    /// <summary>
+    /// A missing backup directory usually means a missing volume, and prevents a bootstrap. Beside the certificate that
+    /// the member has loaded, as with <c>init --install-dir</c>, the volume is evidently there.
+    /// </summary>
+    private void CreateLocalBackupDirectory()
+    {
+        if (session.Options is not { Backups.Directory: [_, ..] backups, PeerTls.CertFile: [_, ..] certificate }
+            || Path.GetDirectoryName(backups) != Path.GetDirectoryName(certificate))
+            return;
+        try
+        {
+            FileDisk.Create().CreateDirectoryDurably(backups);
+        }
+        catch (Exception error) when (error is IOException or UnauthorizedAccessException)
+        {
+            session.Log.With(("error", error.Message)).Warning("cannot create the backup directory");
+        }
+    }
 
     private JoinCard Card()
     {

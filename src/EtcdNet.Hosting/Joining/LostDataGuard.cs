@@ -3,8 +3,6 @@ using EtcdNet.Operations.Backups;
 using EtcdNet.Operations.Joining;
 using EtcdNet.Peer.Bootstrap;
 using EtcdNet.Protocol.Etcdnetpb;
-using EtcdNet.Storage;
-using EtcdNet.Storage.Disk;
 using Microsoft.AspNetCore.Http;
 using Serilog;
 
@@ -41,17 +39,11 @@ internal sealed class LostDataGuard(
     /// <summary>Waits until the member may start.</summary>
     public async Task WaitAsync(WaitReporter reporter, CancellationToken cancellation)
     {
-        for (bool hadMember = false; ;)
+        while (!await RestoreWatch.HasMemberAsync(options.DataDir, reporter.Report, cancellation).ConfigureAwait(false))
         {
-            bool hasMember = HasMember(out string? obstacle);
-            // A restore changes the owner of its files last, so they must have been there for one round.
-            if (hasMember && hadMember)
-                return;
-            hadMember = hasMember;
-            if (!hasMember)
-                reporter.Report(obstacle is null ? _reason : EmptyStart.Restoring(obstacle));
+            reporter.Report(_reason);
             await Task.Delay(s_pause, cancellation).ConfigureAwait(false);
-            if (!hasMember && obstacle is null && await IsFreeAsync(s_pause, cancellation).ConfigureAwait(false))
+            if (await IsFreeAsync(s_pause, cancellation).ConfigureAwait(false))
                 return;
         }
     }
@@ -93,22 +85,5 @@ internal sealed class LostDataGuard(
             }
         }
         return await isInRunningCluster(cancellation).ConfigureAwait(false);
-    }
-
-    private bool HasMember(out string? obstacle)
-    {
-        obstacle = null;
-        try
-        {
-            FileDisk disk = FileDisk.Create();
-            if (disk.DirectoryExists(Path.Combine(options.DataDir, DirectoryLayout.RestoreName)))
-                obstacle = "a restore is running, or was interrupted and must be repeated";
-            return obstacle is null && DataDirectory.HasMember(disk, options.DataDir);
-        }
-        catch (Exception error) when (error is DataDirectoryException or IOException or UnauthorizedAccessException)
-        {
-            obstacle = error.Message;
-            return false;
-        }
     }
 }

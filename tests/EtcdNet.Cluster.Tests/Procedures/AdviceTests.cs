@@ -36,20 +36,23 @@ public sealed class AdviceTests
         }
     }
 
-    [Fact]
-    public async Task A_replica_joins_by_the_printed_steps_and_the_commands_work_through_it()
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task A_replica_joins_by_the_printed_steps_and_the_commands_work_through_it(bool joins)
     {
         const string OnReplica = "export ETCDCTL_ENDPOINTS=https://127.0.0.5:$client_port;";
         await using var site = new Site();
-        await site.CreateAsync();
+        await site.CreateAsync(joins);
         string[] commands = [.. (await site.RunAsync("etcdnet cert member reader=127.0.0.5 --role replica")).Split('\n')
             .Where(static line => line.StartsWith("    etcdnet ", StringComparison.Ordinal))];
-        Assert.Equal(2, commands.Length);
-        await Deadline.UntilAsync(async () => (await site.TryAsync(commands[0])).ExitCode == 0, Site.Limit);
+        Assert.Equal(joins ? 1 : 2, commands.Length);
+        if (!joins)
+            await Deadline.UntilAsync(async () => (await site.TryAsync(commands[0])).ExitCode == 0, Site.Limit);
         await site.RunAsync("cp cluster/reader/* host5/etc");
         await site.TakeAsync(new("start", Step.Start, 5));
         await Deadline.UntilAsync(() => Task.FromResult(site.IsReady(5)), Site.Limit, () => site.Logs);
-        await site.RunAsync(commands[1]);
+        await site.RunAsync(commands[^1]);
 
         Assert.Equal("2\n", await site.RunAsync($"{OnReplica} etcdnet get /late --print-value-only"));
         await site.RunAsync($"{OnReplica} etcdnet health; etcdnet endpoint health; etcdnet user add ops:secret");

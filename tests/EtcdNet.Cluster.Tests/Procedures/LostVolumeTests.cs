@@ -15,7 +15,7 @@ public sealed partial class LostVolumeTests
     public async Task Members_from_init_wait_and_start_as_each_is_restored()
     {
         await using var site = new Site();
-        await site.CreateAsync();
+        await site.CreateAsync(joins: false);
         await site.SaveAsync();
         await site.RunAsync("rm -r host?/lib/*");
         foreach (int host in (int[])[1, 2, 3])
@@ -45,7 +45,7 @@ public sealed partial class LostVolumeTests
     public async Task Members_from_init_start_over_with_the_logged_line_in_their_files()
     {
         await using var site = new Site();
-        await site.CreateAsync();
+        await site.CreateAsync(joins: false);
         await site.SaveAsync();
         await site.RunAsync("rm -r host?/lib/*");
         await site.TakeAsync(new("start", Step.Start, 1));

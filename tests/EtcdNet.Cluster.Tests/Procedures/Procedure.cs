@@ -49,7 +49,7 @@ internal sealed record Procedure(string Name, Step[] Steps)
         new("move",
         [
             Cert("move etcd3=127.0.0.5"),
-            new("member update", "etcdnet member update $(id_of $host) --peer-urls https://127.0.0.5:$peer_port", 3),
+            new("member update", "etcdnet member update etcd$host --peer-urls https://127.0.0.5:$peer_port", 3),
             new("stop", Step.Stop, 3),
             new("move the data to", "mv host3/lib/etcd3.etcdnet host$host/lib", 5),
             new("install the folder on", "cp $folder/etcd3/* host$host/etc", 5),

@@ -68,11 +68,14 @@ internal sealed class Site : IAsyncDisposable
         host => LogOf(host).TakeLast(4).Select(line => $"host {host}: {line}")));
 
     /// <summary>Creates and starts the cluster. It has the keys /early and /late, in the revisions 2 and 3.</summary>
-    public async Task CreateAsync()
+    /// <param name="joins">Whether to keep <c>etcdnet-join</c>, which the files of release 0.4.0 lack.</param>
+    public async Task CreateAsync(bool joins = true)
     {
         ServerTarget.RequireEtcdNet();
         Directory.CreateDirectory(At(""));
         await RunAsync(Create);
+        if (!joins)
+            await RunAsync("sed -i /^etcdnet-join:/d {cluster,outdated}/*/etcdnet.yml host[123]/etc/etcdnet.yml");
         await StartAsync([1, 2, 3]);
         await RunAsync(FillEarly);
         await Deadline.UntilAsync(() => Task.FromResult(_members.Keys.All(

@@ -20,7 +20,6 @@ public sealed class SecureMaintenanceTests : IAsyncLifetime
         etcdnet() { "$0" "$@"; }
         scp() { cp -r "$2" .; }
         sudo() { [ "$1" = systemctl ] || install -D -m 600 -t "hosts/${6%/*}" "${@:6:$#-6}"; }
-        id_of() { etcdnet member list | grep -F "//127.0.0.$1:" | cut -d, -f1; }
         [ ! -e cluster ] || . cluster/clients/root/client.env
         export ETCDCTL_DIAL_TIMEOUT=30s ETCDCTL_COMMAND_TIMEOUT=30s
         eval "$2"
@@ -63,18 +62,14 @@ public sealed class SecureMaintenanceTests : IAsyncLifetime
 
         // These members make new peer connections, which need the new CA.
         string[] move = Blocks("Change a member's address");
-        await RunAsync(string.Join('\n', move).Replace(" ID ", " $(id_of 3) "));
+        await RunAsync(string.Join('\n', move));
         await _members[3].DisposeAsync();
         Start(3);
         await UntilServingAsync(5);
 
-        string[] add = string.Join('\n', Blocks("Add a member")).Replace(" ID ", " $(id_of 4) ").Split('\n');
-        string added = await RunAsync(add[0]);
-        Assert.Contains(add[1], added);
-        await RetryAsync(add[1]);
-        await RunAsync(string.Join('\n', add[2..^1]));
+        string added = await RunAsync(string.Join('\n', Blocks("Add a member")));
         Start(4);
-        await RetryAsync(add[^1]);
+        await RetryAsync("etcdnet member list | grep ', etcd4, .*, false$'");
         await UntilServingAsync(4);
         string[] update = Blocks("Update the list of members");
         Assert.Contains(update[0], added);

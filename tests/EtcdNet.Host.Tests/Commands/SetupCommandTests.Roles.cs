@@ -22,7 +22,7 @@ public sealed partial class SetupCommandTests
 
         Assert.Contains("ca/endpoints", await SucceedAsync("cert member d=d.test"));
         text = await SucceedAsync("cert member e=e.test --role arbiter");
-        Assert.Contains("member promote", text);
+        Assert.Contains("joins by itself", text);
         Assert.DoesNotContain("endpoint", text);
         Assert.DoesNotContain("endpoint", await SucceedAsync("cert move e=moved.test"));
         Assert.Equal(["member", "arbiter"], Roles("d e"));
@@ -34,8 +34,8 @@ public sealed partial class SetupCommandTests
         await SucceedAsync("init a=a.test b=b.test c=c.test");
         Assert.Equal(2, (await RunAsync("cert", "member", "r=r.test", "--role", "witness", "--output", Root)).Code);
         string text = await SucceedAsync("cert member r=r.test --role replica");
-        Assert.Contains("1. Register the member", text);
-        Assert.DoesNotContain("member promote", text);
+        Assert.DoesNotMatch("member (add|promote)", text);
+        Assert.Equal("abc", JoinListOf("r"));
         await SucceedAsync("cert sync");
         await SucceedAsync("cert renew");
         Assert.Equal((Voters, WithReplica), (FileOf("a").InitialCluster, FileOf("r").InitialCluster));
@@ -43,7 +43,9 @@ public sealed partial class SetupCommandTests
 
         await SucceedAsync("cert member d=d.test");
         Assert.Equal(WithReplica + ",d=https://d.test:2380", FileOf("d").InitialCluster);
+        Assert.Equal(("abc", "abcd"), (JoinListOf("a"), JoinListOf("d")));
         await SucceedAsync("cert sync");
+        Assert.All("a d r".Split(' '), name => Assert.Equal("abcd", JoinListOf(name)));
         Assert.Equal(Voters + ",d=https://d.test:2380", FileOf("d").InitialCluster);
 
         await SucceedAsync("cert revoke r");
@@ -69,6 +71,24 @@ public sealed partial class SetupCommandTests
         Assert.Contains("max-learners is now 5", await SucceedAsync("cert member u=u.test --role replica"));
         Assert.All("a r u".Split(' '), name => Assert.Equal(5, FileOf(name).MaxLearners));
     }
+
+    [Fact]
+    public async Task A_folder_without_automatic_joining_keeps_the_manual_steps()
+    {
+        await SucceedAsync("init a=a.test b=b.test c=c.test");
+        foreach (string path in ReadFiles().Keys.Where(static path => path.EndsWith("etcdnet.yml")))
+            File.WriteAllLines(path, File.ReadAllLines(path).Where(static line => !line.Contains("etcdnet-join")));
+
+        Assert.Matches("(?s)1. Register the member.*member promote", await SucceedAsync("cert member d=d.test"));
+        Assert.DoesNotContain("member promote", await SucceedAsync("cert member r=r.test --role replica"));
+        await SucceedAsync("cert sync", "cert move a=moved.test");
+
+        Assert.All("a d r".Split(' '), name => Assert.False(FileOf(name).HasJoin));
+    }
+
+    /// <summary>Returns the first letter of each host in a member's etcdnet-join.</summary>
+    private string JoinListOf(string name) => string.Concat(FileOf(name).Text.Split('\n')
+        .Single(static line => line.StartsWith("etcdnet-join:")).Split("//")[1..].Select(static url => url[0]));
 
     private MemberConfiguration FileOf(string name) =>
         new ClusterFolder(Root, DateTimeOffset.UtcNow).RequireConfiguration(name);
