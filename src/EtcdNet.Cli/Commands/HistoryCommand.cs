@@ -28,14 +28,16 @@ internal static class HistoryCommand
         using ClusterClient client = await ClientCommand.CreatePagingClientAsync(call).ConfigureAwait(false);
         KeyHistoryResponse page;
         Event[] events;
+        long? revision = null;
         do
         {
             (page, events) = await Listing.ReadAsync(() => ReadAsync(client, request)).ConfigureAwait(false);
+            revision ??= page.Revision;
             request.BeforeRevision = page.Versions.LastOrDefault()?.ModRevision ?? 0;
         }
         while (listing.Add(events, page.More, page.Revision, $"{"VERSION",7}  {"SIZE",7}  VALUE", RowOf));
         long compacted = Math.Max(0, page.CompactRevision);
-        listing.End("The key has no retained versions.", ("revision", page.Revision), ("compact_revision", compacted));
+        listing.End("The key has no retained versions.", ("revision", revision.Value), ("compact_revision", compacted));
         if (!listing.IsJson && !page.More && compacted > 0)
         {
             call.Terminal.ErrorStream.WriteLine($"The history before revision {compacted} is compacted."

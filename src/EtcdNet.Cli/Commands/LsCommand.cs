@@ -29,9 +29,10 @@ internal static class LsCommand
             level = new KeyLevel(client, only.Name);
             page = await Listing.ReadAsync(level.NextAsync).ConfigureAwait(false);
         }
+        long revision = page.Revision;
         while (listing.Add(page.Entries, page.More, page.Revision, $"{"KEYS",9}  NAME", RowOf))
             page = await Listing.ReadAsync(level.NextAsync).ConfigureAwait(false);
-        listing.End($"No readable keys at revision {page.Revision}.", ("revision", page.Revision));
+        listing.End($"No readable keys at revision {revision}.", ("revision", revision));
         return 0;
     }
 

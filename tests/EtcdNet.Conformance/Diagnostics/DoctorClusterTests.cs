@@ -128,7 +128,8 @@ public sealed class DoctorClusterTests
         ]);
         var proxied = new DoctorClient("--endpoints", address);
         await Deadline.UntilAsync(async () => (await proxied.RunAsync("get", "k")).ExitCode == 0, DoctorClient.Limit);
-        foreach (string command in (string[])["status", "doctor", "migrate plan", "scale-down 1"])
+        foreach (string command in (string[])
+            ["status", "doctor", "migrate plan", "scale-down 1", "defrag --cluster", "member promote m0"])
         {
             CommandResult result = await proxied.RunAsync(command.Split(' '));
             Assert.True(result.ExitCode != 0 && result.Error.Contains("is a gRPC proxy"), $"{command}: {result}");

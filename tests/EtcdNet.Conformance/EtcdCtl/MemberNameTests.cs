@@ -25,6 +25,9 @@ public sealed class MemberNameTests
             fails 'can only promote a learner' etcdnet member promote $name
             etcdnet member update $name --peer-urls $(field $last 4) | grep "$id updated"
             until etcdnet move-leader $(field $first 3) | grep "to $(field $first 1)"; do :; done
+            until etcdnet member add $name --learner --peer-urls {{ServerPlace.OnLoopback("late").PeerUrl}}; do :; done
+            fails 'has not started' etcdnet member remove $name
+            until etcdnet member remove $(etcdnet member list | grep unstarted | cut -d, -f1); do :; done
             until ETCDCTL_ENDPOINTS=unix://none etcdnet member remove $name --endpoints $first; do :; done
             etcdnet member list > list
             [ $(wc -l < list) = 2 ] && ! grep $id list

@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using EtcdNet.Cli.Client;
 using EtcdNet.Client;
 using EtcdNet.Configuration;
 using EtcdNet.Configuration.Flags;
@@ -199,6 +200,6 @@ internal class EndpointCommands(AdminCall call)
     protected virtual IEnumerable<EtcdUrl> Choose(IEnumerable<EtcdUrl> urls, MemberListResponse list) =>
         urls.Where(url => list.Members.Count(other => other.ClientURLs.Contains(url.Text)) <= 1).Take(1);
 
-    protected virtual Task<MemberListResponse> ListMembersAsync() =>
-        call.Client.ReadAsync(EtcdMethods.MemberList, new());
+    protected virtual async Task<MemberListResponse> ListMembersAsync() =>
+        GrpcProxy.RequireMembers(await call.Client.ReadAsync(EtcdMethods.MemberList, new()).ConfigureAwait(false));
 }

@@ -1,4 +1,5 @@
 using System.Globalization;
+using EtcdNet.Cli.Client;
 using EtcdNet.Cli.Commands.Etcdctl;
 using EtcdNet.Client;
 using EtcdNet.Configuration.Flags;
@@ -45,11 +46,22 @@ internal static class MemberArgument
         if (word.Length == 0)
             throw CommandArguments.Wrong($"{Word} is empty; 'etcdnet member list' shows the names and IDs");
         // An ID always means the same member, so it needs no quorum. A name can pass to a replacement.
-        return Parse(word) is { } id && Matches(word, await ListAsync(false).ConfigureAwait(false)) is [var only]
-            && only.ID == id ? id : Select(word, await ListAsync(true).ConfigureAwait(false));
+        if (Parse(word) is { } id && Matches(word, (await ListAsync(false).ConfigureAwait(false)).Members) is [var only]
+            && only.ID == id)
+            return id;
+        MemberListResponse list = await ListAsync(true).ConfigureAwait(false);
+        ulong found = Select(word, (Parse(word) is null ? GrpcProxy.RequireMembers(list) : list).Members);
+        // The name may be meant for a replacement that has been added, while the old member still has it.
+        if (found != Parse(word) && call.Call.Name is "member update" or "member remove"
+            && list.Members.Any(static member => member.Name.Length == 0))
+        {
+            throw new IOException(
+                $"\"{word}\" could also mean a member that has not started. Use an ID:{List(list.Members)}");
+        }
+        return found;
 
-        async Task<IReadOnlyList<Member>> ListAsync(bool isLinearizable) => (await call.Client
-            .ReadAsync(EtcdMethods.MemberList, new() { Linearizable = isLinearizable }).ConfigureAwait(false)).Members;
+        Task<MemberListResponse> ListAsync(bool isLinearizable) =>
+            call.Client.ReadAsync(EtcdMethods.MemberList, new() { Linearizable = isLinearizable });
     }
 
     private static Member[] Matches(string word, IReadOnlyList<Member> members) =>
