@@ -38,7 +38,7 @@ internal sealed class DeletionLog
     public void Note(in AuditEvent write)
     {
         long deleted = write.Deleted;
-        if (write.Response is null ? !NamesSeveral(write.Request) : deleted < 2)
+        if (write.Response is null ? !NamesSeveral(write.Request) && write.Request.LeaseRevoke is null : deleted < 2)
             return;
         LogThrottle throttle = _throttles[deleted switch { 0 => 0, < 10 => 1, < 100 => 2, _ => 3 }];
         if (!throttle.TryAdmit(null, out long omitted)

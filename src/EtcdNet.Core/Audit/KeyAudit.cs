@@ -20,7 +20,7 @@ internal sealed class KeyAudit
 {
     private const int ChangesBytesMax = 128 << 10;
 
-    // Anyone can cause denials, and they must not push the changes out of the rotated files.
+    // Anyone can send forbidden writes, and they must not push the changes out of the rotated files.
     private const int DeniedBytesMax = 1 << 10;
     private const int DeniedLinesMax = 100;
 
@@ -44,9 +44,16 @@ internal sealed class KeyAudit
     {
         (_output, _formatter, _identify) = (output, formatter, identify);
         _changes = new AuditScope(ChangesBytesMax, [.. excluded.Select(Encoding.UTF8.GetBytes)]);
-        _denialThrottle = new LogThrottle(time, DeniedLinesMax);
+        _denialThrottle = new LogThrottle(time, DeniedLinesMax)
+        {
+            Summary = count => log.ForContext<KeyAudit>()
+                .Warning("omitted {Omitted} audit lines of forbidden writes", count),
+        };
         _deletions = new DeletionLog(formatter, time, log);
     }
+
+    /// <summary>Throws if the local auth state forbids a proposal; null permits all.</summary>
+    public Action<InternalRaftRequest>? Authorize { get; init; }
 
     /// <summary>Returns the outcome of a write, and audits it if necessary.</summary>
     /// <param name="outcome">The pending write.</param>
@@ -70,7 +77,12 @@ internal sealed class KeyAudit
         }
         catch (Exception error) when (ProposalErrors.MayHaveBeenApplied(error))
         {
-            Note(new AuditEvent(request, null, call, "unknown"));
+            // A deadline can end the wait before the applier denies the write.
+            var write = new AuditEvent(request, null, call, "unknown");
+            if (IsPermitted(request))
+                Note(write);
+            else if (_output is not null && _denialThrottle.TryAdmit(null, out long skipped))
+                Write(write with { Omitted = skipped }, _denials);
             throw;
         }
         catch (EtcdException error) when (_output is not null && call is not null && IsDenial(error))
@@ -97,6 +109,19 @@ internal sealed class KeyAudit
     {
         if (_output is not null && _formatter.Format(write, scope) is { } line)
             _output(line);
+    }
+
+    private bool IsPermitted(InternalRaftRequest request)
+    {
+        try
+        {
+            Authorize?.Invoke(request);
+            return true;
+        }
+        catch (EtcdException)
+        {
+            return false;
+        }
     }
 
     private async ValueTask<string> UserOfAsync(CallContext call)

@@ -10,6 +10,7 @@ using EtcdNet.Core.Services;
 using EtcdNet.Core.Serving;
 using EtcdNet.Core.V2;
 using EtcdNet.Core.Watch;
+using EtcdNet.StateMachine.Auth;
 using Serilog;
 
 namespace EtcdNet.Core.Wiring;
@@ -41,7 +42,13 @@ internal sealed class MemberComponents : IDisposable
         var etcdPeers = new EtcdPeers(() => core.Client);
         var auditLines = new AuditFormatter(options.Name, () => storage.History.Identity.Id, time);
         Audit = new KeyAudit(
-            options.AuditOutput, options.AuditExclusions, auditLines, Auth.Guard.IdentifyAsync, time, log);
+            options.AuditOutput, options.AuditExclusions, auditLines, Auth.Guard.IdentifyAsync, time, log)
+        {
+            // The caller is checked at the current auth revision, which may have advanced since the proposal.
+            Authorize = request => RequestPermissions.Check(
+                machine.Auth.View, new Caller(request.Header?.Username ?? "", machine.Auth.View.Revision),
+                machine.Leases, request),
+        };
         Leases = new MemberLeases(context, etcdPeers, Audit);
         Cluster = new MemberCluster(context, Serving);
         Integrity = new MemberIntegrity(context, etcdPeers);

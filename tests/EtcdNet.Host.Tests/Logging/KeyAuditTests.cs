@@ -128,6 +128,32 @@ public sealed class KeyAuditTests : IDisposable
     }
 
     [Fact]
+    public async Task Forbidden_writes_that_time_out_are_limited_as_denials_are()
+    {
+        var request = new TxnRequest { Success = { Enumerable.Repeat(Put(new string('k', 5000)), 100) } };
+        for (int i = 0; i < 150; i++)
+        {
+            await FailAsync(
+                new() { Header = new() { Username = "reader" }, Txn = request },
+                EtcdError.DeadlineExceeded.ToException());
+        }
+        _time.Advance(2 * LogThrottle.DefaultWindow);
+
+        Assert.Equal(100, _lines.Count);
+        Assert.All(_lines, static line => Assert.InRange(line.Length, 1, 2048));
+        Assert.Equal("omitted 50 audit lines of forbidden writes", Text(Assert.Single(Ordinary), "msg"));
+    }
+
+    [Fact]
+    public async Task An_interrupted_revocation_is_logged_without_a_flag()
+    {
+        _audit = Create(null);
+        await FailAsync(new() { LeaseRevoke = new() { ID = 255 } }, new OperationCanceledException());
+
+        Assert.Equal("unknown ff", $"{Text(Assert.Single(Ordinary), "outcome")} {Text(Ordinary[0], "lease")}");
+    }
+
+    [Fact]
     public async Task Frequent_small_deletions_are_sampled_and_hide_no_large_one()
     {
         _audit = Create(null);
@@ -209,7 +235,14 @@ public sealed class KeyAuditTests : IDisposable
 
     private KeyAudit Create(Action<byte[]>? output) => new(
         output, ["/noise/"], new AuditFormatter("m", static () => 0xabc, _time),
-        static _ => ValueTask.FromResult(new Caller("bob", 1)), _time, _log.Logger);
+        static _ => ValueTask.FromResult(new Caller("bob", 1)), _time, _log.Logger)
+    {
+        Authorize = static request =>
+        {
+            if (request.Header?.Username == "reader")
+                throw EtcdError.PermissionDenied.ToException();
+        },
+    };
 
     private Task DeleteAsync(string key, string end, long count) =>
         SucceedAsync(new() { DeleteRange = Delete(key, end).RequestDeleteRange }, Deleted(count).ResponseDeleteRange);
