@@ -194,7 +194,9 @@ internal static partial class SetupCommands
         {
             MemberConfiguration? kept = folder.ConfigurationOf(member.Name);
             string role = call.Flags.IsGiven("role") ? call.Flags.Text("role") : kept?.Role ?? "member";
-            if (kept?.Role == role && kept.For(member).PeerUrls == kept.PeerUrls)
+            // Members with an outdated join list could find only each other, and start a second cluster.
+            if (kept?.Role == role && kept.For(member).PeerUrls == kept.PeerUrls
+                && (!kept.HasJoin || kept.JoinsAll(folder.OthersOf(member.Name))))
             {
                 Print(call, kept.HasJoin ? "Its etcdnet.yml is unchanged." : """
                     Its etcdnet.yml is unchanged. If the member joins again without its data, set initial-cluster and

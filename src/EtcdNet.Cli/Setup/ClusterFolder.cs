@@ -91,14 +91,17 @@ internal sealed class ClusterFolder(string root, DateTimeOffset now)
         }
     }
 
+    /// <summary>Returns the configuration files of the other active members.</summary>
+    public MemberConfiguration[] OthersOf(string name) =>
+        [.. ActiveMembers.Except([name]).Select(ConfigurationOf).OfType<MemberConfiguration>()];
+
     /// <summary>
     /// Writes the configuration file with which a member joins, based on its previous one or another member's.
     /// </summary>
     /// <returns>The members that the file lists.</returns>
     public string WriteJoiningConfiguration(MemberAddress member, string role)
     {
-        MemberConfiguration[] others =
-            [.. ActiveMembers.Except([member.Name]).Select(ConfigurationOf).OfType<MemberConfiguration>()];
+        MemberConfiguration[] others = OthersOf(member.Name);
         MemberConfiguration model = ConfigurationOf(member.Name) ?? others.MinBy(static other => other.Role != "member")
             ?? throw new FileNotFoundException($"no member's folder has an {MemberConfiguration.FileName}");
         MemberConfiguration joining = model.For(member).WithRole(role).Joining(others);

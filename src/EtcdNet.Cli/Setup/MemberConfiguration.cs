@@ -88,6 +88,10 @@ internal sealed class MemberConfiguration
             ? With(JoinKey, string.Join(',', urls))
             : this;
 
+    /// <summary>Whether etcdnet-join lists all voters among some members.</summary>
+    public bool JoinsAll(IEnumerable<MemberConfiguration> members) => members.Where(static one => !one.IsReplica)
+        .All(one => one.UrlsOf(PeerKey).Any(url => UrlsOf(JoinKey).Any(listed => listed.Text == url.Text)));
+
     /// <summary>Returns the settings with another role.</summary>
     public MemberConfiguration WithRole(string role) => With("etcdnet-role", role);
 

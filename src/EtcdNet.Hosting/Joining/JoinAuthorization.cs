@@ -32,7 +32,7 @@ internal static class JoinAuthorization
         // The leader also verifies that the candidate responds at each of its URLs.
         return candidate.PeerUrls.All(known.Contains)
             ? null
-            : Rejected("the leader's --etcdnet-join does not list this member");
+            : Rejected("the leader's --etcdnet-join does not list this member; a changed list needs a restart");
     }
 
     private static JoinStep.Wait Rejected(string reason) => new(

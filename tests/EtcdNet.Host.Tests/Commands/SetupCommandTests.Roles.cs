@@ -86,6 +86,18 @@ public sealed partial class SetupCommandTests
         Assert.All("a d r".Split(' '), name => Assert.False(FileOf(name).HasJoin));
     }
 
+    [Fact]
+    public async Task A_revoked_member_that_returns_lists_the_voters_that_were_added_meanwhile()
+    {
+        await SucceedAsync("init a=a.test b=b.test c=c.test");
+        await SucceedAsync("cert revoke a", "cert member d=d.test", "cert sync");
+        Assert.Equal("abc", JoinListOf("a"));
+
+        Assert.Contains("cert sync", await SucceedAsync("cert member a=a.test"));
+
+        Assert.Equal("bcda", JoinListOf("a"));
+    }
+
     /// <summary>Returns the first letter of each host in a member's etcdnet-join.</summary>
     private string JoinListOf(string name) => string.Concat(FileOf(name).Text.Split('\n')
         .Single(static line => line.StartsWith("etcdnet-join:")).Split("//")[1..].Select(static url => url[0]));
