@@ -36,14 +36,16 @@ public sealed class LostRightsTests
             watches.Add((await Watching.StartAsync(member, token, "b1"), true));
             watches.Add((await Watching.StartAsync(member, root, "b1"), false));
         }
-        await ClusterWorld.RetryAsync(async () => await world[1].Services.Kv.PutAsync(new PutRequest { Key = s_key, Value = ByteString.CopyFromUtf8("before") }, Call(root)));
         // A change that does not reduce bob's permissions cancels no watch.
         await ClusterWorld.RetryAsync(async () => await world[1].Services.Auth.RoleGrantPermissionAsync(Grant("b", "x"), Call(root)));
+        await ClusterWorld.RetryAsync(async () => await world[1].Services.Kv.PutAsync(new PutRequest { Key = s_key, Value = ByteString.CopyFromUtf8("before") }, Call(root)));
+        // The cancellation would discard an event that a slow member has not sent yet.
+        foreach ((Watching watch, _) in watches)
+            Assert.Equal("before", await watch.NextValueAsync());
         await ClusterWorld.RetryAsync(() => LoseAsync(world[1].Services.Auth, loss, Call(root)));
         await ClusterWorld.RetryAsync(async () => await world[1].Services.Kv.PutAsync(new PutRequest { Key = s_key, Value = ByteString.CopyFromUtf8("after") }, Call(root)));
         foreach ((Watching watch, bool ends) in watches)
         {
-            Assert.Equal("before", await watch.NextValueAsync());
             WatchResponse last = await watch.Responses.NextAsync();
             if (ends)
                 Assert.Equal((true, Denied, 0L), (last.Canceled, last.CancelReason, last.WatchId));

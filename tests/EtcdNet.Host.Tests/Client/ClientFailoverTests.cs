@@ -37,11 +37,17 @@ public sealed class ClientFailoverTests
     public async Task Only_a_read_is_repeated_after_an_unknown_outcome(int expected, params string[] arguments)
     {
         int calls = 0;
-        await using WebApplication members = await StartAsync(context =>
+        await using WebApplication members = await StartAsync(async context =>
         {
+            // A member command first looks its argument up.
+            if (context.Request.Path == "/etcdserverpb.Cluster/MemberList")
+            {
+                await SendAsync(context, new MemberListResponse { Members = { new Member { ID = 0xab } } });
+                End(context, "0", "");
+                return;
+            }
             Interlocked.Increment(ref calls);
             End(context, "14", "etcdserver: request timed out");
-            return Task.CompletedTask;
         });
         (int code, _, string error) = await RunAsync([.. arguments, .. FlagsOf(members)]);
         Assert.Equal((1, expected), (code, calls));
