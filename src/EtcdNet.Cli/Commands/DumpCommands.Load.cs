@@ -134,10 +134,10 @@ internal static partial class DumpCommands
                 + $"intended, {(isStated ? "omit --prune" : "also give the first in --from-prefix")}");
         }
         // Pruning /b also deletes /beta, about which the keys under /a/ say nothing.
-        if (prunes && !hasSlash && !(isNamed && from == to)
-            && keys.FindOutside(ByteString.CopyFromUtf8(old + "/")) is null)
+        ByteString folder = ByteString.CopyFromUtf8(old + "/");
+        if (prunes && !hasSlash && !(isNamed && from == to) && keys.Read(folder, folder).Any())
         {
-            throw CommandArguments.Wrong($"all keys of the input are under {old}/, but --prune would also delete keys "
+            throw CommandArguments.Wrong($"the input has keys under {old}/, but --prune would also delete keys "
                 + $"beside {name}/. End both --from-prefix and --prefix with a slash");
         }
     }

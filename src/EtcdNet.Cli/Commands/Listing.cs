@@ -30,7 +30,7 @@ internal sealed class Listing(CommandCall call, string field)
     public static Flag[] Flags() =>
         [Command.Flag("limit", FlagKind.Int, "0", "Maximum number of rows; 0 for no limit."), .. ClientCommand.Flags()];
 
-    /// <summary>Reads a page that takes several requests, and starts again if a compaction comes between them.</summary>
+    /// <summary>Reads a page of several requests, and starts again if a compaction comes between them.</summary>
     public static async Task<T> ReadAsync<T>(Func<Task<T>> read)
     {
         for (int attempt = 1; ; attempt++)

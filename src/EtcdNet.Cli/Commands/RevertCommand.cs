@@ -71,7 +71,7 @@ internal static class RevertCommand
         if (source?.Dump?.FindGap(call.Prefix) is { } gap && !call.Flags.Bool("keep-newer"))
         {
             throw new IOException($"the dump {source.Name} may lack keys with this prefix, because {gap}. Nothing was "
-                + "changed. Use --keep-newer or 'etcdnet load', which delete nothing");
+                + "changed. Use --keep-newer, which deletes nothing, or 'etcdnet load --prefix' to move its keys");
         }
         if (state is { Revision: > 0 })
             call.Note($"Using revision {state.Revision} from {source!.Name}.");
@@ -102,9 +102,9 @@ internal static class RevertCommand
         BulkCall call, WritePlan plan, long current, IAsyncEnumerable<KeyValue> wanted)
     {
         bool keepsNewer = call.Flags.Bool("keep-newer");
-        long created = 0, changed = 0;
+        long created = 0, changed = 0, existed = 0;
         IAsyncEnumerable<KeyValue> existing = call.Cluster.ScanAsync(call.Prefix, current);
-        await foreach (KeyChange change in KeyChange.BetweenAsync(existing, wanted).ConfigureAwait(false))
+        await foreach (KeyChange change in KeyChange.BetweenAsync(existing, CountAsync()).ConfigureAwait(false))
         {
             if (!keepsNewer || change.Before is null)
                 await plan.AddAsync(change).ConfigureAwait(false);
@@ -113,8 +113,19 @@ internal static class RevertCommand
             else
                 call.NoteKey("Kept with its newer value", change.Key, ++changed);
         }
+        if (existed == 0)
+            call.Note("That state has no key with this prefix. Check the prefix, or choose an earlier revision.");
         if (keepsNewer)
             call.Note($"Keys kept: {created} that did not exist then, and {changed} with newer values.");
+
+        async IAsyncEnumerable<KeyValue> CountAsync()
+        {
+            await foreach (KeyValue key in wanted.ConfigureAwait(false))
+            {
+                existed++;
+                yield return key;
+            }
+        }
     }
 
     private static void CheckBackups(

@@ -78,7 +78,9 @@ internal sealed record ConfigurationReport(
             string text = flag.Name switch
             {
                 "data-dir" when options is not null => options.DataDir,
-                "initial-cluster" when options is not null => options.InitialCluster.ToString(),
+                // A joining member does not use the list, but a restore does.
+                "initial-cluster" when options is not null && (options.Join is null || !values.IsGiven(flag.Name)) =>
+                    options.InitialCluster.ToString(),
                 "initial-advertise-peer-urls" when options is not null =>
                     string.Join(',', options.InitialAdvertisePeerUrls),
                 _ => values.Text(flag.Name),

@@ -28,6 +28,8 @@ public sealed partial class SetupCommandTests : IDisposable
             (int code, string text) = await RunAsync("config", "check", "--config-file", $"{Root}/{name}/etcdnet.yml");
             // A warning about the test machine's file system does not concern the generated file.
             Assert.True(code == 0 || (code == 3 && text.Contains("all data is lost", StringComparison.Ordinal)), text);
+            string list = new ClusterFolder(Root, DateTimeOffset.UtcNow).RequireConfiguration(name).InitialCluster;
+            Assert.Contains(list, text, StringComparison.Ordinal);
         }
         foreach (string path in files.Keys)
         {

@@ -118,6 +118,26 @@ public sealed class UndoCommandTests : IAsyncLifetime
         Assert.Equal("/s/a 1 /s/b 2 t:a 1 t:b 2", await KeysAsync());
     }
 
+    [Fact]
+    public async Task Prefixes_without_their_slashes_prune_no_neighbor()
+    {
+        await RunAsync("put /app/a 1; put /apple 1; put /prod/app2/keep 1; dump /app @in");
+
+        await FailAsync("load @in --prefix /prod/app --prune --overwrite --yes", 2, "keys beside /prod/app/");
+
+        Assert.Equal("/app/a 1 /apple 1 /prod/app2/keep 1", await KeysAsync());
+    }
+
+    [Fact]
+    public async Task A_revert_says_when_the_earlier_state_has_no_key_with_its_prefix()
+    {
+        const string Note = "That state has no key with this prefix";
+        await RunAsync("put /app/a 1");
+
+        Assert.Contains(Note, await RunAsync("revert /ap/ --to-revision 2 --yes"), StringComparison.Ordinal);
+        Assert.DoesNotContain(Note, await RunAsync("revert /app/ --to-revision 2 --yes"), StringComparison.Ordinal);
+    }
+
     [Theory]
     [InlineData("")]
     [InlineData("--leases keep")]

@@ -133,7 +133,9 @@ public sealed class TlsListenerTests : IDisposable
 
     private async Task<GrpcHost> StartAsync(TransportSecurity security)
     {
-        var listener = new TlsListener(security, comparesAddress: true, new RejectionLogger("rejected connection", _time, _log.Logger), new SystemResolver(), _time)
+        var listener = new TlsListener(
+            security, comparesAddress: true, new RejectionLogger("rejected connection", _time, _log.Logger),
+            new SystemResolver(), _time)
         {
             Callers = _callers,
         };
