@@ -37,7 +37,7 @@ job clients Conformance 8 threads=2 EtcdCtl. Patroni. LanguageClients. Kubernete
 job commands Conformance 8 threads=2 Commands. Takeover. StoredData.
 job conformance Conformance 12 threads=2
 job cluster Cluster.Tests 12 threads=2 hang=15m
-job procedures Cluster.Tests 15 threads=1 hang=15m Procedures.
+job procedures Cluster.Tests 15 threads=2 hang=15m Procedures.
 job packages Conformance 8 threads=1 online hang=10m Packages. Documentation.
 job operations Conformance 8 threads=2 Maintenance. Startup. Telemetry. Observing. Inspection. V2.
 job console Conformance 8 threads=1 WebConsole.
