@@ -34,7 +34,7 @@ internal static class ClientTls
     }
 
     /// <summary>
-    /// Says why the client's certificate is not valid now, or returns null. That explains a failure, but is no reason
+    /// Says why the client's certificate is not valid now, or returns null. It explains a failure, but is not a reason
     /// not to try: the server may not ask for a certificate, or its clock may be the right one.
     /// </summary>
     public static string? FindDateError(ClientOptions options)

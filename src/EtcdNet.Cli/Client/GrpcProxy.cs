@@ -4,7 +4,7 @@ using EtcdNet.Protocol.Etcdserverpb;
 namespace EtcdNet.Cli.Client;
 
 /// <summary>
-/// Recognizes <c>etcd grpc-proxy</c>, which lists proxies in place of the members, and passes each other request to any
+/// Recognizes <c>etcd grpc-proxy</c>, which lists proxies instead of the members, and passes each other request to any
 /// member.
 /// </summary>
 internal static class GrpcProxy

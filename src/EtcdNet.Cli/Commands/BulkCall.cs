@@ -111,7 +111,7 @@ internal sealed record BulkCall(
     /// <summary>Creates an empty plan.</summary>
     public WritePlan CreatePlan()
     {
-        // Whoever gives one of these expects that nothing is written.
+        // A user who gives one of these expects that nothing is written.
         if (!Flags.Bool("dry-run") && Array.Find(["exit-code", "keys-only"], Flags.Bool) is { } flag)
             throw CommandArguments.Wrong($"--{flag} needs --dry-run");
         return new(Cluster, Leases, ShowsValues, (change, count) =>

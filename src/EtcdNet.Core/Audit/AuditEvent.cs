@@ -16,10 +16,10 @@ internal readonly record struct AuditEvent(
     /// <summary>The number of lines of the same kind that a rate limit omitted before this one.</summary>
     public long Omitted { get; init; }
 
-    /// <summary>The user name. The member signs an expiry as root, which is nobody's request.</summary>
+    /// <summary>The user name. It is empty for an expiry, which the member itself proposes as root.</summary>
     public string User => Call is null ? "" : Request.Header?.Username ?? "";
 
-    /// <summary>The revision that the write created if it changed keys; 0 if there is none.</summary>
+    /// <summary>The revision that the write created if it changed keys; otherwise 0.</summary>
     public long Revision => Response switch
     {
         PutResponse put => put.Header.Revision,
