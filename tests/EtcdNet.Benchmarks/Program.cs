@@ -8,11 +8,15 @@ using EtcdNet.Benchmarks.Profiles;
 using EtcdNet.Benchmarks.Raft;
 using EtcdNet.Benchmarks.Regression;
 using EtcdNet.Benchmarks.Rows;
+using EtcdNet.Benchmarks.Wide;
+using EtcdNet.Benchmarks.Wide.Programs;
 
 switch (args is [var word, ..] ? word : "rows")
 {
     case "rows":
         return await RowsComparison.RunAsync(args is [_, .. var rows] ? rows : []);
+    case "wide":
+        return await WideComparison.RunAsync(args[1..], [.. ProgramRows.All]);
     case "regression" when args is [_]:
         return await RegressionCheck.RunAsync();
     case "kubernetes":
@@ -78,7 +82,7 @@ switch (args is [var word, ..] ? word : "rows")
             "arbiter [FAILURES [role|priority]] | " +
             "regression | capacity [MIB] | flood | usage [KEYS] | rejoin [MEGABYTES] | " +
             $"{KubernetesOptions.Usage} | {LargeComparison.Usage} | profile FILE | raft | " +
-            "replicas [ROUNDS [ROW...]] | client [ROW...] | " +
+            "replicas [ROUNDS [ROW...]] | client [ROW...] | " + $"{WideOptions.Usage} | " +
             $"limits [all|{LimitsComparison.Words} [ROUNDS [etcdnet]]]]");
         return 2;
 }

@@ -1,0 +1,45 @@
+namespace EtcdNet.Benchmarks.Wide;
+
+/// <summary>The results of a run, from the worst CPU ratio down, and the rows that failed.</summary>
+internal sealed record WideReport(
+    string Baseline, int Seed, double Seconds, IReadOnlyList<WideResult> Rows, IReadOnlyList<string> Failures)
+{
+    /// <summary>Prints the rows, the summary by kind of work and the counts, as Markdown.</summary>
+    public void Print(TextWriter output)
+    {
+        output.WriteLine($"EtcdNet relative to {Baseline}, seed {Seed}, {Seconds:F0} s\n");
+        output.WriteLine("| Row | CPU µs | Baseline µs | CPU ratio | Rate ratio | To the floor | Notes |");
+        output.WriteLine("|---|---:|---:|---:|---:|---:|---|");
+        int width = Rows.Select(static row => row.Name.Length).DefaultIfEmpty().Max();
+        foreach (WideResult row in Rows)
+        {
+            output.WriteLine(
+                $"| {row.Name.PadRight(width)} | {row.EtcdNet.CpuMicroseconds,11:N1} "
+                + $"| {row.Baseline.CpuMicroseconds,11:N1} | {row.CpuRatio,5:F2} | {row.RateRatio,6:F2} "
+                + $"| {row.FloorRatio,5:F2} | {Notes(row)} |");
+        }
+
+        output.WriteLine("\n| Kind of work | Rows | Median CPU ratio | Worst | Worst row |");
+        output.WriteLine("|---|---:|---:|---:|---|");
+        foreach (WideResult[] kind in Rows.GroupBy(static row => row.Kind).Select(static kind => kind.ToArray()))
+        {
+            double median = (kind[(kind.Length - 1) / 2].CpuRatio + kind[kind.Length / 2].CpuRatio) / 2;
+            output.WriteLine(
+                $"| {kind[0].Kind} | {kind.Length} | {median:F2} | {kind[0].CpuRatio:F2} | {kind[0].Name} |");
+        }
+
+        output.WriteLine($"\nBehind in CPU time or rate: {Rows.Count(static row => row.IsBehind)} of {Rows.Count}");
+        output.WriteLine(
+            $"Above {WideResult.CpuRatioMax} and not within {WideResult.FloorRatioMax} times the floor: "
+            + $"{Rows.Count(static row => row.IsAboveHalf)} of {Rows.Count}");
+        foreach (string failure in Failures)
+            output.WriteLine($"Failed: {failure}");
+    }
+
+    private static string Notes(WideResult row) => string.Join("; ", new[]
+    {
+        row.IsBehind ? "behind" : row.IsAboveHalf ? "above half" : null,
+        row.IsBcrypt ? "bcrypt" : null,
+        row.Beside is null ? null : $"beside {row.Beside}",
+    }.OfType<string>());
+}
