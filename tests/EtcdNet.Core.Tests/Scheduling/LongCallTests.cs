@@ -59,6 +59,8 @@ public sealed class LongCallTests(ManyKeys keys) : StartsInPool, IClassFixture<M
         ["short sorted list"] = (LongWork.Medium, (m, c) => ListAsync(m, Newest("k05"), c)),
         ["filtered list"] = (LongWork.Heavy, (m, c) => ListAsync(m, All(r => r.MinModRevision = 1 << 20), c)),
         ["list by value"] = (LongWork.Heavy, (m, c) => ListAsync(m, All(r => r.SortTarget = SortTarget.Value), c)),
+        ["first by value"] = (LongWork.Heavy, (m, c) => ListAsync(
+            m, All(r => (r.SortTarget, r.Limit, r.RangeEnd) = (SortTarget.Value, 1, Text("k05"))), c)),
         ["past count"] = (LongWork.Medium, (m, c) => ListAsync(m, All(r => (r.CountOnly, r.Revision) = (true, 2)), c)),
         ["stream"] = (LongWork.Medium, (m, c) =>
             m.Services.Kv.RangeStreamAsync(All(), new FakeResponses<RangeStreamResponse>(), c)),
