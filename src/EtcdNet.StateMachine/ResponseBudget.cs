@@ -29,6 +29,9 @@ internal sealed class ResponseBudget(long bytesMax)
         return !IsExceeded;
     }
 
+    /// <summary>Releases the memory of a pair. The limit must not be exceeded.</summary>
+    public void Return(long bytes) => _taken -= bytes + PairOverheadBytes;
+
     /// <summary>Creates the error for a request that was rejected before it changed anything.</summary>
     /// <param name="advice">What the client can do instead.</param>
     public EtcdException Rejection(string advice) => Error($"it would take more than {bytesMax >> 20} MiB of memory; {advice}");

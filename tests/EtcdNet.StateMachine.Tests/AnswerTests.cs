@@ -83,6 +83,22 @@ public sealed class AnswerTests
     }
 
     [Fact]
+    public void A_sort_by_value_needs_memory_only_for_its_limit()
+    {
+        _machine.Store.ResponseBytesMax = 3 * ValueBytes;
+        RequestOp get = Op.Get("k", "l");
+        (get.RequestRange.SortTarget, get.RequestRange.Limit) = (RangeRequest.Types.SortTarget.Value, 2);
+        // Each of these values replaces one that was kept.
+        for (int i = 0; i < 8; i++)
+            _machine.Put($"k{i}", new string((char)('z' - i), ValueBytes));
+        CheckSize(_machine.State.Txns, Op.Txn(then: [get]));
+        Assert.Equal(["k7", "k6"], _machine.Store.Range(get.RequestRange).Kvs.Select(pair => pair.Key.ToStringUtf8()));
+        get.RequestRange.Limit = 3;
+        Refused("it would take more than", () => CheckSize(_machine.State.Txns, Op.Txn(then: [get])));
+        Refused("set a lower limit", () => _machine.Store.Range(get.RequestRange));
+    }
+
+    [Fact]
     public void What_was_deleted_or_is_only_counted_takes_no_room()
     {
         TxnRequest request = Op.Txn(then: [Op.Delete("k", "l"), .. Enumerable.Repeat(Op.Get("k", "l"), 100)]);

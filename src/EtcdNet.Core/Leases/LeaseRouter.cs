@@ -77,8 +77,8 @@ public sealed class LeaseRouter(
             return answer;
         long bytes = expirer.Store.ListBytesOf(request.ID, LongWork.BytesPerItem);
         await LongWork.EnterAsync(bytes / LongWork.BytesPerItem, cancellation);
-        foreach (ReadOnlyMemory<byte> key in expirer.Store.KeysOf(request.ID))
-            answer.Keys.Add(Google.Protobuf.ByteString.CopyFrom(key.Span));
+        answer.Keys.AddRange(
+            Array.ConvertAll(expirer.Store.KeysOf(request.ID), Google.Protobuf.UnsafeByteOperations.UnsafeWrap));
         // A lease that was revoked during the wait must not appear to be alive without keys.
         return expirer.Store.TryGet(request.ID, out _) ? answer : null;
     }

@@ -59,7 +59,7 @@ public sealed partial class KvService
         await RangeStreamer.RunAsync(range, reserved, _headers, _time, _lanes, responses, call).ConfigureAwait(false);
     }
 
-    // Sorting by value needs all values in memory.
+    // A range that is sorted by value is built in memory.
     private static bool IsSortedByValue(RangeRequest request) =>
         request.SortTarget == RangeRequest.Types.SortTarget.Value;
 

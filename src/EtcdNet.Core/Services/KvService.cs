@@ -111,8 +111,7 @@ public sealed partial class KvService
     public async ValueTask<TxnResponse> TxnAsync(TxnRequest request, CallContext call)
     {
         RequestChecks.Check(request, _txnOpsMax);
-        TxnSizes sizes = TxnSizes.Of(request, _store.View);
-        await ResponseMemory.ReserveOperationsAsync(call, sizes.Operations).ConfigureAwait(false);
+        await ResponseMemory.ReserveOperationsAsync(call, TxnSizes.CountOperations(request)).ConfigureAwait(false);
         TxnResponse response;
         if (RequestChecks.IsReadOnly(request))
         {
@@ -128,7 +127,8 @@ public sealed partial class KvService
         else
         {
             await _quota.CheckTxnAsync(request, call).ConfigureAwait(false);
-            await CheckBeforeProposingAsync(request, sizes.SmallBytes, call).ConfigureAwait(false);
+            await CheckBeforeProposingAsync(request, TxnSizes.Of(request, _store.View).SmallBytes, call)
+                .ConfigureAwait(false);
             response = (TxnResponse)await ProposeWriteAsync(new InternalRaftRequest { Txn = request }, call)
                 .ConfigureAwait(false);
         }

@@ -12,6 +12,7 @@ internal sealed class LeasedKeys
 {
     private const int IdBytes = sizeof(long);
     private const int LongKeyEntryBytes = 56;
+    private const int KeysPerArray = 32;
 
     // What a list of keys needs for each of them apart from its bytes: an array header and an entry.
     private const int ListEntryBytes = 64;
@@ -71,12 +72,18 @@ internal sealed class LeasedKeys
             && !after.IsEmpty)
             cursor.Slot++;
         int count = 0;
+        Span<byte> entry = stackalloc byte[IdBytes + Page.KeyBytesMax];
+        Memory<byte> block = default;
         for (; count < keys.Length && cursor.MoveToEntry(); cursor.Slot++)
         {
-            byte[] entry = cursor.Leaf.KeyToArray(cursor.Slot);
+            Span<byte> key = entry[IdBytes..cursor.Leaf.CopyKey(cursor.Slot, entry)];
             if (BinaryPrimitives.ReadInt64BigEndian(entry) != lease.Id)
                 break;
-            keys[count++] = entry.AsMemory(IdBytes);
+            if (block.Length < key.Length)
+                block = new byte[key.Length * Math.Min(keys.Length - count, KeysPerArray)];
+            key.CopyTo(block.Span);
+            keys[count++] = block[..key.Length];
+            block = block[key.Length..];
         }
         return count;
     }

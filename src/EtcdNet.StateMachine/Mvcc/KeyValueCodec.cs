@@ -73,8 +73,10 @@ internal static class KeyValueCodec
     /// Returns true if a record holds the given version of a key, with its fields in canonical order. It is faster than
     /// <see cref="TryDecode"/>, which accepts any order.
     /// </summary>
-    public static bool IsExactly(ReadOnlySpan<byte> record, ReadOnlySpan<byte> key, in KeyVersion version)
+    public static bool IsExactly(
+        ReadOnlySpan<byte> record, ReadOnlySpan<byte> key, in KeyVersion version, out ReadOnlySpan<byte> value)
     {
+        value = default;
         int at = SkipField(record, 0, KeyValue.KeyFieldNumber << 3 | (int)WireFormat.WireType.LengthDelimited, key.Length);
         if (at < 0 || !record[at..].StartsWith(key))
             return false;
@@ -85,10 +87,10 @@ internal static class KeyValueCodec
             return false;
         if (at < record.Length && record[at] == (KeyValue.ValueFieldNumber << 3 | (int)WireFormat.WireType.LengthDelimited))
         {
-            var value = new FieldReader(record[(at + 1)..]);
-            if (!value.TryReadBytes(out _))
+            var field = new FieldReader(record[(at + 1)..]);
+            if (!field.TryReadBytes(out value))
                 return false;
-            at += 1 + value.Position;
+            at += 1 + field.Position;
         }
         return version.HasLease ? IsLease(new FieldReader(record[at..]), version.Lease) : at == record.Length;
     }

@@ -115,7 +115,9 @@ public sealed partial class MvccStore : IHistory
             try
             {
                 RangeResponse response = Range(request, view, budget);
-                return budget is { IsExceeded: true } ? throw budget.Rejection("sort by another field, or in the client") : response;
+                return budget is { IsExceeded: true }
+                    ? throw budget.Rejection("set a lower limit, sort by another field, or sort in the client")
+                    : response;
             }
             catch (EtcdException) when (IsOvertaken(view))
             {

@@ -16,7 +16,6 @@ namespace EtcdNet.StateMachine.Mvcc;
 /// </summary>
 public sealed class PinnedRange : IDisposable
 {
-    private const int PairsPerRead = 64;
     private const int LargeRecordBytes = 64 << 10;
 
     private readonly MvccStore _store;
@@ -155,8 +154,8 @@ public sealed class PinnedRange : IDisposable
         return bytes;
     }
 
-    private KeyValue PairOf(int index) => _records.Read(
-        UnsafeByteOperations.UnsafeWrap(_keys.Batch.Key(index)), _keys.Batch.Version(index), withValue: false);
+    private KeyValue PairOf(int index) =>
+        RecordReader.PairOf(UnsafeByteOperations.UnsafeWrap(_keys.Batch.Key(index)), _keys.Batch.Version(index));
 
     /// <summary>
     /// Copies several consecutive small records to the response with one backend call and returns their number. Returns
@@ -167,16 +166,10 @@ public sealed class PinnedRange : IDisposable
         if (_request.KeysOnly)
             return 0;
         KeyBatch batch = UnreadBatch();
-        Span<RecordLocation> records = stackalloc RecordLocation[PairsPerRead];
-        int count = 0, most = Math.Min(pairsMax, Math.Min(PairsPerRead, batch.Count - _place));
-        for (long size = 0; count < most && size < bytesEnough && !batch.Version(_place + count).IsLarge; count++)
-            size += (records[count] = batch.Version(_place + count).Location).Size;
-        if (count < 2)
-            return 0;
         var taker = new RecordCopier(batch, _place, destination);
-        int read = _records.ReadMany(records[..count], taker);
+        (int read, int wanted) = _records.ReadSmall(batch, _place, pairsMax, bytesEnough, taker);
         // If collection has moved records, the index has better locations than the kept versions.
-        if (read < count)
+        if (read < wanted)
             _keys.Kept?.Dispose();
         _place += read;
         bytes += taker.Bytes;
@@ -256,7 +249,7 @@ public sealed class PinnedRange : IDisposable
 
         public bool Take(bool isTombstone, ReadOnlySpan<byte> keyValue)
         {
-            if (!RecordReader.MatchesIndex(batch.Key(place).Span, batch.Version(place), isTombstone, keyValue))
+            if (isTombstone || !KeyValueCodec.IsExactly(keyValue, batch.Key(place).Span, batch.Version(place), out _))
                 return false;
             Bytes += Write(keyValue, destination);
             place++;

@@ -45,7 +45,7 @@ internal sealed class RangeCursor
             (Matches, Selected) = (search.Matches, Batch.Count);
             return;
         }
-        if (!IsInKeyOrder(request))
+        if (request.SortTarget == SortTarget.Value ? HasFilter(request) : !IsInKeyOrder(request))
             Matches = Rank(request, _ranks = new int[Count]);
         bool isLimited = !ignoresLimit && request.Limit > 0 && request.SortTarget != SortTarget.Value;
         Selected = isLimited ? Math.Min(request.Limit, Matches) : Matches;

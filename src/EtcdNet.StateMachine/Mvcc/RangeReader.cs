@@ -1,7 +1,6 @@
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.Mvccpb;
 using Google.Protobuf;
-using Google.Protobuf.Collections;
 using SortOrder = EtcdNet.Protocol.Etcdserverpb.RangeRequest.Types.SortOrder;
 using SortTarget = EtcdNet.Protocol.Etcdserverpb.RangeRequest.Types.SortTarget;
 
@@ -37,7 +36,7 @@ internal sealed class RangeReader(RecordReader records)
             {
                 response.Count = 1;
                 KeyValue pair = records.Read(request.Key, one, withValue: !request.KeysOnly);
-                if (TryReserve(budget, pair))
+                if (budget?.TryTake(SizeOf(pair)) ?? true)
                 {
                     response.Kvs.Capacity = 1;
                     response.Kvs.Add(pair);
@@ -48,51 +47,83 @@ internal sealed class RangeReader(RecordReader records)
         var keys = new RangeCursor(view.Index, request, revision);
         response.Count = keys.Count;
         response.More = request.Limit > 0 && keys.Matches > request.Limit;
-        if (request.SortTarget != SortTarget.Value)
+        if (request.SortTarget == SortTarget.Value)
         {
-            ReadAll(keys, !request.KeysOnly, response.Kvs, budget);
+            response.Kvs.AddRange(SortByValue(request, keys, budget));
             return response;
         }
-        // Sorting by value needs all pairs in memory, including those beyond the limit.
-        var all = new RepeatedField<KeyValue>();
-        ReadAll(keys, withValue: true, all, budget);
-        bool descending = request.SortOrder == SortOrder.Descend;
-        foreach (KeyValue pair in SortByValue(all, descending).Take(response.More ? (int)request.Limit : all.Count))
-        {
-            if (request.KeysOnly)
-                pair.Value = ByteString.Empty;
-            response.Kvs.Add(pair);
-        }
+        response.Kvs.Capacity = (int)keys.Selected;
+        while (budget is not { IsExceeded: true } && keys.MoveNext())
+            Read(keys.Batch, !request.KeysOnly, response.Kvs, budget);
         return response;
     }
 
-    /// <summary>Reads the key-value pairs of a batch. Returns false once the budget is exceeded.</summary>
-    public bool TryRead(KeyBatch batch, bool withValue, ICollection<KeyValue> pairs, ResponseBudget? budget)
+    /// <summary>Reads the key-value pairs of a batch, until the budget is exceeded.</summary>
+    public void Read(KeyBatch batch, bool withValue, ICollection<KeyValue> pairs, ResponseBudget? budget)
     {
-        for (int i = 0; i < batch.Count && budget is not { IsExceeded: true }; i++)
+        if (budget is { IsExceeded: true })
+            return;
+        if (withValue)
         {
-            KeyValue pair = records.Read(batch.CopyKey(i), batch.Version(i), withValue);
-            if (TryReserve(budget, pair))
-                pairs.Add(pair);
+            new ValueScan(records, batch, Add).Run();
+            return;
         }
-        return budget is not { IsExceeded: true };
+        for (int i = 0; i < batch.Count && Add(i, []);)
+            i++;
+
+        bool Add(int index, ReadOnlySpan<byte> value)
+        {
+            bool fits = budget?.TryTake(batch.Key(index).Length + value.Length) ?? true;
+            if (fits)
+                pairs.Add(PairOf(batch, index, value));
+            return fits;
+        }
     }
 
-    private void ReadAll(RangeCursor keys, bool withValue, RepeatedField<KeyValue> pairs, ResponseBudget? budget)
+    /// <summary>Reads every value, but keeps only the pairs that are within the limit so far.</summary>
+    private KeyValue[] SortByValue(RangeRequest request, RangeCursor keys, ResponseBudget? budget)
     {
-        pairs.Capacity = (int)keys.Selected;
-        bool fits = true;
-        while (fits && keys.MoveNext())
-            fits = TryRead(keys.Batch, withValue, pairs, budget);
+        int direction = request.SortOrder == SortOrder.Descend ? -1 : 1;
+        // The last pair of the result is on top. Equal values stay in key order.
+        var kept = new PriorityQueue<KeyValue, KeyValue>(Comparer<KeyValue>.Create((left, right) =>
+            Order(right.Value.Span, left) is not 0 and var order
+                ? order
+                : right.Key.Span.SequenceCompareTo(left.Key.Span)));
+        var scan = new ValueScan(records, keys.Batch, Keep);
+        while (budget is not { IsExceeded: true } && keys.MoveNext())
+            scan.Run();
+        var sorted = new KeyValue[kept.Count];
+        for (int i = sorted.Length - 1; i >= 0; i--)
+        {
+            sorted[i] = kept.Dequeue();
+            if (request.KeysOnly)
+                sorted[i].Value = ByteString.Empty;
+        }
+        return sorted;
+
+        int Order(ReadOnlySpan<byte> value, KeyValue other) => direction * value.SequenceCompareTo(other.Value.Span);
+
+        bool Keep(int index, ReadOnlySpan<byte> value)
+        {
+            if (request.Limit > 0 && kept.Count == request.Limit)
+            {
+                if (Order(value, kept.Peek()) >= 0)
+                    return true;
+                KeyValue last = kept.Dequeue();
+                budget?.Return(SizeOf(last));
+            }
+            KeyValue pair = PairOf(keys.Batch, index, value);
+            kept.Enqueue(pair, pair);
+            return budget?.TryTake(SizeOf(pair)) ?? true;
+        }
     }
 
-    private static bool TryReserve(ResponseBudget? budget, KeyValue pair) =>
-        budget is null || budget.TryTake(pair.Key.Length + pair.Value.Length);
-
-    private static IEnumerable<KeyValue> SortByValue(RepeatedField<KeyValue> pairs, bool descending)
+    private static KeyValue PairOf(KeyBatch batch, int index, ReadOnlySpan<byte> value)
     {
-        Comparer<KeyValue> byValue = Comparer<KeyValue>.Create(
-            static (left, right) => left.Value.Span.SequenceCompareTo(right.Value.Span));
-        return descending ? pairs.OrderByDescending(static pair => pair, byValue) : pairs.OrderBy(static pair => pair, byValue);
+        KeyValue pair = RecordReader.PairOf(batch.CopyKey(index), batch.Version(index));
+        pair.Value = value.IsEmpty ? ByteString.Empty : RecordReader.Copy(value);
+        return pair;
     }
+
+    private static int SizeOf(KeyValue pair) => pair.Key.Length + pair.Value.Length;
 }

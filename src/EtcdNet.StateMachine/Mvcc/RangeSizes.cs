@@ -62,7 +62,7 @@ public static class RangeSizes
     private static KeyRange RangeOf(RangeRequest request) => KeyRange.Of(request.Key.Memory, request.RangeEnd.Memory);
 
     // The read itself rejects an unavailable revision.
-    private static long RevisionOf(RangeRequest request, ReadView view) =>
+    internal static long RevisionOf(RangeRequest request, ReadView view) =>
         request.Revision > 0 && request.Revision >= view.CompactRevision
             ? Math.Min(request.Revision, view.CurrentRevision)
             : view.CurrentRevision;

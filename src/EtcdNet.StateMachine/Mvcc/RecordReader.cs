@@ -9,6 +9,7 @@ internal sealed class RecordReader(IBackend backend, MvccStore store)
 {
     // The largest read buffer that is kept for reuse, in bytes. Larger ones return to the pool immediately.
     private const int LargestKeptBuffer = 64 << 10;
+    private const int RecordsPerRead = 64;
 
     [ThreadStatic]
     private static RecordBuffer? s_buffer;
@@ -20,20 +21,40 @@ internal sealed class RecordReader(IBackend backend, MvccStore store)
     /// <exception cref="BackendCorruptedException">The record does not match the index.</exception>
     public KeyValue Read(ByteString key, in KeyVersion version, bool withValue = true)
     {
-        var pair = new KeyValue
-        {
-            Key = key,
-            CreateRevision = version.Create,
-            ModRevision = version.Main,
-            Version = version.Version,
-            Lease = version.Lease,
-        };
+        KeyValue pair = PairOf(key, version);
         if (!withValue)
             return pair;
         RecordBuffer buffer = TakeBuffer();
         pair.Value = Copy(ReadFields(key.Span, version, buffer).Value);
         GiveBack(buffer);
         return pair;
+    }
+
+    /// <summary>Returns what the index knows of a key-value pair, which is all but the value.</summary>
+    public static KeyValue PairOf(ByteString key, in KeyVersion version) => new()
+    {
+        Key = key,
+        CreateRevision = version.Create,
+        ModRevision = version.Main,
+        Version = version.Version,
+        Lease = version.Lease,
+    };
+
+    /// <summary>Copies a value. It skips zeroing the array, which is a significant cost for large values.</summary>
+    public static ByteString Copy(ReadOnlySpan<byte> value)
+    {
+        byte[] copy = LargeObjects.NewBytes(value.Length);
+        value.CopyTo(copy);
+        return UnsafeByteOperations.UnsafeWrap(copy);
+    }
+
+    /// <summary>Passes a value to a function, with the same checks as <see cref="Read"/>.</summary>
+    public bool VisitValue(ReadOnlySpan<byte> key, in KeyVersion version, Func<ReadOnlySpan<byte>, bool> visit)
+    {
+        RecordBuffer buffer = TakeBuffer();
+        bool result = visit(ReadFields(key, version, buffer).Value);
+        GiveBack(buffer);
+        return result;
     }
 
     /// <summary>Reads a put record of a key. Returns null if the record is missing.</summary>
@@ -61,18 +82,24 @@ internal sealed class RecordReader(IBackend backend, MvccStore store)
     public void Verify(ReadOnlySpan<byte> key, in KeyVersion version, RecordBuffer buffer) =>
         ReadFields(key, version, buffer);
 
-    /// <summary>
-    /// Passes several put records to a visitor, which checks each with <see cref="MatchesIndex"/>. That fast check also
-    /// rejects valid records whose protobuf fields are in an unusual order, so reread a rejected record with
-    /// <see cref="Verify"/>, which decodes it fully.
-    /// </summary>
-    /// <returns>The number of records that the visitor accepted.</returns>
+    /// <inheritdoc cref="IBackend.ReadMany"/>
     public int ReadMany(ReadOnlySpan<RecordLocation> records, IRecordVisitor taker) => backend.ReadMany(records, taker);
 
-    /// <summary>Returns true if a stored record is the put that the index refers to.</summary>
-    public static bool MatchesIndex(
-        ReadOnlySpan<byte> key, in KeyVersion version, bool isTombstone, ReadOnlySpan<byte> record) =>
-        !isTombstone && KeyValueCodec.IsExactly(record, key, version);
+    /// <summary>
+    /// Passes the next few small records of a batch to a visitor, which checks each with
+    /// <see cref="KeyValueCodec.IsExactly"/>. That fast check also rejects valid records whose protobuf fields are in an
+    /// unusual order, so if no record was accepted, read the next one individually.
+    /// </summary>
+    /// <returns>The number of records that the visitor accepted, and the number that it should have got.</returns>
+    public (int Read, int Wanted) ReadSmall(
+        KeyBatch batch, int first, int recordsMax, long bytesEnough, IRecordVisitor taker)
+    {
+        Span<RecordLocation> records = stackalloc RecordLocation[RecordsPerRead];
+        int count = 0, most = Math.Min(recordsMax, Math.Min(RecordsPerRead, batch.Count - first));
+        for (long size = 0; count < most && size < bytesEnough && !batch.Version(first + count).IsLarge; count++)
+            size += (records[count] = batch.Version(first + count).Location).Size;
+        return count < 2 ? default : (backend.ReadMany(records[..count], taker), count);
+    }
 
     private bool TryReadPut(ReadOnlySpan<byte> key, RecordLocation record, RecordBuffer buffer)
     {
@@ -101,14 +128,6 @@ internal sealed class RecordReader(IBackend backend, MvccStore store)
         fields.ModRevision == version.Main && fields.CreateRevision == version.Create
         && fields.Version == version.Version && fields.Lease == version.Lease
         && fields.Key.SequenceEqual(key);
-
-    // Skip zeroing the array, which is a significant cost for megabyte-sized values.
-    private static ByteString Copy(ReadOnlySpan<byte> value)
-    {
-        byte[] copy = LargeObjects.NewBytes(value.Length);
-        value.CopyTo(copy);
-        return UnsafeByteOperations.UnsafeWrap(copy);
-    }
 
     private static RecordBuffer TakeBuffer()
     {

@@ -92,7 +92,7 @@ internal sealed class WriteTxn(MvccStore store, IBackend backend)
             batch.Fill(index, rest, _begin + 1, (int)Math.Min(left, DeleteBatchKeys));
             Invariant.Check(batch.Count > 0);
             if (previous is not null && budget is not null)
-                store.Ranges.TryRead(batch, withValue: true, previous, budget);
+                store.Ranges.Read(batch, withValue: true, previous, budget);
             for (int i = 0; i < batch.Count; i++)
                 Delete(batch, i);
         }

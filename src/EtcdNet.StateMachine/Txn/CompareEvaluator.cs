@@ -1,7 +1,6 @@
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.StateMachine.Mvcc;
 using EtcdNet.StateMachine.Mvcc.Index;
-using Google.Protobuf;
 using Result = EtcdNet.Protocol.Etcdserverpb.Compare.Types.CompareResult;
 using Target = EtcdNet.Protocol.Etcdserverpb.Compare.Types.CompareTarget;
 
@@ -29,23 +28,20 @@ internal sealed class CompareEvaluator(RecordReader records)
         if (compare.RangeEnd.IsEmpty)
         {
             return view.Index.TryGetLive(compare.Key.Span, view.CurrentRevision, out KeyVersion version)
-                && HoldsForValue(compare, compare.Key, version);
+                && records.VisitValue(compare.Key.Span, version, HoldsFor);
         }
         var range = new RangeRequest { Key = compare.Key, RangeEnd = compare.RangeEnd };
         var keys = new RangeCursor(view.Index, range, view.CurrentRevision);
+        var scan = new ValueScan(records, keys.Batch, (_, value) => HoldsFor(value));
         while (keys.MoveNext())
         {
-            for (int i = 0; i < keys.Batch.Count; i++)
-            {
-                if (!HoldsForValue(compare, keys.Batch.CopyKey(i), keys.Batch.Version(i)))
-                    return false;
-            }
+            if (!scan.Run())
+                return false;
         }
         return keys.Count > 0;
-    }
 
-    private bool HoldsForValue(Compare compare, ByteString key, in KeyVersion version) =>
-        Matches(compare.Result, records.Read(key, version).Value.Span.SequenceCompareTo(compare.Value.Span));
+        bool HoldsFor(ReadOnlySpan<byte> value) => Matches(compare.Result, value.SequenceCompareTo(compare.Value.Span));
+    }
 
     private static bool Holds(Compare compare, ReadView view)
     {

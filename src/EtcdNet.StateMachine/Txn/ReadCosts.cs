@@ -16,6 +16,17 @@ public static class ReadCosts
     /// <summary>Returns the cost of reading a range at once.</summary>
     public static long Of(RangeRequest request, ReadView view)
     {
+        long keys = KeysOf(request, view);
+        if (request is not { SortTarget: RangeRequest.Types.SortTarget.Value, Limit: > 0, CountOnly: false })
+            return keys;
+        // The sort reads every value, so the size of its response does not show its cost.
+        return keys > LongWork.ShortItemsMax
+            ? Math.Max(keys, LongWork.MediumItemsMax + 1)
+            : keys + OfValues(request.Key, request.RangeEnd, view, RangeSizes.RevisionOf(request, view));
+    }
+
+    private static long KeysOf(RangeRequest request, ReadView view)
+    {
         if (request.RangeEnd.IsEmpty)
             return 1;
         long limit = request.CountOnly ? 0
@@ -41,7 +52,7 @@ public static class ReadCosts
         {
             keys += Math.Max(1, Of(compare.Key, compare.RangeEnd, view));
             if (compare.Target == Compare.Types.CompareTarget.Value && keys <= LongWork.ShortItemsMax)
-                keys += BytesOf(compare, view) / LongWork.BytesPerItem;
+                keys += OfValues(compare.Key, compare.RangeEnd, view, view.CurrentRevision);
         }
         return keys + Of(request.Success.AsSpan(), view) + Of(request.Failure.AsSpan(), view);
     }
@@ -62,12 +73,12 @@ public static class ReadCosts
         return keys;
     }
 
-    private static long BytesOf(Compare compare, ReadView view)
+    private static long OfValues(ByteString key, ByteString rangeEnd, ReadView view, long revision)
     {
-        (long bytes, long revision) = (0, view.CurrentRevision);
-        foreach (KeyHistory item in view.Index.Keys(KeyRange.Of(compare.Key.Memory, compare.RangeEnd.Memory), revision))
+        long bytes = 0;
+        foreach (KeyHistory item in view.Index.Keys(KeyRange.Of(key.Memory, rangeEnd.Memory), revision))
             bytes += item.TryGetLive(revision, out KeyVersion live) ? live.Size : 0;
-        return bytes;
+        return bytes / LongWork.BytesPerItem;
     }
 
     private static long Of(ByteString key, ByteString rangeEnd, ReadView view) =>

@@ -55,21 +55,43 @@ internal sealed class ResponseSizeEstimator(ReadView view, ResponseBudget budget
         // time.
         bool isPast = request.Revision > 0;
         long revision = isPast ? Math.Min(request.Revision, view.CurrentRevision) : view.CurrentRevision;
-        // Sorting by value requires reading every pair in the range.
-        bool isKeysOnly = request.KeysOnly && request.SortTarget != SortTarget.Value;
-        long limit = request.Limit > 0 && request.SortTarget != SortTarget.Value ? request.Limit : long.MaxValue;
-        RangeCursor keys = Candidates(request, revision);
-        for (long left = limit; left > 0 && keys.MoveNext();)
+        bool isByValue = request.SortTarget == SortTarget.Value, isKeysOnly = request.KeysOnly && !isByValue;
+        long limit = request.Limit > 0 ? request.Limit : long.MaxValue;
+        IEnumerable<int> sizes = SizesOf(Candidates(request, revision), isPast, isKeysOnly);
+        long left = limit;
+        // Any pair can be within the limit at some point of a sort by value.
+        foreach (int size in isByValue && request.Limit > 0 ? Largest(sizes, limit) : sizes)
         {
-            for (int i = 0; i < keys.Batch.Count && left > 0; i++)
-            {
-                ReadOnlyMemory<byte> key = keys.Batch.Key(i);
-                if (isPast || !_changed.Contains(key))
-                    left = _budget.TryTake(isKeysOnly ? key.Length : keys.Batch.Version(i).Size) ? left - 1 : 0;
-            }
+            if (!_budget.TryTake(size) || --left == 0)
+                break;
         }
         if (!isPast)
             AddOwn(range, isKeysOnly, RangeCursor.IsInKeyOrder(request) ? limit : long.MaxValue);
+    }
+
+    private IEnumerable<int> SizesOf(RangeCursor keys, bool isPast, bool isKeysOnly)
+    {
+        while (keys.MoveNext())
+        {
+            for (int i = 0; i < keys.Batch.Count; i++)
+            {
+                if (isPast || !_changed.Contains(keys.Batch.Key(i)))
+                    yield return isKeysOnly ? keys.Batch.Key(i).Length : keys.Batch.Version(i).Size;
+            }
+        }
+    }
+
+    private static IEnumerable<int> Largest(IEnumerable<int> sizes, long count)
+    {
+        var largest = new PriorityQueue<int, int>();
+        foreach (int size in sizes)
+        {
+            if (largest.Count < count)
+                largest.Enqueue(size, size);
+            else
+                largest.EnqueueDequeue(size, size);
+        }
+        return largest.UnorderedItems.Select(static item => item.Element);
     }
 
     // Keys that the transaction has changed are skipped, so others can move up into the limit.

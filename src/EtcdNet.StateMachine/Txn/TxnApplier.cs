@@ -193,6 +193,7 @@ public sealed class TxnApplier
     private TxnResponse ReadBranch(TxnRequest request, ReadView view, Queue<bool> path, ResponseBudget budget)
     {
         var response = new TxnResponse { Header = new ResponseHeader(), Succeeded = path.Dequeue() };
+        response.Responses.Capacity = TxnChecks.Branch(request, response.Succeeded).Length;
         foreach (RequestOp op in TxnChecks.Branch(request, response.Succeeded))
         {
             response.Responses.Add(op.RequestCase switch

@@ -14,9 +14,6 @@ public struct TxnSizes
     private long _putBytes;
     private bool _hasDeleted;
 
-    /// <summary>The number of comparisons and operations.</summary>
-    public int Operations { get; private set; }
-
     /// <summary>The bytes of the pairs that it can return, or null if they are not few and small.</summary>
     public long? SmallBytes { get; private set; }
 
@@ -27,6 +24,10 @@ public struct TxnSizes
         sizes.Add(request, view);
         return sizes;
     }
+
+    /// <summary>Returns the number of comparisons and operations.</summary>
+    public static int CountOperations(TxnRequest request) =>
+        request.Compare.Count + CountOperations(request.Success) + CountOperations(request.Failure);
 
     /// <summary>Returns the most memory that one of a transaction's reads needs for sorting or filtering.</summary>
     public static long OfOrdering(TxnRequest request, ReadView view) => request.Success.Concat(request.Failure)
@@ -63,9 +64,16 @@ public struct TxnSizes
         return bytes;
     }
 
+    private static int CountOperations(RepeatedField<RequestOp> branch)
+    {
+        int count = branch.Count;
+        foreach (RequestOp op in branch.AsSpan())
+            count += op.RequestTxn is { } nested ? CountOperations(nested) : 0;
+        return count;
+    }
+
     private void Add(TxnRequest request, ReadView view)
     {
-        Operations += request.Compare.Count + request.Success.Count + request.Failure.Count;
         // The failure branch comes first, because it usually has the reads, and they do not see the other's puts.
         Add(request.Failure, view);
         Add(request.Success, view);

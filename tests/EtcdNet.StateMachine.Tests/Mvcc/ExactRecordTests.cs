@@ -22,15 +22,17 @@ public sealed class ExactRecordTests
                 CreateRevision = Number(), ModRevision = Number(), Version = Number(), Lease = Number() * random.Next(-1, 2),
             };
             byte[] record = pair.ToByteArray();
-            Assert.True(KeyValueCodec.IsExactly(record, pair.Key.Span, VersionOf(pair)));
+            Assert.True(KeyValueCodec.IsExactly(record, pair.Key.Span, VersionOf(pair), out ReadOnlySpan<byte> value));
+            Assert.Equal(pair.Value.Span, value);
             if (random.Next(2) == 0)
                 record[random.Next(record.Length)] ^= (byte)(1 << random.Next(8));
             else
                 Array.Resize(ref record, random.Next(record.Length + 3));
-            if (!KeyValueCodec.IsExactly(record, pair.Key.Span, VersionOf(pair)))
+            if (!KeyValueCodec.IsExactly(record, pair.Key.Span, VersionOf(pair), out value))
                 continue;
             KeyValue read = KeyValue.Parser.ParseFrom(record);
             Assert.Equal((pair.Key, VersionOf(pair)), (read.Key, VersionOf(read)));
+            Assert.Equal(read.Value.Span, value);
         }
     }
 

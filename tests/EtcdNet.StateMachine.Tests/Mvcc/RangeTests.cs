@@ -92,6 +92,33 @@ public sealed class RangeTests
         Assert.Equal((true, 4L), (two.More, two.Count));
     }
 
+    [Theory]
+    [InlineData(1)]
+    [InlineData(2)]
+    public void A_sort_by_value_is_stable_for_any_limit_and_any_mix_of_sizes(int seed)
+    {
+        var random = new Random(seed);
+        for (int i = 0; i < 600; i++)
+        {
+            int length = random.Next(20) == 0 ? 20_000 : random.Next(3);
+            _machine.Put($"k{random.Next(400)}", new string((char)('a' + random.Next(9)), length));
+        }
+        for (int round = 0; round < 50; round++)
+        {
+            (int limit, int oldest) = (random.Next(1 << random.Next(10)), random.Next(2) * random.Next(600));
+            var order = (SortOrder)random.Next(3);
+            KeyValue[] all = [.. _machine.Range("k", "l").Kvs.Where(pair => pair.ModRevision >= oldest)];
+            IEnumerable<KeyValue> expected = order == SortOrder.Descend
+                ? all.OrderByDescending(pair => pair.Value.ToStringUtf8(), StringComparer.Ordinal)
+                : all.OrderBy(pair => pair.Value.ToStringUtf8(), StringComparer.Ordinal);
+            RangeResponse sorted = _machine.Range("k", "l", with: request =>
+                (request.SortTarget, request.SortOrder, request.Limit, request.MinModRevision) =
+                    (SortTarget.Value, order, limit, oldest));
+            Assert.Equal(expected.Take(limit > 0 ? limit : all.Length), sorted.Kvs);
+            Assert.Equal(limit > 0 && limit < all.Length, sorted.More);
+        }
+    }
+
     [Fact]
     public void Filters_leave_the_count_alone()
     {
