@@ -53,36 +53,12 @@ internal sealed class LoadConnection : IDisposable
             await secured.AuthenticateAsClientAsync(tls);
             stream = secured;
         }
-        return Begin(stream, server, path);
-    }
-
-    /// <summary>
-    /// Opens a connection for <see cref="Read"/> and <see cref="Flush"/>, which block in the kernel. At low rates, that
-    /// takes less CPU time than the thread pool.
-    /// </summary>
-    public static LoadConnection Connect(Uri server, string path, SslClientAuthenticationOptions? tls)
-    {
-        var socket = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
-        socket.Connect(IPAddress.Parse(server.Host), server.Port);
-        var plain = new NetworkStream(socket, ownsSocket: true);
-        if (tls is null)
-            return Begin(plain, server, path);
-        var secured = new SslStream(plain);
-        secured.AuthenticateAsClient(tls);
-        return Begin(secured, server, path);
-    }
-
-    /// <summary>The number of bytes that the server's window admits.</summary>
-    public long Room => Volatile.Read(ref _room);
-
-    private static LoadConnection Begin(Stream stream, Uri server, string path)
-    {
         var connection = new LoadConnection(stream, new HeaderBlocks(server, path));
         connection._out.Write("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"u8);
         // SETTINGS_INITIAL_WINDOW_SIZE (4).
         connection.Append(FrameType.Settings, 0, 0, [0, 4, .. BigEndian(WindowMax)]);
         connection.Append(FrameType.WindowUpdate, 0, 0, BigEndian(WindowMax - DefaultWindow));
-        connection.Flush();
+        await connection.FlushAsync();
         return connection;
     }
 
@@ -145,41 +121,6 @@ internal sealed class LoadConnection : IDisposable
         if (answers)
             await FlushAsync();
         return true;
-    }
-
-    /// <inheritdoc cref="FlushAsync"/>
-    public void Flush()
-    {
-        _sending.Wait();
-        try
-        {
-            lock (_gate)
-                (_out, _leaving) = (_leaving, _out);
-            if (_leaving.WrittenCount > 0)
-                _stream.Write(_leaving.WrittenSpan);
-            _leaving.ResetWrittenCount();
-        }
-        finally
-        {
-            _sending.Release();
-        }
-    }
-
-    /// <inheritdoc cref="ReadAsync"/>
-    public bool Read(IFrameSink sink)
-    {
-        int count = _stream.Read(_received.AsSpan(_filled));
-        _filled += count;
-        if (Handle(sink))
-            Flush();
-        return count > 0;
-    }
-
-    /// <summary>Lets the server send more on a stream that has consumed these bytes of its 2 GiB window.</summary>
-    public void Refill(int stream, int bytes)
-    {
-        lock (_gate)
-            Append(FrameType.WindowUpdate, FrameFlags.None, stream, BigEndian(bytes));
     }
 
     /// <inheritdoc/>

@@ -1,18 +1,17 @@
 using System.Diagnostics;
 using System.Globalization;
-using System.Net.Security;
 using EtcdNet.Benchmarks.Rows;
 using EtcdNet.Testing.Certificates;
 using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Benchmarks.Kubernetes;
 
-/// <summary>Runs the <see cref="Workload"/> on fresh servers, and prints its course and a Markdown table.</summary>
+/// <summary>Runs the <see cref="Generator"/> on fresh servers, and prints its course and a Markdown table.</summary>
 internal static class KubernetesComparison
 {
     private const double MegabytesPerMebibyte = 1.048576;
 
-    /// <returns>The exit code: 1 if a run failed, and 2 for bad arguments.</returns>
+    /// <returns>The exit code: 1 if a run failed, and 2 if it could not start.</returns>
     public static async Task<int> RunAsync(string[] args)
     {
         if (KubernetesOptions.Parse(args) is not { } options)
@@ -20,10 +19,12 @@ internal static class KubernetesComparison
             Console.Error.WriteLine($"usage: {KubernetesOptions.Usage}\nNODES is at least 200.");
             return 2;
         }
+        if (Generator.Program.Obstacle is { } obstacle)
+        {
+            Console.Error.WriteLine(obstacle);
+            return 2;
+        }
         using ClusterSecurity? security = options.UsesTls ? new ClusterSecurity() : null;
-        SslClientAuthenticationOptions? tls = security?.Root;
-        tls?.TargetHost = "127.0.0.1";
-        tls?.ApplicationProtocols = [SslApplicationProtocol.Http2];
         ServerTarget[] targets =
             options.Compares ? [ServerTarget.Baseline, ServerTarget.EtcdNet] : [ServerTarget.EtcdNet];
         var rows = new List<string>();
@@ -32,7 +33,7 @@ internal static class KubernetesComparison
         foreach (ServerTarget target in targets)
         {
             await using Fleet fleet = await Fleet.StartAsync(target, options.Members, security);
-            using var load = new Workload(options, fleet.Urls, tls);
+            await using var load = new Generator(options, fleet.Urls, security);
             curves.Add((target == ServerTarget.EtcdNet ? "EtcdNet" : target.Name, load.Writes));
             try
             {
@@ -46,34 +47,34 @@ internal static class KubernetesComparison
                 Console.Error.WriteLine(string.Join('\n', fleet.Members[0].Log.Split('\n').TakeLast(5)));
             }
         }
-        Console.WriteLine("| Server | Updates/s | Cores | Generator's cores | Peak RSS, MB "
+        Console.WriteLine("| Server | Updates/s | Dropped writes | Cores | Generator's cores | Peak RSS, MB "
             + "| Anonymous at the end, MB | Write p50 / p99 / max, ms "
             + "| p99 of events / reads / pages, ms | Device bytes per byte |\n"
-            + "|---|---:|---:|---:|---:|---:|---:|---:|---:|");
+            + "|---|---:|---:|---:|---:|---:|---:|---:|---:|---:|");
         rows.ForEach(Console.WriteLine);
         if (options.Svg is { } file)
             await File.WriteAllTextAsync(file, LatencyChart.Of(options, curves));
         return passed == targets.Length ? 0 : 1;
     }
 
-    private static async Task<string> MeasureAsync(Fleet fleet, Workload load, KubernetesOptions options)
+    private static async Task<string> MeasureAsync(Fleet fleet, Generator load, KubernetesOptions options)
     {
         var clock = Stopwatch.StartNew();
-        await OnOwnThread(load.Fill);
+        await load.FillAsync();
         await Command.RunAsync("sync", []);
         Console.WriteLine($"{fleet.Target.Name}: filled in {clock.Elapsed.TotalSeconds:0} s");
         foreach (ServerProcess member in fleet.Members)
             ProcessMeter.ResetPeak(member.Id);
         double device = await DeviceBytesAsync(fleet.Members[0].DataDirectory);
         var threads = fleet.Members.Select(static member => ProcessMeter.ThreadSeconds(member.Id)).ToArray();
-        (double cpu, TimeSpan own) = (fleet.CpuSeconds(), Environment.CpuUsage.TotalTime);
+        (double cpu, double own) = (fleet.CpuSeconds(), load.CpuSeconds);
         clock.Restart();
-        Task run = OnOwnThread(load.Run);
+        Task run = load.RunAsync(CourseReporter(fleet, load, options.Period, device));
         Task<string>[] pauses =
             options.SamplesPauses ? [.. fleet.Members.Select(member => GcPauseMeter.DescribeAsync(member, run))] : [];
-        await ReportCourseAsync(run, fleet, load, options.Seconds);
+        await run;
         double seconds = clock.Elapsed.TotalSeconds;
-        (cpu, own) = (fleet.CpuSeconds() - cpu, Environment.CpuUsage.TotalTime - own);
+        (cpu, own) = (fleet.CpuSeconds() - cpu, load.CpuSeconds - own);
         foreach (Task<string> pause in pauses)
             Console.WriteLine($"longest GC pause: {await pause}");
         foreach ((ServerProcess member, var before) in fleet.Members.Zip(threads))
@@ -87,24 +88,20 @@ internal static class KubernetesComparison
         await Command.RunAsync("sync", []);
         device = await DeviceBytesAsync(fleet.Members[0].DataDirectory) - device;
         double peak = fleet.Members.Sum(static member => ProcessMeter.PeakMebibytes(member.Id)) * MegabytesPerMebibyte;
-        return $"{load.Updates / seconds:N0} of {options.Nodes * 0.105:N0} | {cpu / seconds:0.00} | "
-            + $"{own.TotalSeconds / seconds:0.00} | {peak:N0} | {AnonymousMegabytes(fleet):N0} | "
+        return $"{load.Updates / options.Seconds:N0} of {options.Nodes * 0.105:N0} | {load.Dropped:N0} | "
+            + $"{cpu / seconds:0.00} | {own / seconds:0.00} | {peak:N0} | {AnonymousMegabytes(fleet):N0} | "
             + $"{Quantiles(load.Writes, ..)} | "
             + $"{load.Events.Quantile(0.99, ..):N0} / {load.Reads.Quantile(0.99, ..):N0} / "
             + $"{load.Pages.Quantile(0.99, ..):N0} | {device / load.Bytes / options.Members:0.0}";
     }
 
     // The latencies of a period omit the writes that are still waiting, so only its rate shows a long backlog.
-    private static async Task ReportCourseAsync(Task run, Fleet fleet, Workload load, int seconds)
+    private static Func<int, Task> CourseReporter(Fleet fleet, Generator load, int period, double device)
     {
-        double device = await DeviceBytesAsync(fleet.Members[0].DataDirectory);
         double steal = StealSeconds();
         long updates = 0;
-        int period = seconds > 300 ? 60 : 10;
-        using var timer = new PeriodicTimer(TimeSpan.FromSeconds(period));
-        for (int end = period; end <= seconds && !run.IsFaulted; end += period)
+        return async end =>
         {
-            await timer.WaitForNextTickAsync();
             (long updatesBefore, updates) = (updates, load.Updates);
             double resident = fleet.Members.Sum(static member => ProcessMeter.ResidentMebibytes(member.Id));
             CommandResult disk = await Command.RunAsync("du", ["-s", "-B1MB", fleet.Members[0].DataDirectory]);
@@ -116,8 +113,7 @@ internal static class KubernetesComparison
                 + $"disk of one member {disk.Output.Split('\t')[0]} MB, "
                 + $"device {(device - before) / period / 1e6:0} MB/s, "
                 + $"steal {(steal - stealBefore) / period:0.00} cores");
-        }
-        await run;
+        };
     }
 
     private static double AnonymousMegabytes(Fleet fleet) =>
@@ -143,7 +139,4 @@ internal static class KubernetesComparison
         string[] fields = File.ReadLines("/proc/stat").First().Split(' ', StringSplitOptions.RemoveEmptyEntries);
         return long.Parse(fields[8], CultureInfo.InvariantCulture) / 100.0;
     }
-
-    private static Task OnOwnThread(Action work) =>
-        Task.Factory.StartNew(work, CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
 }

@@ -14,6 +14,9 @@ internal sealed record KubernetesOptions(int Nodes)
 
     public int Seconds { get; private init; } = 90;
 
+    /// <summary>The seconds between the lines that show the course of a run.</summary>
+    public int Period => Seconds > 300 ? 60 : 10;
+
     /// <summary>The seconds between compactions. Kubernetes uses 300.</summary>
     public int CompactionInterval { get; private init; } = 20;
 

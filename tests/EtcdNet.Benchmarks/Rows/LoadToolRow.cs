@@ -14,10 +14,10 @@ internal sealed partial class LoadToolRow(string word, string title, int request
     private static readonly TimeSpan _limit = TimeSpan.FromMinutes(5);
 
     /// <inheritdoc/>
-    public override string Series => nameof(LoadTool);
+    public override string Series => nameof(GoProgram.LoadTool);
 
     /// <inheritdoc/>
-    public override string? Obstacle => LoadTool.Obstacle;
+    public override string? Obstacle => GoProgram.LoadTool.Obstacle;
 
     /// <inheritdoc/>
     public override async Task<Measurement> RunAsync(Fleet fleet, int round, int requests)
@@ -30,7 +30,7 @@ internal sealed partial class LoadToolRow(string word, string title, int request
         string report = "";
         Measurement cost = await fleet.MeasureAsync(requests, async () =>
         {
-            CommandResult result = await Command.RunAsync(LoadTool.Program, arguments, limit: _limit);
+            CommandResult result = await Command.RunAsync(GoProgram.LoadTool.Binary, arguments, limit: _limit);
             report = result.Output;
             // The tool exits with 0 even if requests fail.
             return result.ExitCode == 0 && !report.Contains("Error distribution", StringComparison.Ordinal)
