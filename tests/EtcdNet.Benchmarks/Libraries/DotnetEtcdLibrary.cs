@@ -13,6 +13,19 @@ internal sealed class DotnetEtcdLibrary(string url) : IClientLibrary
 
     public async Task<string> GetAsync(string key) => (await _client.GetAsync(key)).Kvs[0].Value.ToStringUtf8();
 
+    public async Task<int> ListAsync(string prefix) => (await _client.GetRangeAsync(prefix)).Kvs.Count;
+
+    public async Task<bool> UpdateAsync(string key, string value)
+    {
+        Mvccpb.KeyValue old = (await _client.GetAsync(key)).Kvs[0];
+        var unchanged =
+            new Compare { Key = old.Key, Target = Compare.Types.CompareTarget.Mod, ModRevision = old.ModRevision };
+        var put = new RequestOp { RequestPut = new() { Key = old.Key, Value = ByteString.CopyFromUtf8(value) } };
+        return (await _client.TransactionAsync(new() { Compare = { unchanged }, Success = { put } })).Succeeded;
+    }
+
+    public async Task<bool> DeleteAsync(string key) => (await _client.DeleteAsync(key)).Deleted > 0;
+
     // This is the cheapest kind of callback: the others convert keys and values to strings.
     public void Watch(string prefix, Action<int> received) => _client.Watch(
         new WatchRequest

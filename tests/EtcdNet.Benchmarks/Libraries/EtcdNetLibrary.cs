@@ -11,6 +11,19 @@ internal sealed class EtcdNetLibrary(string url) : IClientLibrary
 
     public async Task<string> GetAsync(string key) => (await _client.GetAsync(key))!.Value.ToString();
 
+    public async Task<int> ListAsync(string prefix)
+    {
+        int count = 0;
+        await foreach (Entry _ in _client.ListAsync(prefix))
+            count++;
+        return count;
+    }
+
+    public async Task<bool> UpdateAsync(string key, string value) =>
+        (await _client.UpdateAsync(key, _ => value)).Version > 1;
+
+    public Task<bool> DeleteAsync(string key) => _client.DeleteAsync(key);
+
     public void Watch(string prefix, Action<int> received) => _ = Task.Run(async () =>
     {
         await foreach (Change change in _client.WatchAsync(prefix, 1))

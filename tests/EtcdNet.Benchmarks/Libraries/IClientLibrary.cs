@@ -7,6 +7,15 @@ internal interface IClientLibrary : IDisposable
 
     Task<string> GetAsync(string key);
 
+    /// <summary>Reads all keys with a prefix, and returns their number.</summary>
+    Task<int> ListAsync(string prefix);
+
+    /// <summary>Reads a key, and replaces its value unless it has changed since. Returns whether it did.</summary>
+    Task<bool> UpdateAsync(string key, string value);
+
+    /// <summary>Deletes a key, and returns whether it existed.</summary>
+    Task<bool> DeleteAsync(string key);
+
     /// <summary>Watches a prefix from the first revision until disposal, and reports the size of each value.</summary>
     void Watch(string prefix, Action<int> received);
 }
