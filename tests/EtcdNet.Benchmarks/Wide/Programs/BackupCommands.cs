@@ -16,58 +16,62 @@ internal static class BackupCommands
     public static IEnumerable<CommandRow> Basic =>
     [
         Row("save", s => SaveAsync(s, Work(s, "saved.db")), (s, _) => IsCompleteAsync(s, Work(s, "saved.db"))),
-        Row("status", s => StatusAsync(s, Snapshot(s)), (s, output) => Task.FromResult(HasAllKeys(s, output))),
+        Row("status", s => StatusAsync(s, Snapshot(s)), CountsAllKeys),
         Row("restore", RestoreAsync, IsRestoredAsync),
     ];
 
     public static IEnumerable<CommandRow> All =>
     [
         .. Basic,
-        Row("compress", s => s.CallAsync("snapshot", "save", Work(s, "saved.db.gz"), "--compress"),
-            async (s, _) => await RunAsync("gzip", ["-d", Work(s, "saved.db.gz")]) is ""
-                && await IsCompleteAsync(s, Work(s, "saved.db"))) with
+        Row("compress", s => s.CallAsync("snapshot", "save", Work(s, "saved.db.gz"), "--compress"), async (s, _) =>
         {
-            Beside = ("etcdctl snapshot save and gzip",
+            await RunAsync("gzip", ["-d", Work(s, "saved.db.gz")]);
+            return await IsCompleteAsync(s, Work(s, "saved.db"));
+        }) with
+        {
+            Beside = new("etcdctl snapshot save and gzip",
                 async s => await SaveAsync(s, Work(s, "saved.db")) + await RunAsync("gzip", [Work(s, "saved.db")])),
         },
-        // The exit code is the verdict.
-        Row("verify", s => s.OfflineAsync("snapshot", "verify", Snapshot(s)), Prints(_ => "\n")) with
+        Row("verify", s => s.OfflineAsync("snapshot", "verify", Snapshot(s)), Prints(_ => "is valid")) with
         {
-            Beside = ("etcdutl snapshot status and sha256sum",
-                async s => await StatusAsync(s, Snapshot(s)) + await RunAsync("sha256sum", [Snapshot(s)])),
+            Beside = new("sha256sum and etcdutl snapshot status", async s =>
+            {
+                await RunAsync("sha256sum", [Snapshot(s)]);
+                return await StatusAsync(s, Snapshot(s));
+            }, CountsAllKeys),
         },
         Row("dump", s => s.OfflineAsync("dump", Prefix(Pods), "--source", Snapshot(s)),
             Prints(_ => "\"key\":", s => s.Keys)) with
         {
-            Beside = ("etcdutl snapshot restore, etcd and etcdctl get", async s => await RestoreAsync(s)
+            Beside = new("etcdutl snapshot restore, etcd and etcdctl get", async s => await RestoreAsync(s)
                 + await ServeAsync(s, member => member.CallAsync("get", Prefix(Pods), "--prefix", "-w=json"))),
         },
         Row("export", s => s.OfflineAsync("export", Work(s, "data"), "--data-dir", Work(s, "old")),
             (s, _) => ServeAsync(s, HasPodsAsync, ServerTarget.Oracle),
             s => s.Side.Target.IsEtcdNet ? RestoreAsync(s, Snapshot(s), "old") : Task.CompletedTask) with
         {
-            Beside = ("etcdutl snapshot restore", RestoreAsync),
+            Beside = new("etcdutl snapshot restore", RestoreAsync),
         },
         Row("recover", async s => await s.OfflineAsync("recover", "--data-dir", Work(s, "data"), "--yes")
                 + await ServeAsync(s, GetOneAsync), IsRestoredAsync,
             s => RestoreAsync(s, Snapshot(s), peers: $",{s_lost.Value.InitialCluster}")) with
         {
-            Beside = ("etcd --force-new-cluster", s => ServeAsync(s, GetOneAsync, null, "--force-new-cluster")),
+            Beside = new("etcd --force-new-cluster", s => ServeAsync(s, GetOneAsync, null, "--force-new-cluster")),
         },
         Row("scheduled", s => ServeAsync(s, _ => AwaitBackupAsync(s), null, "--backup-dir", Work(s, "backups")),
             IsCompleteAsync, RestoreAsync) with
         {
-            Beside = ("etcd, etcdctl snapshot save and etcdutl snapshot status", s => ServeAsync(s, async member =>
+            Beside = new("etcd, etcdctl snapshot save and etcdutl snapshot status", s => ServeAsync(s, async member =>
             {
                 await SaveAsync(member, Work(s, "saved.db"));
                 await StatusAsync(s, Work(s, "saved.db"));
                 return Work(s, "saved.db");
             })),
         },
-        Row("list", s => s.OfflineAsync("snapshot", "list", Archive(s), "-w=json"), Prints(_ => "evision"), ArchiveAsync)
-            with { Beside = ("etcdutl snapshot status", s => StatusAsync(s, Snapshot(s))) },
+        Row("list", s => s.OfflineAsync("snapshot", "list", Archive(s), "-w=json"), Prints(_ => ".db"), ArchiveAsync)
+            with { Beside = new("etcdutl snapshot status", s => StatusAsync(s, Snapshot(s)), CountsAllKeys) },
         Row("replay", s => RestoreAsync(s, Archive(s)), IsRestoredAsync, ArchiveAsync)
-            with { Beside = ("etcdutl snapshot restore of the same keys", RestoreAsync) },
+            with { Beside = new("etcdutl snapshot restore of the same keys", RestoreAsync) },
     ];
 
     /// <summary>Returns a row that finds the store's snapshot and an empty working directory.</summary>
@@ -107,11 +111,11 @@ internal static class BackupCommands
             "--initial-advertise-peer-urls", s_place.Value.PeerUrl);
 
     // The total includes a few records that are not keys.
-    private static bool HasAllKeys(Store store, string status) =>
-        JsonNode.Parse(status)?["totalKey"]?.GetValue<int>() >= store.Keys;
+    private static Task<bool> CountsAllKeys(Store store, string status) =>
+        Task.FromResult(JsonNode.Parse(status)?["totalKey"]?.GetValue<int>() >= store.Keys);
 
     private static async Task<bool> IsCompleteAsync(Store store, string file) =>
-        HasAllKeys(store, await StatusAsync(store, file));
+        await CountsAllKeys(store, await StatusAsync(store, file));
 
     private static Task<bool> HasPodsAsync(Store store) => store.HasAsync(store.Server, Pods, store.Keys);
 

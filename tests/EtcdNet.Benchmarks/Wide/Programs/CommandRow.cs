@@ -1,5 +1,9 @@
 namespace EtcdNet.Benchmarks.Wide.Programs;
 
+/// <summary>What etcd's tools do instead of a command, with a check if the command's does not apply.</summary>
+internal sealed record Equivalent(
+    string Name, Func<Store, Task<string>> RunAsync, Func<Store, string, Task<bool>>? CheckAsync = null);
+
 /// <summary>A command, which is measured together with the member that it calls.</summary>
 /// <param name="Name">The middle of the row's name.</param>
 /// <param name="RunAsync">Runs the command, and returns its output.</param>
@@ -11,7 +15,7 @@ internal sealed record CommandRow(
     public Func<Store, Task> PrepareAsync { get; init; } = static _ => Task.CompletedTask;
 
     /// <summary>The nearest equivalent, if etcd's tools lack the command.</summary>
-    public (string Name, Func<Store, Task<string>> RunAsync)? Beside { get; init; }
+    public Equivalent? Beside { get; init; }
 
     /// <summary>Returns a check that the output contains a text at least this often.</summary>
     public static Func<Store, string, Task<bool>> Prints(Func<Store, string> text, Func<Store, int>? times = null) =>
@@ -27,13 +31,13 @@ internal sealed record CommandRow(
     private async Task<Cost> MeasureAsync(Side side, Input input)
     {
         Store store = await side.SharedAsync("store", () => Store.StartAsync(side, input));
-        Func<Store, Task<string>> run = !side.Target.IsEtcdNet && Beside is { } other ? other.RunAsync : RunAsync;
+        Equivalent? other = side.Target.IsEtcdNet ? null : Beside;
         var meter = new CostMeter(() => CostMeter.EndedChildrenSeconds() + ProcessMeter.CpuSeconds(store.Server.Id));
         for (int left = side.Scaled(input.Repeats); left > 0; left--)
         {
             await PrepareAsync(store);
-            string output = await meter.AddAsync(() => run(store));
-            if (!await CheckAsync(store, output))
+            string output = await meter.AddAsync(() => (other?.RunAsync ?? RunAsync)(store));
+            if (!await (other?.CheckAsync ?? CheckAsync)(store, output))
                 throw new InvalidOperationException($"{side.Target.Name} printed {string.Concat(output.Take(300))}");
         }
 

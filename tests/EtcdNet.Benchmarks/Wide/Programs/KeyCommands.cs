@@ -12,23 +12,23 @@ internal static class KeyCommands
 
     public static IEnumerable<CommandRow> All =>
     [
-        new("get-prefix", s => s.CallAsync("get", s_pods, "--prefix"), Prints(_ => s_pods, s => s.Keys)),
+        new("get-prefix", GetAllAsync, PrintsPods),
         new("get-json", s => GetJsonAsync(s, s_pods), Prints(_ => JsonKey, s => s.Keys)),
-        new("get-keys", GetKeysAsync, Prints(_ => s_pods, s => s.Keys)),
-        new("watch", s => s.WatchAsync(s.Keys, s_pods, "--prefix"), Prints(_ => s_pods, s => s.Keys)),
+        new("get-keys", GetKeysAsync, PrintsPods),
+        new("watch", s => s.WatchAsync(s.Keys, s_pods, "--prefix"), PrintsPods),
         new("ls", s => s.CallAsync("ls", s_pods), Prints(s => s.Key(Pods, 0).Split('/')[3] + "/"))
         {
-            Beside = ("etcdctl get --keys-only", GetKeysAsync),
+            Beside = new("etcdctl get --keys-only", GetKeysAsync, PrintsPods),
         },
-        new("usage", s => s.CallAsync("usage", s_pods), Prints(_ => s_pods))
+        new("usage", s => s.CallAsync("usage", s_pods, "-w=json"), Prints(s => $"\"keys\":\"{s.Keys}\""))
         {
-            Beside = ("etcdctl get --prefix", s => s.CallAsync("get", s_pods, "--prefix")),
+            Beside = new("etcdctl get --prefix", GetAllAsync, PrintsPods),
         },
         new("dump", s => s.CallAsync("dump", s_pods), Prints(_ => JsonKey, s => s.Keys))
         {
-            Beside = ("etcdctl get -w json", s => GetJsonAsync(s, s_pods)),
+            Beside = new("etcdctl get -w json", s => GetJsonAsync(s, s_pods)),
         },
-        new("history", s => s.CallAsync("history", s.Key(Settings, 0)), Prints(s => s.Value(0), Changes))
+        new("history", s => s.CallAsync("history", s.Key(Settings, 0), "-w=json"), Prints(_ => JsonKey, Changes))
         {
             PrepareAsync = s => s.Side.SharedAsync("versions", async () =>
             {
@@ -36,7 +36,8 @@ internal static class KeyCommands
                     await s.PutAsync(Settings, [0]);
                 return true;
             }),
-            Beside = ("etcdctl watch --rev 1", s => s.WatchAsync(Changes(s), s.Key(Settings, 0))),
+            Beside = new("etcdctl watch --rev 1", s => s.WatchAsync(Changes(s), s.Key(Settings, 0)),
+                Prints(s => s.Value(0), Changes)),
         },
         new("put", PutSingleAsync, async (s, _) =>
             (await s.Client.RangeAsync(s_single)).Answer.Kvs is [var put] && put.Value.ToStringUtf8() == Single(s)),
@@ -48,17 +49,17 @@ internal static class KeyCommands
         new("load", s => s.CallAsync("load", s.Files.At("dump.json")), HasCopiesAsync)
         {
             PrepareAsync = DumpCopiesAsync,
-            Beside = ("etcdctl txn for each 128 keys", s => TxnsAsync(s, s.Numbers)),
+            Beside = new("etcdctl txn for each 128 keys", s => TxnsAsync(s, s.Numbers)),
         },
         new("diff", s => s.CallAsync("diff", s_copies, $"--from={s.Noted}", "-w=json"), Prints(_ => JsonKey, Changes))
         {
             PrepareAsync = ChangeCopiesAsync,
-            Beside = ("etcdctl get -w json at both revisions", GetBothAsync),
+            Beside = new("etcdctl get -w json at both revisions", GetBothAsync),
         },
         new("revert", s => s.CallAsync("revert", s_copies, $"--to-revision={s.Noted}", "--yes"), HasCopiesAsync)
         {
             PrepareAsync = ChangeCopiesAsync,
-            Beside = ("etcdctl get at both revisions, and txn",
+            Beside = new("etcdctl get at both revisions, and txn",
                 async s => await GetBothAsync(s) + await TxnsAsync(s, Changed(s))),
         },
         new("del", s => s.CallAsync("del", s_copies, "--prefix"),
@@ -67,6 +68,8 @@ internal static class KeyCommands
             PrepareAsync = s => s.PutAsync(Copies, s.Numbers),
         },
     ];
+
+    private static Func<Store, string, Task<bool>> PrintsPods => Prints(_ => s_pods, s => s.Keys);
 
     // The number of versions of one key, or of keys that differ between two revisions.
     private static int Changes(Store store) => store.Keys / 10;
@@ -79,6 +82,8 @@ internal static class KeyCommands
     private static string Single(Store store) => store.Side.Data.Value(0, 50 * store.Keys).ToStringUtf8();
 
     private static Task<string> PutSingleAsync(Store store) => store.FeedAsync(Single(store), "put", s_single);
+
+    private static Task<string> GetAllAsync(Store store) => store.CallAsync("get", s_pods, "--prefix");
 
     private static Task<string> GetKeysAsync(Store store) => store.CallAsync("get", s_pods, "--prefix", "--keys-only");
 

@@ -78,7 +78,7 @@ internal sealed class Store(Side side, Input input, ServerProcess server) : IAsy
                     Key = side.Data.Key(resource, number), Value = side.Data.Value(number + shift, input.ValueBytes),
                 },
             });
-            _ = (await Client.TxnAsync(new() { Success = { puts } })).Answer;
+            _ = (await Client.TxnAsync(new() { Success = { puts } }, cancellation)).Answer;
         });
 
     /// <summary>Deletes the keys of a resource, and returns their number.</summary>
