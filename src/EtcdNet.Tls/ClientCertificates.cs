@@ -3,6 +3,7 @@ using System.Security.Cryptography.X509Certificates;
 using EtcdNet.Core.Metrics;
 using EtcdNet.Protocol.Etcdnetpb;
 using EtcdNet.Runtime;
+using EtcdNet.Tls.Validation;
 using Prometheus;
 
 namespace EtcdNet.Tls;
@@ -93,12 +94,7 @@ internal sealed class ClientCertificates(TimeProvider time)
     private Entry Note(X509Certificate2 certificate, EndPoint? remote)
     {
         (string Subject, string Serial) key = (Refusal.Short(certificate.Subject), certificate.SerialNumber);
-        string address = (remote as IPEndPoint)?.Address switch
-        {
-            null => "a Unix socket",
-            { IsIPv4MappedToIPv6: true } mapped => mapped.MapToIPv4().ToString(),
-            var plain => plain.ToString(),
-        };
+        string address = remote is IPEndPoint ip ? HostName.Normalize(ip.Address).ToString() : "a Unix socket";
         Entry? known = _entries.GetValueOrDefault(key);
         Entry entry = known ?? new Entry(
             key.Subject, certificate.NotBefore.ToUniversalTime(), certificate.NotAfter.ToUniversalTime());

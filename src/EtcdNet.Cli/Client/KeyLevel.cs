@@ -2,7 +2,6 @@ using EtcdNet.Client;
 using EtcdNet.Protocol.Etcdnetpb;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.Mvccpb;
-using EtcdNet.StateMachine.Inspection;
 using Google.Protobuf;
 using Grpc.Core;
 
@@ -16,6 +15,7 @@ internal sealed class KeyLevel(ClusterClient client, ByteString prefix)
 {
     private const int PageEntries = 1000;
 
+    private readonly ByteString _end = RangePages.EndOf(prefix.Span);
     private BrowseEntry _last = new();
     private long _pageKeys = PageEntries;
     private bool _canBrowse = true;
@@ -27,8 +27,6 @@ internal sealed class KeyLevel(ClusterClient client, ByteString prefix)
         _last = page.Entries.LastOrDefault(_last);
         return page;
     }
-
-    private static ByteString EndOf(ByteString name) => ByteString.CopyFrom(KeySelection.EndOf(name.Span) ?? [0]);
 
     private async Task<BrowseResponse?> BrowseAsync()
     {
@@ -49,10 +47,10 @@ internal sealed class KeyLevel(ClusterClient client, ByteString prefix)
 
     private async Task<BrowseResponse> ScanAsync()
     {
-        ByteString start = _last.IsFolder ? EndOf(_last.Name)
+        ByteString start = _last.IsFolder ? RangePages.EndOf(_last.Name.Span)
             : _last.Name.IsEmpty && !prefix.IsEmpty ? prefix
             : ByteString.CopyFrom((byte[])[.. _last.Name.Span, 0]);
-        var request = new RangeRequest { Key = start, RangeEnd = EndOf(prefix), KeysOnly = true, Limit = _pageKeys };
+        var request = new RangeRequest { Key = start, RangeEnd = _end, KeysOnly = true, Limit = _pageKeys };
         RangeResponse keys = await RangePages.NextAsync(RangeAsync, request).ConfigureAwait(false);
         _pageKeys = request.Limit;
         var page = new BrowseResponse { Revision = keys.Header.Revision, More = keys.More };
@@ -63,7 +61,8 @@ internal sealed class KeyLevel(ClusterClient client, ByteString prefix)
             // The rest of the last folder is counted, not read.
             var rest = new RangeRequest
             {
-                Key = request.Key, RangeEnd = EndOf(folder.Name), CountOnly = true, Revision = page.Revision,
+                Key = request.Key, RangeEnd = RangePages.EndOf(folder.Name.Span), CountOnly = true,
+                Revision = page.Revision,
             };
             long count = (await RangeAsync(rest).ConfigureAwait(false)).Count;
             folder.Keys += count;

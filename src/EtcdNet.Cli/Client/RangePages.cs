@@ -1,5 +1,6 @@
 using EtcdNet.Client;
 using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.StateMachine.Inspection;
 using Google.Protobuf;
 using Grpc.Core;
 
@@ -14,6 +15,9 @@ internal static class RangePages
     // Pages are large because etcd counts all remaining keys for each of them.
     private const long PageBytes = 2 << 20;
     private const long PageKeysMax = 10_000;
+
+    /// <summary>Returns the end of the range of all keys with a prefix.</summary>
+    public static ByteString EndOf(ReadOnlySpan<byte> prefix) => ByteString.CopyFrom(KeySelection.EndOf(prefix) ?? [0]);
 
     /// <summary>Reads a page. If there are more, changes the start and the limit of the request for the next.</summary>
     public static async Task<RangeResponse> NextAsync(

@@ -4,7 +4,6 @@ using EtcdNet.Protocol.Etcdnetpb;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.Mvccpb;
 using EtcdNet.StateMachine.Errors;
-using EtcdNet.StateMachine.Inspection;
 using EtcdNet.StateMachine.Usage;
 using Google.Protobuf;
 using Grpc.Core;
@@ -23,7 +22,7 @@ internal sealed class UsageClient(ClusterClient client, UsageRequest request)
     private const long PageBytes = 8 << 20;
 
     private readonly ByteString _start = request.Prefix.IsEmpty ? ByteString.CopyFrom(0) : request.Prefix;
-    private readonly ByteString _end = EndOf(request.Prefix.Span);
+    private readonly ByteString _end = RangePages.EndOf(request.Prefix.Span);
 
     /// <summary>Asks the member to compute the usage. Returns null if it does not support that.</summary>
     public async Task<UsageResponse?> RequestAsync(TimeSpan? timeout, CancellationToken cancellation)
@@ -69,9 +68,6 @@ internal sealed class UsageClient(ClusterClient client, UsageRequest request)
         throw new IOException($"the history was compacted or incomplete in {AttemptsMax} scans; "
             + "use --skip-history, a longer prefix or --snapshot");
     }
-
-    private static ByteString EndOf(ReadOnlySpan<byte> prefix) =>
-        KeySelection.EndOf(prefix) is { } end ? ByteString.CopyFrom(end) : ByteString.CopyFrom(0);
 
     private async Task<UsageTable> ReadHistoryAsync(
         ClientConnection connection, long revision, CancellationToken cancellation)
@@ -123,7 +119,7 @@ internal sealed class UsageClient(ClusterClient client, UsageRequest request)
         range.Key = UnsafeByteOperations.UnsafeWrap(next);
         // etcd counts all keys up to the range end for every page, so end the range near the keys just read.
         int shared = last.CommonPrefixLength(page.Kvs[0].Key.Span) - 1;
-        range.RangeEnd = shared > request.Prefix.Length ? EndOf(last[..shared]) : _end;
+        range.RangeEnd = shared > request.Prefix.Length ? RangePages.EndOf(last[..shared]) : _end;
         long fitting = PageBytes * page.Kvs.Count / page.CalculateSize();
         range.Limit = Math.Clamp(fitting, 1, Math.Min(range.Limit * 2, PageKeysMax));
     }

@@ -1,7 +1,7 @@
 using System.Globalization;
+using EtcdNet.Cli.Client;
 using EtcdNet.Cli.Commands.Etcdctl;
 using EtcdNet.Configuration.Flags;
-using EtcdNet.StateMachine.Inspection;
 using Google.Protobuf;
 
 namespace EtcdNet.Cli.Commands;
@@ -53,7 +53,7 @@ internal static class KeyArguments
                 : call.Name == "watch" ? "`range_end` and `--prefix` are mutually exclusive"
                 : "too many arguments, only accept one argument when `--prefix` or `--from-key` is set");
         }
-        return key.IsEmpty ? (zero, zero) : (key, isPrefix ? EndOfPrefix(key) : zero);
+        return key.IsEmpty ? (zero, zero) : (key, isPrefix ? RangePages.EndOf(key.Span) : zero);
     }
 
     /// <summary>Rejects an empty prefix without <c>--all-keys</c>, because it may be an empty shell variable.</summary>
@@ -61,13 +61,6 @@ internal static class KeyArguments
     {
         if (call.Words[index].Length == 0 && !call.Flags.Bool(AllKeys.Name))
             call.Safeguard("the empty prefix selects all keys, which needs --all-keys");
-    }
-
-    /// <summary>Returns the end of the range of all keys with a prefix.</summary>
-    public static ByteString EndOfPrefix(ByteString prefix)
-    {
-        byte[] end = KeySelection.EndOf(prefix.Span) ?? [0];
-        return ByteString.CopyFrom(end);
     }
 
     /// <summary>Parses a lease ID. The name is that of the argument, for the error message.</summary>

@@ -101,11 +101,14 @@ internal static class RevertCommand
     private static async Task CompareAsync(
         BulkCall call, WritePlan plan, long current, IAsyncEnumerable<KeyValue> wanted)
     {
-        bool keepsNewer = call.Flags.Bool("keep-newer");
-        long created = 0, changed = 0, existed = 0;
+        bool keepsNewer = call.Flags.Bool("keep-newer"), existed = false;
+        long created = 0, changed = 0;
         IAsyncEnumerable<KeyValue> existing = call.Cluster.ScanAsync(call.Prefix, current);
-        await foreach (KeyChange change in KeyChange.BetweenAsync(existing, CountAsync()).ConfigureAwait(false))
+        await foreach (KeyChange change in KeyChange.BetweenAsync(existing, wanted, all: true).ConfigureAwait(false))
         {
+            existed |= change.After is not null;
+            if (!change.IsDifferent)
+                continue;
             if (!keepsNewer || change.Before is null)
                 await plan.AddAsync(change).ConfigureAwait(false);
             else if (change.After is null)
@@ -113,19 +116,10 @@ internal static class RevertCommand
             else
                 call.NoteKey("Kept with its newer value", change.Key, ++changed);
         }
-        if (existed == 0)
+        if (!existed)
             call.Note("That state has no key with this prefix. Check the prefix, or choose an earlier revision.");
         if (keepsNewer)
             call.Note($"Keys kept: {created} that did not exist then, and {changed} with newer values.");
-
-        async IAsyncEnumerable<KeyValue> CountAsync()
-        {
-            await foreach (KeyValue key in wanted.ConfigureAwait(false))
-            {
-                existed++;
-                yield return key;
-            }
-        }
     }
 
     private static void CheckBackups(

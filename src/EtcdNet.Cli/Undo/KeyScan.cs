@@ -2,7 +2,6 @@ using EtcdNet.Cli.Client;
 using EtcdNet.Client;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.Mvccpb;
-using EtcdNet.StateMachine.Inspection;
 using EtcdNet.Storage.Progress;
 using Google.Protobuf;
 
@@ -15,7 +14,7 @@ internal static class KeyScan
     public static RangeRequest First(ByteString prefix, long revision) => new()
     {
         Key = prefix.IsEmpty ? ByteString.CopyFromUtf8("\0") : prefix,
-        RangeEnd = ByteString.CopyFrom(KeySelection.EndOf(prefix.Span) ?? [0]),
+        RangeEnd = RangePages.EndOf(prefix.Span),
         Revision = revision,
         Limit = 1,
     };

@@ -86,6 +86,8 @@ function start() {
   });
 }
 
+// Scripts handle all forms, so none may load another page.
+addEventListener('submit', event => event.preventDefault());
 addEventListener('beforeunload', event => {
   if (hasUnsavedInput() || interrupted?.restore) event.preventDefault();
 });

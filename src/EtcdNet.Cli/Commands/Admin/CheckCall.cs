@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using EtcdNet.Cli.Checks;
+using EtcdNet.Cli.Client;
 using EtcdNet.Client;
 using EtcdNet.Configuration;
 using EtcdNet.Protocol.Etcdserverpb;
@@ -38,7 +39,7 @@ internal sealed class CheckCall : IDisposable
     /// <summary>Checks that the prefix is unused, because its keys will be deleted, and connects the clients.</summary>
     public async Task<PutLoad> PrepareAsync(int clients, int keyBytes, int valueBytes)
     {
-        var request = new RangeRequest { Key = FirstKey, RangeEnd = KeyArguments.EndOfPrefix(_prefix), Limit = 1 };
+        var request = new RangeRequest { Key = FirstKey, RangeEnd = RangePages.EndOf(_prefix.Span), Limit = 1 };
         if ((await _call.Client.ReadAsync(EtcdMethods.Range, request).ConfigureAwait(false)).Kvs.Count > 0)
             throw PrefixInUse();
         var load = new PutLoad(_client, clients, Describe)
@@ -85,7 +86,7 @@ internal sealed class CheckCall : IDisposable
     {
         // The load may have used up a rate limit. The request is safe to repeat.
         _client.WaitForLimits = ClusterClient.BulkWait;
-        var request = new DeleteRangeRequest { Key = FirstKey, RangeEnd = KeyArguments.EndOfPrefix(_prefix) };
+        var request = new DeleteRangeRequest { Key = FirstKey, RangeEnd = RangePages.EndOf(_prefix.Span) };
         return (await _client.ReadAsync(EtcdMethods.DeleteRange, request).ConfigureAwait(false)).Header.Revision;
     }
 

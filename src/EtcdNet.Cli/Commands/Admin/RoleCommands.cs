@@ -1,3 +1,4 @@
+using EtcdNet.Cli.Client;
 using EtcdNet.Client;
 using EtcdNet.Protocol.Authpb;
 using EtcdNet.Protocol.Etcdserverpb;
@@ -82,7 +83,7 @@ internal static class RoleCommands
     private static string Describe(Permission permission)
     {
         string key = AdminCall.TextOf(permission.Key);
-        string prefix = permission.RangeEnd == KeyArguments.EndOfPrefix(permission.Key) ? $" (prefix {key})" : "";
+        string prefix = permission.RangeEnd == RangePages.EndOf(permission.Key.Span) ? $" (prefix {key})" : "";
         return permission.RangeEnd.IsEmpty ? $"\t{key}" : $"\t{RangeText(key, permission.RangeEnd)}{prefix}";
     }
 

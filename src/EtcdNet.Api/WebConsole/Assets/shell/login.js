@@ -33,8 +33,7 @@ export function showLogin(root, signal, { hasExpired, hasSignedOut, hasEdit }, o
     patch(quorum, hasNoLeader && noQuorum());
   });
 
-  async function signIn(event) {
-    event.preventDefault();
+  async function signIn() {
     submit.disabled = true;
     try {
       token.set((await call('auth/authenticate', { name: name.value, password: password.value })).token);

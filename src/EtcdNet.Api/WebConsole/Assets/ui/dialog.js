@@ -93,10 +93,7 @@ export async function submitDialog(dialog, messages, write) {
  */
 export function openForm(title, action, fields, write) {
   const messages = h('div');
-  function onsubmit(event) {
-    event.preventDefault();
-    submitDialog(dialog, messages, write);
-  }
+  const onsubmit = () => submitDialog(dialog, messages, write);
   const dialog = openDialog(title, messages, h('form.stack', { onsubmit }, fields, h('div.dialog-actions', null,
     button('Cancel', () => dialog.close()), button(action, null, { type: 'submit', class: 'primary' }))));
   return guardInput(dialog);

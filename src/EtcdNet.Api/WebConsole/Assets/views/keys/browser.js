@@ -25,8 +25,7 @@ export function createBrowser(signal, link, onrefresh) {
   let list;
 
   const go = changes => location.assign(link({ prefix: prefixInput.value, search: searchInput.value, ...changes }));
-  function onsubmit(event) {
-    event.preventDefault();
+  function onsubmit() {
     if (parseKey(prefixInput.value) === query.prefix && parseKey(searchInput.value) === query.text) list.reload();
     else go();
   }

@@ -101,8 +101,7 @@ export function openEditor(shown, prefix = '') {
     (isReviewing ? review.querySelector('[autofocus]') : input).focus();
   }
 
-  function showReview(event) {
-    event.preventDefault();
+  function showReview() {
     const key = shown?.key ?? parseKey(name.value);
     const value = input.read();
     if (value === null) return;

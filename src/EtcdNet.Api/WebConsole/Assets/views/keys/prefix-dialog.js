@@ -38,7 +38,7 @@ function openPrefixDialog(title, prefix, mayDelete) {
     spellcheck: 'false', autocomplete: 'off', required: mayDelete, placeholder: !mayDelete && 'All keys',
     value: formatKey(prefix), oninput: () => show(null),
   });
-  const form = h('form.inline-form', { onsubmit },
+  const form = h('form.inline-form', { onsubmit: load },
     h('label.field', null, 'Prefix', input), button('Preview', null, { type: 'submit' }));
   const dialog = openDialog(title, form, messages, summary, actions);
   dialog.addEventListener('close', nextSignal);
@@ -64,11 +64,6 @@ function openPrefixDialog(title, prefix, mayDelete) {
     } catch (error) {
       if (!signal.aborted) fill(summary, errorNotice(error));
     }
-  }
-
-  function onsubmit(event) {
-    event.preventDefault();
-    load();
   }
 
   async function remove(preview) {

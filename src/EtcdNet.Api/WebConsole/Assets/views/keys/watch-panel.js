@@ -82,8 +82,7 @@ export function createWatchPanel(signal, memory, onchange) {
     });
   }
 
-  function onsubmit(event) {
-    event.preventDefault();
+  function onsubmit() {
     if (watch.state) {
       nextSignal();
       Object.assign(watch, { state: null, error: null });
