@@ -9,6 +9,7 @@ namespace EtcdNet.Conformance.Inspection;
 public sealed class ConsoleApiTests
 {
     private const string Key = """{"key":"YQ=="}""";
+    private const string AllKeys = """{"prefix":""}""";
 
     private static readonly string[] s_rootViews = ["overview", "activity", "clients", "backups"];
 
@@ -95,7 +96,10 @@ public sealed class ConsoleApiTests
         JsonElement user = await ReadAsync(http, Session, alice);
         Assert.Equal("alice", user.GetProperty("user").GetString());
         Assert.False(user.TryGetProperty("is_admin", out _));
-        Assert.True((await ReadAsync(http, Session, root)).GetProperty("is_admin").GetBoolean());
+        Assert.False(user.TryGetProperty("readable", out _));
+        JsonElement admin = await ReadAsync(http, Session, root);
+        Assert.True(admin.GetProperty("is_admin").GetBoolean());
+        Assert.Equal("""[{"key":"AA==","range_end":"AA=="}]""", admin.GetProperty("readable").GetRawText());
     }
 
     private static async Task CheckBackupsAsync(HttpClient http, string root, string directory)
@@ -134,7 +138,7 @@ public sealed class ConsoleApiTests
     {
         using var request = new HttpRequestMessage(HttpMethod.Post, $"/console/api/{path}");
         bool needsKey = path is "kv/range" or "inspection/history" or "inspection/describe";
-        request.Content = new StringContent(needsKey ? Key : "{}");
+        request.Content = new StringContent(needsKey ? Key : path == "inspection/session" ? AllKeys : "{}");
         request.Headers.Add("X-EtcdNet-Console", "1");
         if (token is not null)
             request.Headers.TryAddWithoutValidation("Authorization", token);

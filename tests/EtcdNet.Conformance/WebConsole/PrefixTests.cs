@@ -75,6 +75,23 @@ public sealed class PrefixTests(ConsoleFixture console)
     });
 
     [Fact]
+    public Task A_deletion_waits_for_a_running_export() => console.VisitAsync("keys?prefix=/saved/", async page =>
+    {
+        await Cluster.PutAsync("/saved/a", "1");
+        await page.ClickAsync("Delete prefix");
+        ILocator deletion = page.Find(AriaRole.Button, "Delete 1 key");
+        await Expect(deletion).ToBeEnabledAsync();
+        var held = new TaskCompletionSource<IRoute>(TaskCreationOptions.RunContinuationsAsynchronously);
+        await page.Page.RouteAsync("**/api/kv/range", route => { held.TrySetResult(route); }, new() { Times = 1 });
+        await page.ClickAsync("Export");
+        await Expect(deletion).ToBeDisabledAsync();
+        await page.Page.RunAndWaitForDownloadAsync(async () => await (await held.Task).ContinueAsync());
+        await deletion.ClickAsync();
+        await Expect(page.Dialog).ToHaveCountAsync(0);
+        Assert.Empty(await Cluster.ListAsync("/saved"));
+    });
+
+    [Fact]
     public Task Both_need_the_permission_for_the_whole_prefix() =>
         console.VisitAsync(console.Secured.Servers[0].ClientUrl, "/console/#/keys", async page =>
         {

@@ -49,7 +49,7 @@ function openPrefixDialog(title, prefix, mayDelete) {
     fill(messages);
     fill(summary, preview && describe(preview));
     fill(actions, button('Close', () => dialog.close(), { autofocus: true }), preview?.total > 0 && [
-      button('Export', () => exportKeys(preview, nextSignal(), messages), { class: !mayDelete && 'primary' }),
+      button('Export', () => save(preview), { class: !mayDelete && 'primary' }),
       mayDelete && button(`Delete ${plural(preview.total, 'key')}`,
         () => submitDialog(dialog, messages, () => remove(preview)), { class: 'danger' }),
     ]);
@@ -64,6 +64,14 @@ function openPrefixDialog(title, prefix, mayDelete) {
     } catch (error) {
       if (!signal.aborted) fill(summary, errorNotice(error));
     }
+  }
+
+  async function save(preview) {
+    const [signal, deletion] = [nextSignal(), actions.querySelector('.danger')];
+    // A deletion closes the dialog, which would cancel the export of the keys that it deleted.
+    deletion?.toggleAttribute('disabled', true);
+    await exportKeys(preview, signal, messages);
+    if (!signal.aborted) deletion?.toggleAttribute('disabled', false);
   }
 
   async function remove(preview) {
