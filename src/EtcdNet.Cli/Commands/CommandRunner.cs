@@ -40,6 +40,9 @@ internal static class CommandRunner
             {
                 string[] parts = CommandArguments.Split(
                     arguments[i], static name => name == "write-out" || FlagTable.ByName.ContainsKey(name));
+                // The server would reject the client flags before it came to this one.
+                if (parts[0] is "help" or "h" && words.Count == 0 && flags.Count > 0 && !mayBeForServer)
+                    return [HelpWord, .. arguments[(i + 1)..]];
                 if (FindClientFlag(parts[0]) is not { } flag)
                     break;
                 mayBeForServer |= words.Count == 0 && FlagTable.ByName.ContainsKey(parts[0]);

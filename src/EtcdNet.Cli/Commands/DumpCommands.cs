@@ -14,7 +14,8 @@ internal static partial class DumpCommands
 
     public static Command Dump { get; } = BulkCall.Define("dump", "PREFIX [FILE]", """
         Writes the keys with a prefix, at one revision, as readable JSON.
-        Without FILE, it writes to standard output. The prefix "" selects all keys. With --source, it needs no cluster.
+        FILE must not exist. Without it, the keys go to standard output. The prefix "" selects all keys. With --source,
+        it needs no cluster.
         """, DumpAsync,
     [
         ToRevision,

@@ -34,4 +34,27 @@ public sealed class MemberNameTests
             """);
         Assert.True(result.ExitCode == 0, result.Error);
     }
+
+    [Fact]
+    public async Task A_removal_that_would_lose_the_quorum_names_the_member_to_remove_first()
+    {
+        ServerTarget.RequireEtcdNet();
+        await using var members = await ProcessCluster.StartAsync(new());
+        await members[2].KillAsync();
+        using var shell = new ToolShell(true, $"{members[0].Endpoint}");
+        CommandResult result = await shell.RunAsync($$"""
+            set -ex
+            field() { etcdnet member list --consistency s | grep -F "//$1," | cut -d, -f$2 | tr -d ' '; }
+            until etcdnet put elected yes; do :; done
+            running=$(field {{members[1].Endpoint}} 1) stopped=$(field {{members[2].Endpoint}} 3)
+            if etcdnet member remove $running 2> error; then exit 1; fi
+            cat error >&2
+            grep 'unhealthy cluster. Too few connected voters would remain' error
+            grep "^Member $stopped is not connected" error
+            until eval "$(grep 'etcdnet member remove' error)"; do :; done
+            etcdnet member list > list
+            [ $(wc -l < list) = 2 ] && grep $running list
+            """);
+        Assert.True(result.ExitCode == 0, result.Error);
+    }
 }

@@ -21,6 +21,10 @@ public sealed class ClientArgumentTests
     [InlineData("--discovery-srv a get k", "get --discovery-srv a k")]
     [InlineData("--discovery-srv a typo", "--discovery-srv a typo")]
     [InlineData("--help status", "--help status")]
+    [InlineData("--endpoints a --help", "help")]
+    [InlineData("--endpoints=a -h get", "help get")]
+    [InlineData("--endpoints a snapshot --help", "snapshot --help")]
+    [InlineData("--discovery-srv a --help", "--discovery-srv a --help")]
     [InlineData("--endpoints=a --name b status", "--endpoints=a --name b status")]
     [InlineData("get k --endpoints=a", "get k --endpoints=a")]
     public void Client_flags_can_precede_the_command(string given, string expected) =>

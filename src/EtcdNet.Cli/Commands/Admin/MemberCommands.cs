@@ -32,10 +32,7 @@ internal static class MemberCommands
             static (call, id) => call.WriteAsync(
                 EtcdMethods.MemberUpdate, new MemberUpdateRequest { ID = id, PeerURLs = { PeerUrlsOf(call) } },
                 response => [Changed(id, "updated in", response.Header)]), s_peerUrls),
-        MemberArgument.Define("member remove", "Removes a member.",
-            static (call, id) => call.WriteAsync(
-                EtcdMethods.MemberRemove, new MemberRemoveRequest { ID = id },
-                response => [Changed(id, "removed from", response.Header)])),
+        MemberArgument.Define("member remove", "Removes a member.", RemoveAsync),
         MemberArgument.Define("move-leader", """
             Transfers the leadership to a member.
             --endpoints must include the current leader.
@@ -75,19 +72,42 @@ internal static class MemberCommands
         catch (ClientCallException error) when (call.Call.Dialect.Advises && error.Cause?.Status.Detail is { } detail
             && (detail == EtcdError.Unhealthy.Message || detail == EtcdError.PeerURLExist.Message))
         {
-            string[] advice =
-            [
-                .. from member in await FindDisconnectedAsync(call).ConfigureAwait(false)
-                where member.PeerURLs.Intersect(request.PeerURLs).Any()
-                    || (detail == EtcdError.Unhealthy.Message && !member.IsLearner)
-                let id = $"{member.ID:x}"
-                select $"\nMember {(member.Name.Length > 0 ? member.Name : id)} is not connected. Start it, or if it "
-                    + "is permanently lost, remove it first:\n    "
-                    + string.Join(' ', ClientCommand.Suggest(call.Call, "member", "remove", id)),
-            ];
-            throw new ClientCallException(error.StatusCode, error.Message + string.Concat(advice));
+            string advice = await AdviseOnDisconnectedAsync(call, member =>
+                member.PeerURLs.Intersect(request.PeerURLs).Any()
+                || (detail == EtcdError.Unhealthy.Message && !member.IsLearner)).ConfigureAwait(false);
+            throw new ClientCallException(error.StatusCode, error.Message + advice);
         }
     }
+
+    private static async Task RemoveAsync(AdminCall call, ulong id)
+    {
+        try
+        {
+            await call.WriteAsync(EtcdMethods.MemberRemove, new MemberRemoveRequest { ID = id },
+                response => [Changed(id, "removed from", response.Header)]).ConfigureAwait(false);
+        }
+        catch (ClientCallException error)
+            when (call.Call.Dialect.Advises && error.Cause?.Status.Detail == EtcdError.Unhealthy.Message)
+        {
+            string advice = await AdviseOnDisconnectedAsync(call, member => !member.IsLearner && member.ID != id)
+                .ConfigureAwait(false);
+            if (advice.Length == 0)
+                throw;
+            // The usual advice is to retry, which does not help while a voter is down.
+            throw new ClientCallException(error.StatusCode,
+                $"{EtcdError.Unhealthy.Message}. Too few connected voters would remain for a quorum.{advice}");
+        }
+    }
+
+    /// <summary>Returns the lines that say what to do about some of the disconnected members; possibly none.</summary>
+    private static async Task<string> AdviseOnDisconnectedAsync(AdminCall call, Func<Member, bool> isObstacle) =>
+        string.Concat(
+            from member in await FindDisconnectedAsync(call).ConfigureAwait(false)
+            where isObstacle(member)
+            let id = $"{member.ID:x}"
+            select $"\nMember {(member.Name.Length > 0 ? member.Name : id)} is not connected. Start it, or if it "
+                + "is permanently lost, remove it first:\n    "
+                + string.Join(' ', ClientCommand.Suggest(call.Call, "member", "remove", id)));
 
     /// <summary>
     /// Returns the members that an endpoint has no connection to. It returns none if that is unknown, or if the
