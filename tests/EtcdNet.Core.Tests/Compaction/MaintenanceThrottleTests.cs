@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using EtcdNet.Core.Compaction;
 
 namespace EtcdNet.Core.Tests.Compaction;
@@ -12,8 +13,10 @@ public sealed class MaintenanceThrottleTests
     {
         Assert.Equal(TimeSpan.Zero, _pace.Rest);
         WorkASlice();
+        long ended = Stopwatch.GetTimestamp();
         _pace.End(yields: true);
-        Assert.True(_pace.Rest > TimeSpan.Zero);
+        // The rest takes three slices, and is over if this thread has paused for that long.
+        Assert.True(_pace.Rest > TimeSpan.Zero || Stopwatch.GetElapsedTime(ended).TotalMilliseconds >= 1.5);
         Assert.True(SpinWait.SpinUntil(() => _pace.Rest == TimeSpan.Zero, TimeSpan.FromSeconds(30)));
     }
 

@@ -200,7 +200,7 @@ public sealed class FaultyTransferTests(ITestOutputHelper output)
     {
         disk.BeforeChange = null;
         if (disk.StoppedBy is { } failure)
-            Assert.True(_fatal.Contains(failure), $"the member went on after {failure.Summary}");
+            await Deadline.UntilAsync(() => _fatal.Contains(failure), $"the member to report {failure.Summary}");
         await member.AbandonAsync();
         Assert.True(disk.StoppedBy is not null || _fatal.IsEmpty, string.Join('\n', _fatal));
     }

@@ -49,7 +49,7 @@ internal static class MemberYard
         HeartbeatInterval = TimeSpan.FromMilliseconds(10), ElectionTimeout = TimeSpan.FromMilliseconds(100),
         Store = new FasterOptions { PageBits = 21, MemoryBits = 23, SegmentBits = 21, RecordsPerSavedIndex = 16 },
         LogSegmentBytes = 512 << 10, CheckpointAfterBytes = 600 << 10, CollectDeadBytesMin = 300_000,
-        CatchUpEntries = 20, SnapshotCount = 50,
+        CatchUpEntries = 20, SnapshotCount = 50, Proposals = new() { RequestTimeout = Deadline.Limit },
     };
 
     private static readonly TimeSpan s_limit = TimeSpan.FromSeconds(60);

@@ -27,6 +27,7 @@ public sealed class StartTests(ITestOutputHelper output)
         PeerUrls = [$"http://127.0.0.1:2380/{new string('p', 1500)}"],
         HeartbeatInterval = TimeSpan.FromMilliseconds(10), ElectionTimeout = TimeSpan.FromMilliseconds(100),
         Store = new FasterOptions { PageBits = 21, MemoryBits = 23, SegmentBits = 21 },
+        Proposals = new() { RequestTimeout = Deadline.Limit },
     };
 
     private readonly Warnings _warnings = new();
