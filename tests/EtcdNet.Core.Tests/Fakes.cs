@@ -9,14 +9,20 @@ internal static class Deadline
 {
     public static readonly TimeSpan Limit = TimeSpan.FromSeconds(30);
 
+    private const int YieldsMax = 100;
+
     /// <summary>Waits until another thread makes a condition true.</summary>
-    public static async Task UntilAsync(Func<bool> condition, string what)
+    public static async Task UntilAsync(Func<bool> condition, string what, TimeSpan? limit = null)
     {
-        long start = Environment.TickCount64;
-        while (!condition())
+        long end = Environment.TickCount64 + (long)(limit ?? Limit).TotalMilliseconds;
+        for (int checks = 0; !condition(); checks++)
         {
-            Assert.True(Environment.TickCount64 - start < Limit.TotalMilliseconds, $"waited too long for: {what}");
-            await Task.Yield();
+            Assert.True(Environment.TickCount64 < end, $"waited too long for: {what}");
+            // Most waits are short. A long one must leave the processor to the threads that it waits for.
+            if (checks < YieldsMax)
+                await Task.Yield();
+            else
+                await Task.Delay(2);
         }
     }
 }

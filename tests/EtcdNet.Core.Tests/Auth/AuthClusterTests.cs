@@ -90,7 +90,7 @@ public sealed class AuthClusterTests
     [Fact]
     public async Task Leases_expire_with_keys_that_only_root_may_write()
     {
-        await using ClusterWorld world = await StartAsync(1);
+        await using ClusterWorld world = await StartAsync(1, hasShortLeases: true);
         RunningMember member = world[1];
         CallContext root = As(await TokenAsync(member, "root")), bob = As(await TokenAsync(member, "bob"));
         LeaseGrantResponse lease = await member.Services.Lease.LeaseGrantAsync(new LeaseGrantRequest { ID = 5, TTL = 600 }, bob);
@@ -197,7 +197,8 @@ public sealed class AuthClusterTests
         var revoke = new AuthRoleRevokePermissionRequest { Role = "b", Key = s_secret };
         var seen = new ConcurrentBag<string>();
         bool over = false;
-        Task[] readers = [.. Enumerable.Range(0, 4).Select(reader => Task.Run(async () =>
+        // The reads complete synchronously, so they would occupy the thread pool, which other tests need too.
+        Task[] readers = [.. Enumerable.Range(0, 4).Select(reader => Task.Factory.StartNew(async () =>
         {
             while (!Volatile.Read(ref over))
             {
@@ -210,8 +211,8 @@ public sealed class AuthClusterTests
                     // Expected while the permission is revoked.
                 }
             }
-        }))];
-        for (int round = 0; round < 100; round++)
+        }, default, TaskCreationOptions.LongRunning, TaskScheduler.Default).Unwrap())];
+        for (int round = 0; round < 100 || (seen.IsEmpty && round < 10_000); round++)
         {
             await member.Services.Auth.RoleGrantPermissionAsync(grant, root);
             await member.Services.Kv.PutAsync(new PutRequest { Key = s_secret, Value = ByteString.CopyFromUtf8("open") }, root);
@@ -332,9 +333,13 @@ public sealed class AuthClusterTests
     /// <summary>
     /// Starts a cluster with the users root and bob, who may read and write [b, c). Each password is the user's name.
     /// </summary>
-    internal static async Task<ClusterWorld> StartAsync(int founders)
+    internal static async Task<ClusterWorld> StartAsync(int founders, bool hasShortLeases = false)
     {
-        var world = new ClusterWorld(founders) { Adjust = static options => options with { BcryptCost = 4 } };
+        var world = new ClusterWorld(founders)
+        {
+            Adjust = static options => options with { BcryptCost = 4 },
+            HasShortTimeouts = hasShortLeases,
+        };
         await world.StartAllAsync();
         await ClusterWorld.RetryAsync(async () =>
         {
@@ -349,6 +354,8 @@ public sealed class AuthClusterTests
             await auth.UserGrantRoleAsync(new AuthUserGrantRoleRequest { User = "root", Role = "root" }, call);
             await OnceAsync(async () => await auth.AuthEnableAsync(new AuthEnableRequest(), call));
         });
+        // A member that has not applied these entries would treat its callers as anonymous.
+        await world.UntilAsync(() => world.Running.All(static one => one.Machine.Auth.View.Enabled), "authentication");
         return world;
     }
 

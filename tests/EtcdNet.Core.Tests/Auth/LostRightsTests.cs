@@ -143,7 +143,7 @@ public sealed class LostRightsTests
                 while (!response.Canceled);
             }
         }))];
-        for (int round = 1; round <= 100; round++)
+        for (int round = 1; round <= 100 || (Volatile.Read(ref open) == 0 && round <= 10_000); round++)
         {
             Volatile.Write(ref granted, round);
             Volatile.Write(ref start, member.Machine.Store.CurrentRevision + 1);

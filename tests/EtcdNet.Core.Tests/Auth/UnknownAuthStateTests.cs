@@ -19,8 +19,7 @@ public sealed class UnknownAuthStateTests
         RunningMember cut = world.Running.First(member => member != leader);
         await ClusterWorld.PutAsync(leader, "k", "v");
         await leader.Services.Lease.LeaseGrantAsync(new LeaseGrantRequest { ID = 1, TTL = 3600 }, new CallContext());
-        world.Network.Cut(cut.Status.Current.MemberId);
-        await world.UntilAsync(() => cut.Status.Current.Leader == 0, "the loss of the leader");
+        await world.IsolateAsync(cut);
         var anonymous = new CallContext();
         AuthService auth = leader.Services.Auth;
         await auth.UserAddAsync(new AuthUserAddRequest { Name = "root", Password = "root" }, anonymous);
@@ -57,8 +56,7 @@ public sealed class UnknownAuthStateTests
         RunningMember leader = await world.LeaderAsync();
         RunningMember cut = world.Running.First(member => member != leader);
         await cut.Serving.CatchUpAsync(default);
-        world.Network.Cut(cut.Status.Current.MemberId);
-        await world.UntilAsync(() => cut.Status.Current.Leader == 0, "the loss of the leader");
+        await world.IsolateAsync(cut);
         world.Network.Heal();
         await world.UntilAsync(() => cut.Serving.State == ServingState.None, "the recovery");
 

@@ -126,7 +126,11 @@ public sealed class MemoryQuotaTests
         EtcdException error = await Assert.ThrowsAsync<EtcdException>(async () =>
         {
             for (int i = 0; i < 10_000; i++)
+            {
                 await ClusterWorld.PutAsync(other, $"k{i}", "v");
+                // The others commit without the small member, which must apply the writes to notice them.
+                await world.UntilAsync(() => world[3].Machine.Store.LiveKeys > i, "the key on the small member");
+            }
         });
 
         Assert.Equal(EtcdError.NoSpace.Message, error.Message);

@@ -67,6 +67,8 @@ public sealed class CatchUpTests : IAsyncLifetime
         };
         _transfer.SetResult();
 
+        await _world.UntilAsync(() => unacknowledged.Count >= 8, "a full window");
+        Volatile.Write(ref emptyAppends, 0);
         await _world.UntilAsync(() => Volatile.Read(ref emptyAppends) >= 5, "several heartbeats on a full window");
         Assert.Equal(8, unacknowledged.Count);
         Assert.All(unacknowledged, static sent => Assert.True(sent.Entries.Sum(entry => entry.Data.Length) <= 1 << 20));
@@ -181,6 +183,7 @@ public sealed class CatchUpTests : IAsyncLifetime
 
         await AwaitNoRetentionAsync();
         _leader = await _world.LeaderAsync();
+        await _world.UntilAsync(() => _leader.CatchUps.Count > 0, "the start of the next transfer");
         await WriteUntilRetainedAsync();
         await CompleteAsync();
     }
@@ -196,9 +199,15 @@ public sealed class CatchUpTests : IAsyncLifetime
         await _world.AgreeAsync();
         RunningMember follower = _world.Running.First(member => member != _leader);
         ulong before = follower.Status.Current.CommitIndex;
-        follower.RunOnApplier(() => _transfer.Task.Wait(Deadline.Limit));
+        follower.RunOnApplier(_transfer.Task.Wait);
 
-        await WriteAsync(count: 200);
+        for (int i = 0; i < 200; i++)
+        {
+            await WriteAsync(count: 1);
+            // The limit counts only stored entries, so a follower that pauses would accept all of them.
+            await _world.StoreReceivedAsync(follower);
+        }
+
 
         // Messages that were accepted before the limit was reached may add to it.
         Assert.InRange(follower.Status.Current.CommitIndex - before, 0UL, 100UL);
@@ -245,6 +254,7 @@ public sealed class CatchUpTests : IAsyncLifetime
         {
             Assert.True(i < 5000, "the leader retains no WAL segments");
             await WriteAsync(count: 1);
+            await _world.UntilAsync(() => !_leader.Housekeeping.IsReclaimingSpace, "the checkpoint");
         }
     }
 

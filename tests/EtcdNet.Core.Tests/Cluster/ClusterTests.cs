@@ -81,6 +81,8 @@ public sealed class ClusterTests
             for (int i = 0; i < 100 && leader.Machine.Alarms.Get(AlarmType.Nospace).Length == 0; i++)
             {
                 await PutUnlessFullAsync(leader, value);
+                // The others commit without this member, so the writes could otherwise end before it sees one.
+                await world.StoreReceivedAsync(world[small]);
                 world.DiskOf(small).Free -= value.Length;
             }
 
@@ -200,25 +202,16 @@ public sealed class ClusterTests
         RunningMember leader = await world.LeaderAsync();
         ulong target = world.Running.First(member => member != leader).Peers.MemberId;
         await world.AgreeAsync();
-        long asked = 0;
-        await world.UntilAsync(() =>
-        {
-            // A transfer that takes too long is aborted, so request it again.
-            if (Environment.TickCount64 - asked > 2000)
-            {
-                asked = Environment.TickCount64;
-                leader.Consensus.Loop.TransferLeader(target);
-            }
-
-            return world.Running.All(member => member.Status.Current.Leader == target);
-        }, "the other leader");
+        leader.Consensus.Loop.TransferLeader(target);
+        await world.UntilAsync(() => world.Running.All(member => member.Status.Current.Leader == target), "the target");
     }
 
     [Fact]
     public async Task A_leader_whose_disk_stands_still_hands_over_and_loses_nothing()
     {
         using var released = new ManualResetEventSlim();
-        await using var world = new ClusterWorld(3) { RequestTimeout = TimeSpan.FromMinutes(2) };
+        await using var world =
+            new ClusterWorld(3) { RequestTimeout = TimeSpan.FromMinutes(2), HasShortTimeouts = true };
         await world.StartAllAsync();
         RunningMember leader = await world.LeaderAsync();
         await world.AgreeAsync();
@@ -242,7 +235,7 @@ public sealed class ClusterTests
     public async Task What_was_lost_with_a_leader_is_answered_when_the_next_one_begins()
     {
         // With such a long timeout, only the leader change can complete the request.
-        await using var world = new ClusterWorld(3) { RequestTimeout = TimeSpan.FromHours(1) };
+        await using var world = new ClusterWorld(3) { RequestTimeout = TimeSpan.FromHours(1), HasShortTimeouts = true };
         await world.StartAllAsync();
         RunningMember leader = await world.LeaderAsync();
         RunningMember follower = world.Running.First(member => member != leader);
@@ -290,12 +283,8 @@ public sealed class ClusterTests
     {
         await using var world = new ClusterWorld(3) { RequestTimeout = TimeSpan.FromHours(1) };
         await world.StartAllAsync();
-        await world.LeaderAsync();
-        await world.AgreeAsync();
         RunningMember[] all = [.. world.Running];
-        foreach (RunningMember member in all)
-            world.Network.Cut(member.Peers.MemberId);
-        await world.UntilAsync(() => all.All(static member => member.Status.Current.Leader == 0), "no leader");
+        await world.IsolateAsync(all);
         Task[] puts = [.. all.Select(static member => ClusterWorld.PutOnceAsync(member, $"held{member.Peers.MemberId}", "1"))];
         await world.UntilAsync(() => all.All(static member => member.Consensus.Pending.Count == 1), "the puts to wait");
         world.Network.Heal();

@@ -18,12 +18,19 @@ internal sealed class LocalNetwork
     private Action<byte[]>? _damageOnce;
     private int _snapshots;
     private int _rejectedSnapshots;
+    private int _deliveries;
 
     /// <summary>The number of snapshots delivered.</summary>
     public int Snapshots => Volatile.Read(ref _snapshots);
 
     /// <summary>The number of snapshots that a receiver rejected.</summary>
     public int RejectedSnapshots => Volatile.Read(ref _rejectedSnapshots);
+
+    /// <summary>Whether a snapshot is arriving. Its receiver may install it before it is counted.</summary>
+    public bool IsDeliveringSnapshot => Volatile.Read(ref _deliveries) > 0;
+
+    /// <summary>Requests for hashes arrive only when this task has completed.</summary>
+    public Task HashRequests { get; set; } = Task.CompletedTask;
 
     /// <summary>The ID of a member that reports a wrong hash, as if its data differed.</summary>
     public ulong Liar { get; set; }
@@ -90,6 +97,22 @@ internal sealed class LocalNetwork
 
     private PeerInbox? Find(ulong from, ulong to) => FindMember(from, to)?.Peers;
 
+    private bool Deliver(ulong from, Message message, byte[] state)
+    {
+        Interlocked.Increment(ref _deliveries);
+        try
+        {
+            if (Find(from, message.To)?.ReceiveSnapshot(from, message, new MemoryStream(state)) != ReceiveResult.Taken)
+                return false;
+            Interlocked.Increment(ref _snapshots);
+            return true;
+        }
+        finally
+        {
+            Interlocked.Decrement(ref _deliveries);
+        }
+    }
+
     private sealed class Transport(LocalNetwork network, PeerInbox self) : IPeerTransport
     {
         public void Send(Message message)
@@ -110,7 +133,7 @@ internal sealed class LocalNetwork
                 try
                 {
                     await network.SnapshotTransfer.WaitAsync(state.Revoked);
-                    ok = network.Find(self.MemberId, message.To)?.ReceiveSnapshot(self.MemberId, message, new MemoryStream(bytes)) == ReceiveResult.Taken;
+                    ok = network.Deliver(self.MemberId, message, bytes);
                 }
                 catch (Exception refused) when (refused is InvalidDataException or IOException)
                 {
@@ -123,8 +146,6 @@ internal sealed class LocalNetwork
                 }
             }
 
-            if (ok)
-                Interlocked.Increment(ref network._snapshots);
             self.ReportSnapshot(message.To, ok);
         });
 
@@ -159,6 +180,7 @@ internal sealed class LocalNetwork
 
         public override async ValueTask<MemberHash?> AskHashAsync(ulong member, long revision, CancellationToken cancellation)
         {
+            await network.HashRequests.WaitAsync(cancellation);
             network._hashesUnderWay.AddOrUpdate(member, 1, static (_, count) => count + 1);
             try
             {

@@ -17,7 +17,7 @@ public sealed class ReplicaTests : IAsyncLifetime
 
     private static readonly ulong s_replica = ClusterWorld.IdOf(2);
 
-    private readonly ClusterWorld _world = new(1);
+    private ClusterWorld _world = new(1);
     private readonly TaskCompletionSource _transfer = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private int _writes;
 
@@ -54,6 +54,7 @@ public sealed class ReplicaTests : IAsyncLifetime
     [Fact]
     public async Task A_replica_that_is_cut_off_forgets_its_leader()
     {
+        _world = new ClusterWorld(1) { HasShortTimeouts = true };
         await StartLeaderAsync();
         await AddReplicaAsync();
 
@@ -117,6 +118,7 @@ public sealed class ReplicaTests : IAsyncLifetime
         {
             Assert.True(i < 5000, "the leader retains the WAL without a limit");
             await Leader.Services.Kv.DeleteRangeAsync(deletion, new CallContext());
+            await _world.UntilAsync(() => !Leader.Housekeeping.IsReclaimingSpace, "the checkpoint");
         }
 
         await _world.UntilAsync(() => Leader.Parts.Capacity.WalRetention.RetainedBytes == 0, "the WAL's release");
@@ -209,12 +211,13 @@ public sealed class ReplicaTests : IAsyncLifetime
         await WriteAsync(30);
         Task joining = await BeginJoiningAsync(role);
         await _world.UntilAsync(() => Leader.CatchUps.Count == 1, "the start of the transfer");
+        await _world.UntilAsync(() => Leader.Status.IsReplica(s_replica) == (role == MemberRole.Replica), "the role");
         return joining;
     }
 
     private async Task WriteAsync(int count)
     {
         for (int i = 0; i < count; i++)
-            await ClusterWorld.PutOnceAsync(Leader, $"k{_writes++ % 10}", new string('v', ValueBytes));
+            await ClusterWorld.PutAsync(Leader, $"k{_writes++ % 10}", new string('v', ValueBytes));
     }
 }

@@ -46,7 +46,7 @@ public sealed class BlockedSyncTests
     [Fact]
     public async Task The_loop_goes_on_while_the_disk_stands_still_under_a_write()
     {
-        await using var world = new ClusterWorld(3);
+        await using var world = new ClusterWorld(3) { HasShortTimeouts = true };
         await world.StartAllAsync();
         RunningMember leader = await world.LeaderAsync();
         using (var disk = new HeldDisk(world, world.NumberOf(leader)))

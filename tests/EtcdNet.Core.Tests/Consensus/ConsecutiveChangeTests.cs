@@ -16,7 +16,6 @@ public sealed class ConsecutiveChangeTests
         await world.StartAllAsync();
         RunningMember member = world[1];
         await ClusterWorld.PutAsync(member, "k", "v");
-        await Deadline.UntilAsync(() => member.Machine.Members.ClusterVersion is { Length: > 0 }, "the version");
         var put = new PutRequest { Key = ByteString.CopyFromUtf8("k") };
         var applying = new Pause();
         member.RunOnApplier(applying.Enter);

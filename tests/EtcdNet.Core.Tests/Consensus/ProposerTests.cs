@@ -45,9 +45,6 @@ public sealed class ProposerTests
     {
         await using var world = new ClusterWorld(1);
         await world.StartAllAsync();
-        await Deadline.UntilAsync(
-            () => world[1].Machine.Members.ClusterVersion is { Length: > 0 } && world[1].Consensus.Pending.Count == 0,
-            "the member's own writes");
         world[1].Consensus.Loop.Stop();
 
         Task write = world[1].Services.Kv.PutAsync(s_put, new CallContext { MayRunRaftLoop = isInline }).AsTask();

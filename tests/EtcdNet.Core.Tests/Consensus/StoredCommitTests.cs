@@ -28,7 +28,7 @@ public sealed class StoredCommitTests
     [Fact]
     public async Task Idle_members_store_their_commit_index()
     {
-        await using var world = new ClusterWorld(3);
+        await using var world = new ClusterWorld(3) { HasShortTimeouts = true };
         await world.StartAllAsync();
         RunningMember leader = await world.LeaderAsync();
         await ClusterWorld.PutAsync(leader, "k", "v");

@@ -31,8 +31,14 @@ public sealed class CorruptClusterTests
         await world.StartAllAsync();
         await ClusterWorld.PutAsync(world[1], "a", "1");
         await ClusterWorld.PutAsync(world[1], "a", "2");
+        // Without the hash of the third member, there is no majority, and the alarm names nobody.
+        var hashed = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        world.Network.HashRequests = hashed.Task;
         world.Network.Liar = world.Running.First(static member => !member.Status.Current.IsLeader).Peers.MemberId;
         await ClusterWorld.RetryAsync(async () => await world[1].Services.Kv.CompactAsync(new CompactionRequest { Revision = 2 }, new CallContext()));
+        await world.UntilAsync(
+            () => world.Running.All(static one => one.Machine.Store.Hashes.NewestFirst().Count > 0), "the hashes");
+        hashed.SetResult();
         await world.UntilAsync(() => world.Running.All(member => AlarmOf(member) == world.Network.Liar), "the alarm on all members");
     }
 

@@ -76,7 +76,7 @@ public sealed class KeyInspectorTests
         await using var world = new ClusterWorld(2);
         await world.StartAllAsync();
         await world.StopAsync(2);
-        await world.UntilAsync(() => world[1].Status.Leader == 0, "the loss of the leader");
+        await world.IsolateAsync(world[1]);
         await AssertAllFailAsync(EtcdError.NoLeader, world[1], new CallContext());
     }
 

@@ -24,7 +24,8 @@ public sealed class MutualExclusionTests(ITestOutputHelper output) : IAsyncLifet
 
     private static readonly ByteString s_name = ByteString.CopyFromUtf8("q");
 
-    private readonly ClusterWorld _world = new(Members);
+    // Delayed proposals may time out.
+    private readonly ClusterWorld _world = new(Members) { RequestTimeout = TimeSpan.FromSeconds(7) };
     private readonly Dictionary<ulong, List<Message>> _delayed = [];
     private readonly List<Call> _calls = [];
     private long _holder;

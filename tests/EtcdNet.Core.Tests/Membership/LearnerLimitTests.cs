@@ -101,8 +101,8 @@ public sealed class LearnerLimitTests
             Member learner = MemberJson.ReadContext(change.Context.Memory).Member;
             change.Context = ByteString.CopyFrom(MemberJson.WriteContext(learner, learnerLimit: proposer));
             await Record.ExceptionAsync(() => ClusterWorld.ChangeAsync(world[1], change));
+            await world.AgreeAsync();
         }
-        await world.AgreeAsync();
 
         int expected = 3 + Math.Min(2, proposer);
         Assert.All(world.Running, member => Assert.Equal(expected, member.Machine.Members.Members.Count));
@@ -122,6 +122,7 @@ public sealed class LearnerLimitTests
         world.Network.ServerVersion = peerVersion;
         await Task.WhenAll(world.StartAsync(1), world.StartAsync(2));
         await AddAsync(world[1], "http://m8:2380", new CallContext());
+        await world.AgreeAsync();
 
         Exception? error = await Record.ExceptionAsync(() => AddAsync(world[1], "http://m9:2380", new CallContext()));
 

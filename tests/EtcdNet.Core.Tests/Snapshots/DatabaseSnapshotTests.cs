@@ -100,7 +100,7 @@ public sealed class DatabaseSnapshotTests : IAsyncLifetime
         int left = world.NumberOf(world.Running.First(member => member != leader));
         foreach (int number in Enumerable.Range(1, 3).Where(number => number != left))
             await world.StopAsync(number);
-        await world.UntilAsync(() => world[left].Status.Current.Leader == 0, "no leader");
+        await world.IsolateAsync(world[left]);
         var saved = new SavedSnapshot();
         await world[left].Services.Maintenance.SnapshotAsync(new SnapshotRequest(), saved, new CallContext());
         IReadOnlyDictionary<string, BoltPair[]> buckets = saved.Read();

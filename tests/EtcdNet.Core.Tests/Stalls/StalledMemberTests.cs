@@ -18,7 +18,7 @@ public sealed class StalledMemberTests
     public async Task A_leader_with_a_frozen_disk_forwards_renewals_and_keeps_its_calls()
     {
         // No call can end because of the request timeout.
-        await using var world = new ClusterWorld(3) { RequestTimeout = TimeSpan.FromMinutes(5) };
+        await using var world = new ClusterWorld(3) { RequestTimeout = TimeSpan.FromHours(1), HasShortTimeouts = true };
         await world.StartAllAsync();
         RunningMember sick = await world.LeaderAsync();
         RunningMember healthy = world.Running.First(member => member != sick);
@@ -68,7 +68,7 @@ public sealed class StalledMemberTests
     [Fact]
     public async Task An_isolated_member_keeps_writes_and_ends_a_keep_alive_that_is_reopened()
     {
-        await using var world = new ClusterWorld(3) { RequestTimeout = TimeSpan.FromMinutes(5) };
+        await using var world = new ClusterWorld(3) { RequestTimeout = TimeSpan.FromHours(1), HasShortTimeouts = true };
         await world.StartAllAsync();
         RunningMember leader = await world.LeaderAsync();
         RunningMember sick = world.Running.First(member => member != leader);
