@@ -1,5 +1,6 @@
 using EtcdNet.Raft;
 using EtcdNet.StateMachine;
+using EtcdNet.StateMachine.Mvcc.Index;
 using EtcdNet.Storage.Disk;
 using EtcdNet.Storage.Faster;
 using EtcdNet.Storage.Progress;
@@ -38,12 +39,13 @@ public static class DataDirectoryBuilder
         using MemberFiles files = OpenNew(disk, dataDirectory, options);
         files.Start(identity, static (_, _) => { });
         IncomingStore incoming = files.BeginInstall();
+        incoming.Checkpointer.IsUrgent = true;
         try
         {
-            StateImage image = Fill(incoming, source, options.Progress);
+            (StateImage image, IndexImage? index) = Fill(incoming, source, options.Progress);
             options.Progress?.Begin("writing the checkpoint");
             incoming.Checkpointer.WaitForWorkAhead();
-            incoming.Checkpointer.Begin(image).GetAwaiter().GetResult();
+            incoming.Checkpointer.Begin(image, index).GetAwaiter().GetResult();
             var last = new EntryId(image.AppliedTerm, image.AppliedIndex);
             (HardState state, IReadOnlyList<Entry> entries) = log(last);
             // As in the WAL writer, the stored commit index must never be ahead of the stored entries.
@@ -80,7 +82,7 @@ public static class DataDirectoryBuilder
         throw new DataDirectoryException($"{files.Directory.Root} already holds a member's data");
     }
 
-    private static StateImage Fill(IncomingStore incoming, StateSource source, ProgressMeter? progress)
+    private static (StateImage, IndexImage?) Fill(IncomingStore incoming, StateSource source, ProgressMeter? progress)
     {
         FasterBackend backend = incoming.Backend;
         var machine = new StateMachine.StateMachine(backend, minLeaseTtl: 1);
@@ -88,6 +90,9 @@ public static class DataDirectoryBuilder
         // Verify and sync the records on another thread while this one builds the key index.
         incoming.Checkpointer.WorkAhead();
         machine.Import(image, new MeteredRecords(backend, backend.AppendedBytes, progress));
-        return machine.Capture();
+        image = machine.Capture();
+        // As at shutdown, a startup is certain to follow. A saved index spares it from indexing the records again.
+        bool savesIndex = incoming.Checkpointer.WantsIndex(image.RecordCount, isFinal: true);
+        return (image, savesIndex ? machine.Store.CaptureIndex() : null);
     }
 }

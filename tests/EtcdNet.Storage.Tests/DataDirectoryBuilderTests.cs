@@ -48,8 +48,31 @@ public sealed class DataDirectoryBuilderTests
         Assert.Throws<DataDirectoryException>(() => Make(disk, new HardState(1, 0, 900), []));
     }
 
-    private static StateImage Make(SimDisk disk, HardState state, Entry[] entries, ulong term = 6) =>
-        DataDirectoryBuilder.Make(disk, Data, ToyMember.SimOptions, ToyMember.Identity, backend =>
+    [Theory]
+    [InlineData(false, 16, true)]
+    [InlineData(false, 24, false)]
+    [InlineData(true, 16, false)]
+    public void Many_records_get_a_saved_index_that_may_be_lost(bool losesIndex, long recordsPerIndex, bool usesIndex)
+    {
+        var disk = new SimDisk();
+        MemberFilesOptions options = ToyMember.SimOptions;
+        options = options with { Faster = options.Faster with { RecordsPerSavedIndex = recordsPerIndex } };
+        Make(disk, new HardState(9, 7, 900), [], options: options);
+        if (losesIndex)
+            disk.Put(disk.Files().Single(static path => path.Contains("summary.", StringComparison.Ordinal)), []);
+        using MemberFiles files = MemberFiles.Open(disk, Data, options);
+        files.Start(ToyMember.Identity, (backend, checkpoint) =>
+        {
+            var machine = new StateMachine.StateMachine(backend, minLeaseTtl: 1);
+            machine.Restore(checkpoint!.Image, backend.RecoveredRecords);
+            Assert.Equal((2, usesIndex ? 0 : 2), (machine.Store.LiveKeys, backend.RecordsAfterSavedIndex));
+        });
+        Assert.Empty(files.Problems);
+    }
+
+    private static StateImage Make(
+        SimDisk disk, HardState state, Entry[] entries, ulong term = 6, MemberFilesOptions? options = null) =>
+        DataDirectoryBuilder.Make(disk, Data, options ?? ToyMember.SimOptions, ToyMember.Identity, backend =>
         {
             foreach (int revision in new[] { 2, 3 })
                 backend.Put(new Revision(revision, 0), tombstone: false, new KeyValue { Key = ByteString.CopyFromUtf8($"k{revision}"), CreateRevision = revision, ModRevision = revision, Version = 1 }.ToByteArray());
