@@ -186,6 +186,19 @@ internal readonly ref struct Page(PagePool pool, Span<byte> bytes)
         return low;
     }
 
+    /// <summary>Like <see cref="LowerBound"/>, but faster if the key belongs in or beside a given slot.</summary>
+    public int LowerBoundNear(int slot, ReadOnlySpan<byte> key, out bool isEqual)
+    {
+        if (!key.StartsWith(Prefix))
+            return LowerBound(key, out isEqual);
+        ReadOnlySpan<byte> suffix = key[Fields.PrefixLength..];
+        int side = slot < Count ? Math.Sign(suffix.SequenceCompareTo(Suffix(slot))) : -1, next = slot + side;
+        isEqual = side == 0;
+        return isEqual || (uint)next >= Count || Math.Sign(Suffix(next).SequenceCompareTo(suffix)) == side
+            ? Math.Max(slot, next)
+            : LowerBound(key, out isEqual);
+    }
+
     /// <summary>Returns the slot of the child that covers a key.</summary>
     public int ChildOf(ReadOnlySpan<byte> key) => LowerBound(key, out bool isEqual) - (isEqual ? 0 : 1);
 

@@ -112,13 +112,11 @@ internal sealed partial class PageTree
     {
         bool found;
         Page page;
-        // Consecutive operations often concern the same key or leaf.
+        // Consecutive operations often concern the same key, the next one or the same leaf.
         if (_leafLevel >= 0)
         {
             page = _pool[_pages[_leafLevel]];
-            if (_slots[_leafLevel] < page.Count && page.HasKey(_slots[_leafLevel], key))
-                return true;
-            int slot = _slots[_leafLevel] = page.LowerBound(key, out found);
+            int slot = _slots[_leafLevel] = page.LowerBoundNear(_slots[_leafLevel], key, out found);
             if (found || (slot > 0 && (slot < page.Count || _isLastLeaf)))
                 return found;
         }

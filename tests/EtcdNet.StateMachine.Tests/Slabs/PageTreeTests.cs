@@ -162,6 +162,26 @@ public sealed class PageTreeTests
         Assert.InRange((double)_pool.ContentBytes / _pool.UsedBytes, 2.0 / 3, 1);
     }
 
+    [Fact]
+    public void A_search_near_any_slot_finds_the_lower_bound()
+    {
+        string[] probes = ["", "a", "p", "p/", "p/0", "p/1", "p/10", "p/2", "p/3", "p/4", "p/5", "p/6", "q"];
+        Page page = _pool[_pool.AddPage()];
+        page.Initialize(isLeaf: true, "p/"u8);
+        foreach (string added in (string[])["p/5", "p/3", "p/10", "p/1", "p/"])
+        {
+            for (int slot = 0; slot <= page.Count; slot++)
+            {
+                foreach (byte[] key in probes.Select(Bytes))
+                {
+                    int near = page.LowerBoundNear(slot, key, out bool found);
+                    Assert.Equal((page.LowerBound(key, out bool isEqual), isEqual), (near, found));
+                }
+            }
+            Assert.True(page.TryInsert(0, Bytes(added), Page.ShortKey, []));
+        }
+    }
+
     private Epoch Publish()
     {
         _pool.EndEpoch(Interlocked.Exchange(ref _published, new Epoch(_pool)));

@@ -24,13 +24,14 @@ internal sealed class IndexBuilder
         StateImage state, IRecordSource source, LeaseStore leases, IBackend backend, IndexReader? keySource)
     {
         (_state, _backend, _firstAddress) = (state, backend, source.FirstAddress);
-        Index = new KeyIndex(source.SavedIndex);
+        Index = new KeyIndex(source.SavedIndex) { PacksKeys = true };
         _pruning = new KeyIndex.PrunePass(Index, state.FinishedCompactRevision, OnPruned);
         // A saved index may be older than the last compaction.
         Invariant.Check(!_pruning.Step(long.MaxValue));
         Index.ShareKeysWith(keySource);
         source.Scan(Add);
         Index.ShareKeysWith(null);
+        Index.PacksKeys = false;
         foreach (KeyHistory item in Index.WorkingReader.Keys(KeyRange.All))
         {
             if (item.TryGetOnly(out KeyVersion newest))

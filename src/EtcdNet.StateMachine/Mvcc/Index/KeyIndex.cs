@@ -58,6 +58,9 @@ internal sealed partial class KeyIndex
     /// </summary>
     public long CreatesFitFrom { get; set; }
 
+    /// <summary>Whether keys that arrive in order fill their pages; see <see cref="PageTree.PacksAppends"/>.</summary>
+    public bool PacksKeys { get => _keys.PacksAppends; set => _keys.PacksAppends = value; }
+
     public long LiveKeys => _keys.Root.Live;
 
     /// <summary>The size of the pages and long keys in use.</summary>

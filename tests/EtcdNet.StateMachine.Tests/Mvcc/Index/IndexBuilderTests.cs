@@ -71,6 +71,16 @@ public sealed class IndexBuilderTests
         AssertLoadsInTheSameMemory();
     }
 
+    [Fact]
+    public void Keys_that_arrive_in_order_fill_their_pages()
+    {
+        for (int i = 0; i < 20_000; i++)
+            _machine.Put($"k{i:d5}");
+        var loaded = new Machine(_machine.Backend, _machine.Restartable());
+        Assert.Equal((_machine.State.Hash(), false), (loaded.State.Hash(), loaded.Store.Index.PacksKeys));
+        Assert.InRange(loaded.Store.Index.UsedBytes, 1, _machine.Store.Index.UsedBytes * 19 / 20);
+    }
+
     private static int Count(Machine machine, long revision) =>
         (int)machine.Store.Index.Reader.Count(KeyRange.All, revision);
 
