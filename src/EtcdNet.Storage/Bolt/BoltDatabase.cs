@@ -1,6 +1,7 @@
 using System.Buffers.Binary;
 using System.Text;
 using EtcdNet.Storage.Disk;
+using EtcdNet.Storage.Faster;
 using EtcdNet.Storage.Progress;
 
 namespace EtcdNet.Storage.Bolt;
@@ -15,6 +16,7 @@ public sealed class BoltDatabase
     private const int LevelsMax = 64;
 
     private readonly IDiskFile _file;
+    private readonly ReadAhead _ahead;
     private readonly BoltMeta _meta;
     private readonly Action<ulong, uint>? _pageRead;
     private readonly SortedDictionary<string, byte[]> _buckets = new(StringComparer.Ordinal);
@@ -25,7 +27,7 @@ public sealed class BoltDatabase
     /// <exception cref="InvalidDataException">The file is truncated, corrupt or not a bbolt file.</exception>
     public BoltDatabase(IDiskFile file, Action<ulong, uint>? pageRead = null)
     {
-        (_file, _meta, _pageRead) = (file, BoltMeta.Read(file), pageRead);
+        (_file, _ahead, _meta, _pageRead) = (file, new ReadAhead(file.Read), BoltMeta.Read(file), pageRead);
         if (_meta.Pages > (ulong)(file.Length / _meta.PageBytes))
             throw new InvalidDataException(
                 $"the database is truncated: it has {_meta.Pages} pages of {_meta.PageBytes} bytes, the file only "
@@ -181,7 +183,11 @@ public sealed class BoltDatabase
 
     private void Fill(long offset, Span<byte> bytes)
     {
-        if (_file.Read(offset, bytes) < bytes.Length)
+        ReadOnlySpan<byte> read = bytes.Length > RecordPlace.BytesMax
+            ? bytes[.._file.Read(offset, bytes)]
+            : _ahead.Read(new RecordPlace(offset, bytes.Length), Size);
+        if (read.Length < bytes.Length)
             throw new InvalidDataException($"the database is truncated at {_file.Length} bytes");
+        read.CopyTo(bytes);
     }
 }

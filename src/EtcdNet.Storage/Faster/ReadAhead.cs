@@ -1,8 +1,8 @@
 namespace EtcdNet.Storage.Faster;
 
 /// <summary>
-/// A read-ahead buffer for the store's files. It saves one system call per record when a reader visits adjacent
-/// records.
+/// A read-ahead buffer. It saves one system call per record when a reader visits adjacent records of the store, or
+/// adjacent pages of a bbolt file.
 /// </summary>
 internal sealed class ReadAhead(ReadAhead.ReadFile read)
 {
@@ -44,7 +44,7 @@ internal sealed class ReadAhead(ReadAhead.ReadFile read)
         {
             _length = read(_start, _bytes.AsSpan(0, length));
         }
-        catch (StoreCorruptedException)
+        catch (Exception error) when (error is StoreCorruptedException or IOException)
         {
             // The failure may lie after the requested record, so the caller retries with just that record.
         }

@@ -87,6 +87,28 @@ public sealed class BoltDatabaseTests(ITestOutputHelper output)
         Assert.Equal(["6B=76"], new BoltDatabase(file).Pairs("a").Select(Text));
     }
 
+    [Fact]
+    public void Adjacent_pages_are_read_together_and_singly_if_that_fails()
+    {
+        BoltPair[] pairs = [.. Enumerable.Range(0, 200).Select(i => new BoltPair(new[] { (byte)i }, new byte[1900]))];
+        using IDiskFile file = Store(RandomBolt.Write([new BoltBucket("a", pairs)]));
+        var database = new BoltDatabase(file);
+        var offsets = new HashSet<long>();
+        _disk.BeforeRead = (_, offset) => offsets.Add(offset);
+        Assert.Equal(pairs.Select(Text), database.Pairs("a").Select(Text));
+        Assert.InRange(offsets.Count, 1, 20);
+
+        // A read that reaches beyond the wanted page can fail because of a page that is not needed.
+        long failing = offsets.Order().ElementAt(offsets.Count / 2);
+        _disk.BeforeRead = (_, offset) =>
+        {
+            if (offset == failing && offsets.Remove(offset))
+                throw new IOException("a bad sector");
+        };
+        Assert.Equal(pairs.Select(Text), database.Pairs("a").Select(Text));
+        Assert.DoesNotContain(failing, offsets);
+    }
+
     private IDiskFile Store(byte[] bytes)
     {
         IDiskFile file = _disk.Open("/db", DiskOpenMode.Create);
