@@ -200,19 +200,40 @@ public sealed partial class FasterBackend : IBackend, IRecordSource, IDisposable
     {
         long pageBytes = 1L << Options.PageBits;
         long from = BeginAddress;
-        // Not pooled, because the pool would keep a page for each thread that has scanned.
-        byte[] buffer = LargeObjects.NewBytes((int)pageBytes);
-        while (from < tail && (from & -pageBytes) + pageBytes <= _device.WrittenUntil)
+        // Another thread reads the next page during a visit, unless the store is limited to its minimum of memory.
+        bool readsAhead = Options.MemoryBits > Options.PageBits + 1;
+        Task<byte[]>? next = null;
+        try
         {
-            long page = from & -pageBytes;
-            long end = Math.Min(tail, page + pageBytes);
-            _device.ReadVerified(page, buffer.AsSpan(0, (int)pageBytes));
-            var records = new RawRecords(_device, buffer.AsSpan((int)(from - page), (int)(end - from)), from);
-            while (records.MoveNext())
-                VisitPart(new StoredPart(records.Address, records.Key, records.Stored, 0), reader, assembled, visitor);
-            from = end;
+            for (byte[]? spare = null; IsWritten(from);)
+            {
+                long page = from & -pageBytes;
+                long end = Math.Min(tail, page + pageBytes);
+                byte[] buffer = next is null ? ReadPage(page, spare) : next.GetAwaiter().GetResult();
+                byte[]? free = spare == buffer ? null : spare;
+                next = readsAhead && IsWritten(end) ? Task.Factory.StartNew(
+                    () => ReadPage(end, free), default, TaskCreationOptions.LongRunning, TaskScheduler.Default) : null;
+                var records = new RawRecords(_device, buffer.AsSpan((int)(from - page), (int)(end - from)), from);
+                while (records.MoveNext())
+                    VisitPart(new(records.Address, records.Key, records.Stored, 0), reader, assembled, visitor);
+                (from, spare) = (end, buffer);
+            }
+            return from;
         }
-        return from;
+        finally
+        {
+            // After a failure, the caller may close the files, which a read in progress would take for corruption.
+            ((Task?)next)?.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing).GetAwaiter().GetResult();
+        }
+
+        bool IsWritten(long address) => address < tail && (address & -pageBytes) + pageBytes <= _device.WrittenUntil;
+    }
+
+    private byte[] ReadPage(long address, byte[]? buffer)
+    {
+        // Not pooled, because the pool would keep a page for each thread that has scanned.
+        _device.ReadVerified(address, buffer ??= LargeObjects.NewBytes(1 << Options.PageBits));
+        return buffer;
     }
 
     /// <summary>Passes a record to a visitor. Without a reader, a split record is read as the writer.</summary>

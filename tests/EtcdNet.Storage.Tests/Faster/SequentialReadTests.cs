@@ -110,6 +110,56 @@ public sealed class SequentialReadTests : IDisposable
         Assert.Equal(1, accepted);
     }
 
+    [Theory]
+    [InlineData(22)]
+    [InlineData(23)]
+    public void A_scan_visits_every_page_before_a_corrupted_one(int memoryBits)
+    {
+        var disk = new Testing.SimDisk();
+        using FasterBackend backend = FivePages(disk, memoryBits);
+        var visited = new List<int>();
+        backend.Scan((_, _, bytes) => visited.Add(bytes[^1]));
+        Assert.Equal(Enumerable.Range(0, 20), visited);
+
+        disk.Corrupt("/store/" + StoreDevice.SegmentName(3), static bytes => bytes[5000] ^= 1);
+        visited.Clear();
+        Assert.Throws<StoreCorruptedException>(() => backend.Scan((_, _, bytes) => visited.Add(bytes[^1])));
+        Assert.Equal(Enumerable.Range(0, 12), visited);
+    }
+
+    [Fact]
+    public void A_failed_scan_waits_for_its_read_of_the_next_page()
+    {
+        var disk = new Testing.SimDisk();
+        using FasterBackend backend = FivePages(disk, memoryBits: 23);
+        using ManualResetEventSlim failed = new(), read = new();
+        Thread scanner = Thread.CurrentThread;
+        bool Waits() => failed.IsSet && scanner.ThreadState.HasFlag(ThreadState.WaitSleepJoin);
+        disk.DelayRead = () =>
+        {
+            if (Thread.CurrentThread != scanner && SpinWait.SpinUntil(Waits, TimeSpan.FromSeconds(60)))
+                read.Set();
+        };
+
+        Assert.Throws<IOException>(() => backend.Scan((_, _, _) =>
+        {
+            failed.Set();
+            throw new IOException("the receiver is gone");
+        }));
+        Assert.True(read.IsSet);
+    }
+
+    // Each page is a file with four records, which end with their number.
+    private static FasterBackend FivePages(IDisk disk, int memoryBits)
+    {
+        disk.CreateDirectory("/store");
+        var backend = FasterBackend.Create(disk, "/store", s_small with { MemoryBits = memoryBits, SegmentBits = 21 });
+        for (byte i = 0; i < 20; i++)
+            backend.Put(new Revision(i + 2, 0), tombstone: false, [.. new byte[500_000], i]);
+        backend.FlushUntil(backend.TailAddress);
+        return backend;
+    }
+
     private void EvictFromMemory()
     {
         byte[] filler = new byte[500_000];
