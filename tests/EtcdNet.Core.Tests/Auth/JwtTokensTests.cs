@@ -183,6 +183,31 @@ public sealed class JwtTokensTests : IDisposable
     }
 
     [Fact]
+    public async Task An_accepted_token_is_rejected_as_soon_as_its_key_is_replaced()
+    {
+        JwtOptions options = Options($"jwt,sign-method=ES256,priv-key={Keys("ES256").Secret}");
+        JwtKeys keys = options.Keys();
+        var tokens = new JwtTokens(options with { Keys = () => keys }, _time);
+        string token = tokens.Issue("bob", 7, "");
+        Assert.NotNull(await tokens.IdentifyAsync(token, 9, default));
+        keys = Options($"jwt,sign-method=ES256,priv-key={Keys("ES256").Secret}").Keys();
+        Assert.Null(await tokens.IdentifyAsync(token, 9, default));
+    }
+
+    [Fact]
+    public async Task Tokens_that_share_a_slot_of_the_cache_keep_their_own_users()
+    {
+        var tokens = new JwtTokens(Options($"jwt,sign-method=HS256,priv-key={Keys("HS256").Secret}"), _time);
+        string[] issued = [.. Enumerable.Range(0, 1500).Select(number => tokens.Issue($"u{number}", 7, ""))];
+        for (int i = 0; i < 2 * issued.Length; i++)
+        {
+            string token = issued[i % issued.Length];
+            Assert.Equal(new Caller($"u{i % issued.Length}", 7), await tokens.IdentifyAsync(token, 9, default));
+            Assert.Null(await tokens.IdentifyAsync($"{token[..^8]}AAAAAAAA", 9, default));
+        }
+    }
+
+    [Fact]
     public async Task The_CAs_in_a_chain_cannot_sign_tokens()
     {
         using var authority = new TestCertificates();
