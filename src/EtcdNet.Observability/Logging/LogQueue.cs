@@ -28,7 +28,8 @@ internal sealed class LogQueue : ILogEventSink
     private const int EventOverheadBytes = 1024;
 
     // PIPE_BUF: a pipe does not interleave writes up to this size with those of other outputs or processes.
-    private const int BatchBytesMax = 4096;
+    private const int SharedBatchBytesMax = 4096;
+    private const int OwnBatchBytesMax = 64 << 10;
 
     private static readonly MessageTemplate s_dropped =
         new MessageTemplateParser().Parse("dropped {DroppedLines} log lines because this output was blocked or failed");
@@ -65,6 +66,8 @@ internal sealed class LogQueue : ILogEventSink
 
     /// <summary>The number of lines that did not fit into the queue or could not be written.</summary>
     public long Dropped => Interlocked.Read(ref _dropped);
+
+    private int BatchBytesMax => _stream is AuditFile ? OwnBatchBytesMax : SharedBatchBytesMax;
 
     /// <inheritdoc/>
     public void Emit(LogEvent logEvent)
