@@ -33,6 +33,9 @@ public sealed class GrpcOutput : IBufferWriter<byte>
     /// </summary>
     public long Missing { get; private set; }
 
+    /// <summary>Whether the memory budget has room for optional buffers.</summary>
+    public bool HasSpareMemory => TryReserveSpare(0);
+
     /// <summary>The size of the most recent message.</summary>
     internal long Size => _message.Size;
 

@@ -1,4 +1,5 @@
 using System.Buffers;
+using System.Diagnostics;
 using EtcdNet.Core.Calls;
 using EtcdNet.Transport;
 using Google.Protobuf;
@@ -19,10 +20,13 @@ internal sealed class RequestStream<T>(GrpcStreamReader<T> requests) : IRequestS
 internal sealed class ResponseStream<T>(GrpcOutput output) : IResponseStream<T>, IRawResponseStream
     where T : class, IMessage<T>
 {
-    // A stream flushes once it has buffered a number of bytes between these two bounds. That number doubles after each
-    // flush that does not wait. New streams and slow clients get the minimum, because there may be thousands of them.
+    // A stream flushes once it has buffered a number of bytes. Each flush of the minimum or more costs a thread pool
+    // dispatch and a system call, so that number doubles while the client keeps up and memory is spare. New streams and
+    // slow clients get the minimum, and a pause lowers the number, because there may be thousands of streams.
     private const int UnflushedBytesMin = 4 << 10;
-    private const int UnflushedBytesMax = 16 << 10;
+    private const int UnflushedBytesAfterPause = 16 << 10;
+    private const int UnflushedBytesMax = 64 << 10;
+    private const int PromptFlushMilliseconds = 10;
 
     private int _unflushed;
     private int _unflushedMax = UnflushedBytesMin;
@@ -60,12 +64,18 @@ internal sealed class ResponseStream<T>(GrpcOutput output) : IResponseStream<T>,
         return ValueTask.CompletedTask;
     }
 
-    public ValueTask FlushAsync(CancellationToken cancellation)
+    public ValueTask FlushAsync(CancellationToken cancellation) => FlushAsync(UnflushedBytesAfterPause, cancellation);
+
+    private async ValueTask FlushAsync(int nextBytesMax, CancellationToken cancellation)
     {
-        _unflushed = 0;
+        int next = Math.Min(2 * _unflushedMax, nextBytesMax);
+        (_unflushed, _unflushedMax) = (0, UnflushedBytesMin);
         ValueTask flushing = output.FlushAsync(cancellation);
-        _unflushedMax = flushing.IsCompleted ? Math.Min(2 * _unflushedMax, UnflushedBytesMax) : UnflushedBytesMin;
-        return flushing;
+        long? waitingSince = flushing.IsCompleted ? null : Stopwatch.GetTimestamp();
+        await flushing.ConfigureAwait(false);
+        if (waitingSince is not { } since
+            || (Stopwatch.GetElapsedTime(since).TotalMilliseconds < PromptFlushMilliseconds && output.HasSpareMemory))
+            _unflushedMax = next;
     }
 
     private async ValueTask WriteInChunksAsync(ReadOnlyMemory<byte> part, CancellationToken cancellation)
@@ -77,14 +87,14 @@ internal sealed class ResponseStream<T>(GrpcOutput output) : IResponseStream<T>,
                 int count = _unflushedMax - _unflushed;
                 Write(part.Span[..count]);
                 part = part[count..];
-                await FlushAsync(cancellation).ConfigureAwait(false);
+                await FlushAsync(UnflushedBytesMax, cancellation).ConfigureAwait(false);
             }
         }
         finally
         {
             // Finish the message even on cancellation. A status can follow a complete message, but a partial one would
             // reset the stream. A large rest needs spare memory, because thousands of streams can be canceled at once.
-            if (part.Length <= UnflushedBytesMax || output.TryReserveSpare(part.Length))
+            if (part.Length <= Math.Max(_unflushedMax, UnflushedBytesAfterPause) || output.TryReserveSpare(part.Length))
                 Write(part.Span);
         }
     }

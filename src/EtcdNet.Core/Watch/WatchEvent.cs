@@ -18,7 +18,7 @@ internal sealed class WatchEvent(StoreEvent source, EventBatch? batch = null)
     // The event's type, and the prefixes of the event and of its two pairs.
     private const int FramingBytesMax = 2 + (3 * NestedField.PrefixBytesMax);
 
-    private byte[]? _plain;
+    private byte[]? _plain = source.Encoded;
     private byte[]? _withPrevious;
 
     /// <summary>The underlying store event.</summary>

@@ -1,5 +1,7 @@
 using EtcdNet.Memory;
+using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.Mvccpb;
+using EtcdNet.Protocol.Wire;
 using EtcdNet.StateMachine.Mvcc.Index;
 using Google.Protobuf;
 
@@ -85,12 +87,37 @@ internal sealed class HistoryCursor : IHistoryCursor
             throw Missing(revision);
         // A compaction may have removed only the previous version.
         _store.ThrowIfCompacted(version.Main);
-        KeyValue pair = _store.Records.Read(ByteString.CopyFrom(fields.Key), version, withValue: false);
         if (version.IsTombstone)
-            return new StoreEvent(revision, Event.Types.EventType.Delete, pair, previous);
-        pair.Value = LargeObjects.Create(fields.Value.Length, fields.Value, ByteString.CopyFrom);
-        return new StoreEvent(revision, Event.Types.EventType.Put, pair, previous);
+        {
+            KeyValue deleted = RecordReader.PairOf(ByteString.CopyFrom(fields.Key), version);
+            return new StoreEvent(revision, Event.Types.EventType.Delete, deleted, previous);
+        }
+        byte[] encoded = EncodePut(_record.WrittenSpan);
+        KeyValue pair = RecordReader.PairOf(SliceOf(encoded, fields.Key), version);
+        pair.Value = SliceOf(encoded, fields.Value);
+        return new StoreEvent(revision, Event.Types.EventType.Put, pair, previous)
+        {
+            Encoded = KeyValueCodec.IsExactly(_record.WrittenSpan, fields.Key, version, out _) ? encoded : null,
+        };
     }
+
+    // A record is a serialized KeyValue, and the type of a put is the default, so only two prefixes are missing.
+    private static byte[] EncodePut(ReadOnlySpan<byte> record)
+    {
+        int size = NestedField.PrefixSize(record.Length) + record.Length;
+        byte[] encoded = LargeObjects.NewBytes(NestedField.PrefixSize(size) + size);
+        int at = NestedField.WritePrefix(encoded, WatchResponse.EventsFieldNumber, size);
+        at += NestedField.WritePrefix(encoded.AsSpan(at), Event.KvFieldNumber, record.Length);
+        record.CopyTo(encoded.AsSpan(at));
+        return encoded;
+    }
+
+    // Returns the bytes of a field of the current record from an array that ends with a copy of that record.
+    private ByteString SliceOf(byte[] encoded, ReadOnlySpan<byte> field) =>
+        _record.WrittenSpan.Overlaps(field, out int offset)
+            ? UnsafeByteOperations.UnsafeWrap(
+                encoded.AsMemory(encoded.Length - _record.WrittenSpan.Length + offset, field.Length))
+            : ByteString.Empty;
 
     // At the compact revision itself, only the newest change of each key is retained. Pass the revision before it, so
     // that a record that is missing there counts as compacted rather than corrupted.

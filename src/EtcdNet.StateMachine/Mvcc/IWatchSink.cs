@@ -45,6 +45,9 @@ public interface IWatchSink
 public sealed record StoreEvent(
     Revision Revision, Event.Types.EventType Type, KeyValue KeyValue, RecordLocation? Previous)
 {
+    /// <summary>The event without prev_kv as a field of a WatchResponse, or null if it was not serialized.</summary>
+    public byte[]? Encoded { get; init; }
+
     /// <summary>The approximate memory of the event and of one serialized copy, in bytes.</summary>
     public long Footprint => (2L * (KeyValue.Key.Length + KeyValue.Value.Length)) + 352;
 }

@@ -87,8 +87,8 @@ internal sealed class RecordReader(IBackend backend, MvccStore store)
 
     /// <summary>
     /// Passes the next few small records of a batch to a visitor, which checks each with
-    /// <see cref="KeyValueCodec.IsExactly"/>. That fast check also rejects valid records whose protobuf fields are in an
-    /// unusual order, so if no record was accepted, read the next one individually.
+    /// <see cref="KeyValueCodec.IsExactly"/>. That fast check also rejects valid records whose protobuf fields are in
+    /// an unusual order, so if no record was accepted, read the next one individually.
     /// </summary>
     /// <returns>The number of records that the visitor accepted, and the number that it should have got.</returns>
     public (int Read, int Wanted) ReadSmall(
