@@ -17,9 +17,11 @@ internal static class DidYouMean
     public static string Hint(string text, IEnumerable<string> names, string before) =>
         Find(text, names) is { } name ? $". Did you mean {before}{name}?" : "";
 
-    /// <summary>Computes the case-insensitive Levenshtein distance.</summary>
+    /// <summary>Computes the case-insensitive Levenshtein distance, which is exact up to the limit.</summary>
     private static int Distance(string a, string b)
     {
+        if (Math.Abs(a.Length - b.Length) > ChangesMax)
+            return ChangesMax + 1;
         int[] row = [.. Enumerable.Range(0, b.Length + 1)];
         for (int i = 1; i <= a.Length; i++)
         {

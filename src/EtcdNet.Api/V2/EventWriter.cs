@@ -9,8 +9,8 @@ using Microsoft.AspNetCore.Http;
 namespace EtcdNet.Api.V2;
 
 /// <summary>
-/// Writes events as lines of JSON. A large event is formatted twice: once to learn its length, and then in pieces that
-/// wait for the client. The buffer therefore stays small whatever the size of a value or a directory.
+/// Writes events as lines of JSON. An event of more than a few chunks is formatted twice: once to learn its length, and
+/// then in pieces that wait for the client. The buffers therefore stay small whatever the size of the event.
 /// </summary>
 internal sealed class EventWriter(HttpContext context, TimeProvider time, CancellationToken cancellation)
 {
@@ -18,11 +18,13 @@ internal sealed class EventWriter(HttpContext context, TimeProvider time, Cancel
 
     // Strings are escaped in steps, because a character can become six.
     private const int StepChars = 1 << 10;
+    private const int KeptChunksMax = 12;
     private const int NodeBytes = 128;
     private const int MeasuresPerTurn = 512;
     private const long NanosecondsPerSecond = 1_000_000_000;
 
     private readonly StringBuilder _json = new(256);
+    private readonly List<string> _kept = [];
     private long _now;
     private WriteDeadline _deadline;
     private bool _isMeasuring;
@@ -57,7 +59,7 @@ internal sealed class EventWriter(HttpContext context, TimeProvider time, Cancel
                     pending.Push(child);
             }
         }
-        return bytes + Math.Min(bytes, 2 * sizeof(char) * ChunkChars);
+        return bytes + Math.Min(bytes, (2 + KeptChunksMax) * sizeof(char) * ChunkChars);
 
         static long SizeOf(V2Node? node) =>
             node is null ? 0 : NodeBytes + (sizeof(char) * ((long)node.Key.Length + node.Value.Length));
@@ -86,7 +88,10 @@ internal sealed class EventWriter(HttpContext context, TimeProvider time, Cancel
             Encoding.ASCII.GetBytes($"{_length:x}\r\n", response.BodyWriter);
         else if (!response.HasStarted)
             response.ContentLength = _length;
-        if (_measures > 0)
+        foreach (string chunk in _kept)
+            await SendAsync(chunk, endsChunk: false).ConfigureAwait(false);
+        _kept.Clear();
+        if (_measures > KeptChunksMax)
         {
             await write().ConfigureAwait(false);
             end = TakeText();
@@ -196,8 +201,11 @@ internal sealed class EventWriter(HttpContext context, TimeProvider time, Cancel
             await SendAsync(TakeText(), endsChunk: false).ConfigureAwait(false);
             return;
         }
-        _length += Encoding.UTF8.GetByteCount(TakeText());
-        if (++_measures % MeasuresPerTurn == 0)
+        _kept.Add(TakeText());
+        _length += Encoding.UTF8.GetByteCount(_kept[^1]);
+        if (++_measures > KeptChunksMax)
+            _kept.Clear();
+        if (_measures % MeasuresPerTurn == 0)
             await LongWork.Medium.YieldAsync(cancellation);
     }
 

@@ -141,7 +141,7 @@ internal sealed class RangeCursor
                 order[matches++] = new Revision(request.SortOrder == SortOrder.Descend ? -value : value, position);
             position++;
         }
-        order.AsSpan(0, matches).Sort();
+        order.AsSpan(0, matches).Sort(default(NaturalOrder<Revision>));
         Array.Fill(ranks, -1);
         for (int rank = 0; rank < matches; rank++)
             ranks[order[rank].Sub] = rank;

@@ -65,7 +65,7 @@ internal sealed class RevisionWindow(KeyRange range, Revision limit, int capacit
             if (Count == _rows.Length)
                 MakeRoom();
         }
-        _rows.AsSpan(0, Count).Sort();
+        _rows.AsSpan(0, Count).Sort(default(NaturalOrder<Row>));
     }
 
     // Returns true if it has paused. The arguments then are the key and its version at which to continue.
@@ -120,7 +120,7 @@ internal sealed class RevisionWindow(KeyRange range, Revision limit, int capacit
             return;
         }
         // Leave the newer half to a later window.
-        _rows.AsSpan().Sort();
+        _rows.AsSpan().Sort(default(NaturalOrder<Row>));
         Count /= 2;
         End = _rows[Count].Revision;
     }
