@@ -10,13 +10,14 @@ using EtcdNet.Benchmarks.Regression;
 using EtcdNet.Benchmarks.Rows;
 using EtcdNet.Benchmarks.Wide;
 using EtcdNet.Benchmarks.Wide.Programs;
+using EtcdNet.Benchmarks.Wide.Servers;
 
 switch (args is [var word, ..] ? word : "rows")
 {
     case "rows":
         return await RowsComparison.RunAsync(args is [_, .. var rows] ? rows : []);
     case "wide":
-        return await WideComparison.RunAsync(args[1..], [.. ProgramRows.All]);
+        return await WideComparison.RunAsync(args[1..], [.. ServerRows.All, .. ProgramRows.All]);
     case "regression" when args is [_]:
         return await RegressionCheck.RunAsync();
     case "kubernetes":

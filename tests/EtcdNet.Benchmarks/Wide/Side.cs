@@ -15,7 +15,7 @@ internal sealed class Side(ServerTarget target, Dataset data, bool isQuick)
     public Dataset Data { get; } = data;
 
     /// <summary>How long a row that is sized by time runs.</summary>
-    public TimeSpan Duration => TimeSpan.FromMilliseconds(Scaled(700));
+    public TimeSpan Duration => TimeSpan.FromMilliseconds(Scaled(600));
 
     /// <summary>Returns a count, which <c>--quick</c> reduces.</summary>
     public int Scaled(int count) => isQuick ? Math.Max(1, count / QuickDivisor) : count;

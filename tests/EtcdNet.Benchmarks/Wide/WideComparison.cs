@@ -52,7 +52,7 @@ internal static class WideComparison
     }
 
     private static async Task<WideResult> MeasureAsync(WideRow row, Side ours, Side theirs) => new(
-        row.Kind, row.Name, row.Beside, row.IsBcrypt,
+        row.Kind, row.Name, theirs.Target.IsEtcdNet ? null : row.Beside, row.IsBcrypt,
         Checked(await row.MeasureAsync(ours)),
         Checked(await row.MeasureAsync(theirs)),
         row.MeasureFloorAsync is null ? null : Checked(await row.MeasureFloorAsync(ours)));

@@ -28,13 +28,18 @@ internal sealed record WideReport(
                 $"| {kind[0].Kind} | {kind.Length} | {median:F2} | {kind[0].CpuRatio:F2} | {kind[0].Name} |");
         }
 
-        output.WriteLine($"\nBehind in CPU time or rate: {Rows.Count(static row => row.IsBehind)} of {Rows.Count}");
+        output.WriteLine($"\nBehind in CPU time or rate: {Count(static row => row.IsBehind)}");
         output.WriteLine(
             $"Above {WideResult.CpuRatioMax} and not within {WideResult.FloorRatioMax} times the floor: "
-            + $"{Rows.Count(static row => row.IsAboveHalf)} of {Rows.Count}");
+            + Count(static row => row.IsAboveHalf));
+        if (Rows.All(static row => row.Floor is null))
+            output.WriteLine("No row has a floor. For small gRPC calls, run: dotnet publish tests/EtcdNet.Floor");
         foreach (string failure in Failures)
             output.WriteLine($"Failed: {failure}");
     }
+
+    private string Count(Func<WideResult, bool> misses) => $"{Rows.Count(misses)} of {Rows.Count}, including "
+        + $"{Rows.Where(misses).Count(static row => row.Beside is not null)} without an exact equivalent in etcd";
 
     private static string Notes(WideResult row) => string.Join("; ", new[]
     {
