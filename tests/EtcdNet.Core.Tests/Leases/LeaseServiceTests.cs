@@ -427,13 +427,13 @@ public sealed class LeaseServiceTests
         return answers;
     }
 
-    /// <summary>Advances the clock in small steps until a task that polls on another thread completes.</summary>
+    /// <summary>Advances the clock from poll to poll until a request completes.</summary>
     private static Task AdvanceUntilAsync(LeaseWorld world, Task task) =>
         Deadline.UntilAsync(
             () =>
             {
                 if (!task.IsCompleted)
-                    world.Seconds(0.001);
+                    world.Seconds(LeaseRouter.LeaderPoll.TotalSeconds);
                 return task.IsCompleted;
             },
             "the answer");
