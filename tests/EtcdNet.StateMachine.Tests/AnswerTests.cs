@@ -1,5 +1,6 @@
 using EtcdNet.Protocol;
 using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Runtime;
 using EtcdNet.StateMachine.Errors;
 using EtcdNet.StateMachine.Tests.Support;
 using EtcdNet.StateMachine.Txn;
@@ -93,9 +94,22 @@ public sealed class AnswerTests
             _machine.Put($"k{i}", new string((char)('z' - i), ValueBytes));
         CheckSize(_machine.State.Txns, Op.Txn(then: [get]));
         Assert.Equal(["k7", "k6"], _machine.Store.Range(get.RequestRange).Kvs.Select(pair => pair.Key.ToStringUtf8()));
+        Refused("it would take more than", () => CheckSize(_machine.State.Txns, Op.Txn(then: [get, Op.Put("p")])));
         get.RequestRange.Limit = 3;
         Refused("it would take more than", () => CheckSize(_machine.State.Txns, Op.Txn(then: [get])));
         Refused("set a lower limit", () => _machine.Store.Range(get.RequestRange));
+    }
+
+    [Fact]
+    public void The_cost_of_a_transaction_is_counted_only_until_it_is_heavy()
+    {
+        RequestOp get = Op.Get("k", "l");
+        (get.RequestRange.SortTarget, get.RequestRange.Limit) = (RangeRequest.Types.SortTarget.Value, 1);
+        long one = ReadCosts.Of(get.RequestRange, _machine.Store.View);
+        Assert.True(one > 8 * ValueBytes / LongWork.BytesPerItem);
+        RequestOp nested = Op.Nested(Op.Txn(then: [.. Enumerable.Repeat(get, 64)]));
+        long all = ReadCosts.Of(Op.Txn(then: [.. Enumerable.Repeat(nested, 64)]), _machine.Store.View);
+        Assert.InRange(all, LongWork.MediumItemsMax + 1, LongWork.MediumItemsMax + one);
     }
 
     [Fact]

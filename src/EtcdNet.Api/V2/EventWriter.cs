@@ -18,13 +18,17 @@ internal sealed class EventWriter(HttpContext context, TimeProvider time, Cancel
 
     // Strings are escaped in steps, because a character can become six.
     private const int StepChars = 1 << 10;
-    private const int KeptChunksMax = 12;
+    private const int KeptBytesMax = 128 << 10;
     private const int NodeBytes = 128;
     private const int MeasuresPerTurn = 512;
     private const long NanosecondsPerSecond = 1_000_000_000;
 
     private readonly StringBuilder _json = new(256);
-    private readonly List<string> _kept = [];
+
+    // The first pass's output, as long as it fits into what MemoryFor has reserved.
+    private readonly Queue<byte[]> _kept = new();
+    private V2Event? _change;
+    private long _keptBytesMax;
     private long _now;
     private WriteDeadline _deadline;
     private bool _isMeasuring;
@@ -48,6 +52,12 @@ internal sealed class EventWriter(HttpContext context, TimeProvider time, Cancel
     /// </summary>
     public static long MemoryFor(V2Event? change)
     {
+        long bytes = SizeOfNodes(change);
+        return bytes + Math.Min(bytes, KeptBytesMax);
+    }
+
+    private static long SizeOfNodes(V2Event? change)
+    {
         long bytes = SizeOf(change?.PrevNode) + SizeOf(change?.Node);
         Stack<V2Node>? pending = change?.Node is { Nodes.Count: > 0 } root ? new([root]) : null;
         while (pending is { Count: > 0 })
@@ -59,7 +69,7 @@ internal sealed class EventWriter(HttpContext context, TimeProvider time, Cancel
                     pending.Push(child);
             }
         }
-        return bytes + Math.Min(bytes, (2 + KeptChunksMax) * sizeof(char) * ChunkChars);
+        return bytes;
 
         static long SizeOf(V2Node? node) =>
             node is null ? 0 : NodeBytes + (sizeof(char) * ((long)node.Key.Length + node.Value.Length));
@@ -74,7 +84,7 @@ internal sealed class EventWriter(HttpContext context, TimeProvider time, Cancel
     });
 
     /// <summary>Sends an event. If the response has not started, it also sets Content-Length.</summary>
-    public ValueTask WriteAsync(V2Event change) => SendAsync(() => WriteEventAsync(change));
+    public ValueTask WriteAsync(V2Event change) => SendAsync(() => WriteEventAsync(_change = change));
 
     private async ValueTask SendAsync(Func<ValueTask> write)
     {
@@ -88,10 +98,14 @@ internal sealed class EventWriter(HttpContext context, TimeProvider time, Cancel
             Encoding.ASCII.GetBytes($"{_length:x}\r\n", response.BodyWriter);
         else if (!response.HasStarted)
             response.ContentLength = _length;
-        foreach (string chunk in _kept)
-            await SendAsync(chunk, endsChunk: false).ConfigureAwait(false);
-        _kept.Clear();
-        if (_measures > KeptChunksMax)
+        bool isKept = _kept.Count == _measures;
+        while (_kept.TryDequeue(out byte[]? chunk))
+        {
+            response.BodyWriter.Write(chunk);
+            Admission.Charge(chunk.Length);
+            await _deadline.FlushAsync(context, cancellation).ConfigureAwait(false);
+        }
+        if (!isKept)
         {
             await write().ConfigureAwait(false);
             end = TakeText();
@@ -201,11 +215,15 @@ internal sealed class EventWriter(HttpContext context, TimeProvider time, Cancel
             await SendAsync(TakeText(), endsChunk: false).ConfigureAwait(false);
             return;
         }
-        _kept.Add(TakeText());
-        _length += Encoding.UTF8.GetByteCount(_kept[^1]);
-        if (++_measures > KeptChunksMax)
+        if (_measures == 0 && !HttpMethods.IsHead(context.Request.Method))
+            _keptBytesMax = Math.Min(SizeOfNodes(_change), KeptBytesMax);
+        string text = TakeText();
+        _length += Encoding.UTF8.GetByteCount(text);
+        if (_length <= _keptBytesMax)
+            _kept.Enqueue(Encoding.UTF8.GetBytes(text));
+        else
             _kept.Clear();
-        if (_measures % MeasuresPerTurn == 0)
+        if (++_measures % MeasuresPerTurn == 0)
             await LongWork.Medium.YieldAsync(cancellation);
     }
 

@@ -44,29 +44,32 @@ public static class ReadCosts
     public static long OfOpening(RangeRequest request, ReadView view) =>
         Math.Min(Of(request, view), RangeCursor.IsInKeyOrder(request) ? SlowCount : long.MaxValue);
 
-    /// <summary>Returns the cost of what a transaction compares and returns, over all of its branches.</summary>
-    public static long Of(TxnRequest request, ReadView view)
+    /// <summary>
+    /// Returns the cost of what a transaction compares and returns, over all of its branches. It stops counting once
+    /// the transaction is heavy.
+    /// </summary>
+    public static long Of(TxnRequest request, ReadView view) => Add(0, request, view);
+
+    private static long Add(long keys, TxnRequest request, ReadView view)
     {
-        long keys = 0;
         foreach (Compare compare in request.Compare.AsSpan())
         {
             keys += Math.Max(1, Of(compare.Key, compare.RangeEnd, view));
             if (compare.Target == Compare.Types.CompareTarget.Value && keys <= LongWork.ShortItemsMax)
                 keys += OfValues(compare.Key, compare.RangeEnd, view, view.CurrentRevision);
         }
-        return keys + Of(request.Success.AsSpan(), view) + Of(request.Failure.AsSpan(), view);
+        return Add(Add(keys, request.Success.AsSpan(), view), request.Failure.AsSpan(), view);
     }
 
-    private static long Of(ReadOnlySpan<RequestOp> branch, ReadView view)
+    private static long Add(long keys, ReadOnlySpan<RequestOp> branch, ReadView view)
     {
-        long keys = 0;
-        foreach (RequestOp op in branch)
+        for (int i = 0; i < branch.Length && keys <= LongWork.MediumItemsMax; i++)
         {
-            keys += Math.Max(1, op switch
+            keys += Math.Max(1, branch[i] switch
             {
                 { RequestRange: { } range } => Of(range, view),
                 { RequestDeleteRange: { PrevKv: true } delete } => Of(delete.Key, delete.RangeEnd, view),
-                { RequestTxn: { } nested } => Of(nested, view),
+                { RequestTxn: { } nested } => Add(keys, nested, view) - keys,
                 _ => 1,
             });
         }

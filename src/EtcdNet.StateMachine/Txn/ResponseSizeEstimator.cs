@@ -22,6 +22,12 @@ internal sealed class ResponseSizeEstimator(ReadView view, ResponseBudget budget
     private readonly KeyRangeSet _changed = new();
 
     /// <summary>
+    /// Whether the applier executes the transaction. A sort by value then counts with all values that it reads, so that
+    /// the response limit also bounds how long it delays other writes.
+    /// </summary>
+    public required bool IsWrite { get; init; }
+
+    /// <summary>
     /// Charges everything that the transaction would return to the budget, until the budget is exceeded.
     /// </summary>
     public void Add(TxnRequest request, Queue<bool> path)
@@ -56,11 +62,11 @@ internal sealed class ResponseSizeEstimator(ReadView view, ResponseBudget budget
         bool isPast = request.Revision > 0;
         long revision = isPast ? Math.Min(request.Revision, view.CurrentRevision) : view.CurrentRevision;
         bool isByValue = request.SortTarget == SortTarget.Value, isKeysOnly = request.KeysOnly && !isByValue;
-        long limit = request.Limit > 0 ? request.Limit : long.MaxValue;
+        long limit = request.Limit > 0 && !(isByValue && IsWrite) ? request.Limit : long.MaxValue;
         IEnumerable<int> sizes = SizesOf(Candidates(request, revision), isPast, isKeysOnly);
         long left = limit;
         // Any pair can be within the limit at some point of a sort by value.
-        foreach (int size in isByValue && request.Limit > 0 ? Largest(sizes, limit) : sizes)
+        foreach (int size in isByValue && limit < long.MaxValue ? Largest(sizes, limit) : sizes)
         {
             if (!_budget.TryTake(size) || --left == 0)
                 break;

@@ -83,7 +83,8 @@ public sealed class TxnApplier
         ReadView view = _store.View;
         try
         {
-            new ResponseSizeEstimator(view, budget).Add(request, _checks.ChooseBranches(request, view));
+            new ResponseSizeEstimator(view, budget) { IsWrite = !RequestChecks.IsReadOnly(request) }
+                .Add(request, _checks.ChooseBranches(request, view));
         }
         catch (RecordMissingException missing) when (
             RequestChecks.IsReadOnly(request) || _store.Explain(missing, view.CurrentRevision) is EtcdException)

@@ -2,6 +2,7 @@ using System.Buffers;
 using System.Buffers.Binary;
 using System.Collections.Concurrent;
 using EtcdNet.Memory;
+using EtcdNet.Runtime;
 using EtcdNet.StateMachine;
 using EtcdNet.StateMachine.Mvcc;
 using EtcdNet.Storage.Checkpoints;
@@ -211,8 +212,7 @@ public sealed partial class FasterBackend : IBackend, IRecordSource, IDisposable
                 long end = Math.Min(tail, page + pageBytes);
                 byte[] buffer = next is null ? ReadPage(page, spare) : next.GetAwaiter().GetResult();
                 byte[]? free = spare == buffer ? null : spare;
-                next = readsAhead && IsWritten(end) ? Task.Factory.StartNew(
-                    () => ReadPage(end, free), default, TaskCreationOptions.LongRunning, TaskScheduler.Default) : null;
+                next = readsAhead && IsWritten(end) ? TryStartReading(end, free) : null;
                 var records = new RawRecords(_device, buffer.AsSpan((int)(from - page), (int)(end - from)), from);
                 while (records.MoveNext())
                     VisitPart(new(records.Address, records.Key, records.Stored, 0), reader, assembled, visitor);
@@ -227,6 +227,14 @@ public sealed partial class FasterBackend : IBackend, IRecordSource, IDisposable
         }
 
         bool IsWritten(long address) => address < tail && (address & -pageBytes) + pageBytes <= _device.WrittenUntil;
+    }
+
+    // Returns null if the system refuses a thread.
+    private Task<byte[]>? TryStartReading(long address, byte[]? buffer)
+    {
+        var read = new Task<byte[]>(() => ReadPage(address, buffer));
+        var thread = new Thread(() => read.RunSynchronously(TaskScheduler.Default)) { IsBackground = true };
+        return FailureScope.TryStartOptional(thread) ? read : null;
     }
 
     private byte[] ReadPage(long address, byte[]? buffer)
