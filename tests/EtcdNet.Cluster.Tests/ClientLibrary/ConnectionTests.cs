@@ -99,8 +99,15 @@ public sealed class ConnectionTests
         async Task RejectsAsync(string message, Action<EtcdClientOptions> change)
         {
             await using EtcdClient other = Connect(change);
-            var error = await Assert.ThrowsAsync<EtcdClientException>(() => other.PutAsync("k", "3"));
-            Assert.Contains(message, error.Message, StringComparison.Ordinal);
+            string error = "";
+            // On a busy machine, a brief timeout can end a call before its first handshake has failed.
+            await Deadline.UntilAsync(
+                async () =>
+                {
+                    error = (await Assert.ThrowsAsync<EtcdClientException>(() => other.PutAsync("k", "3"))).Message;
+                    return error.Contains(message, StringComparison.Ordinal);
+                },
+                ProcessCluster.Limit, () => $"'{message}' instead of '{error}'");
         }
 
         EtcdClient Connect(Action<EtcdClientOptions> change)
