@@ -24,6 +24,7 @@ internal static class ProfileRun
         if (!File.Exists(references))
             throw new FileNotFoundException("dotnet publish src/EtcdNet.Host comes first: it lists the assemblies that the native compiler reads", references);
         using var counted = new TempDirectory();
+        using var audit = new TempDirectory();
         Environment.SetEnvironmentVariable("DOTNET_WritePGOData", "1");
         // Precompiled code is not instrumented.
         Environment.SetEnvironmentVariable("DOTNET_ReadyToRun", "0");
@@ -33,7 +34,9 @@ internal static class ProfileRun
             Console.WriteLine(row.Title);
             string file = counted.At(row.Word);
             Environment.SetEnvironmentVariable("DOTNET_PGODataPath", file);
-            await using Fleet fleet = await Fleet.StartAsync(ServerTarget.EtcdNet, row);
+            // The clusters that init sets up have an audit log.
+            string[] flags = row.Word is "txn-10x10" or "put-100x1" ? ["--etcdnet-audit-log", audit.At(row.Word)] : [];
+            await using Fleet fleet = await Fleet.StartAsync(ServerTarget.EtcdNet, row, flags);
             await row.Prepare(fleet);
             await row.RunAsync(fleet, 0, row.Requests);
             await fleet.StopAsync();

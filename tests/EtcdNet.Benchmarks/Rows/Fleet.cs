@@ -37,8 +37,8 @@ internal sealed class Fleet : IAsyncDisposable
     public RunPlan? Plan { get; set; }
 
     /// <summary>Starts the members and waits for a leader.</summary>
-    public static Task<Fleet> StartAsync(ServerTarget target, Row row) =>
-        StartAsync(new Fleet(target, [.. row.Flags], row.IsSecured ? new TestCertificates() : null, null), row.Members);
+    public static Task<Fleet> StartAsync(ServerTarget target, Row row, params string[] flags) => StartAsync(
+        new Fleet(target, [.. row.Flags, .. flags], row.IsSecured ? new TestCertificates() : null, null), row.Members);
 
     /// <summary>Starts the members, optionally with mutual TLS for peers and for <see cref="Urls"/>.</summary>
     public static Task<Fleet> StartAsync(ServerTarget target, int members, ClusterSecurity? mutualTls) =>

@@ -150,7 +150,7 @@ public sealed class SequentialReadTests : IDisposable
     }
 
     // Each page is a file with four records, which end with their number.
-    private static FasterBackend FivePages(IDisk disk, int memoryBits)
+    private static FasterBackend FivePages(SimDisk disk, int memoryBits)
     {
         disk.CreateDirectory("/store");
         var backend = FasterBackend.Create(disk, "/store", s_small with { MemoryBits = memoryBits, SegmentBits = 21 });
