@@ -1,4 +1,6 @@
+using EtcdNet.Benchmarks.Kubernetes;
 using EtcdNet.Benchmarks.Rows;
+using EtcdNet.Testing.Certificates;
 using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Benchmarks.Profiles;
@@ -14,7 +16,7 @@ internal static class ProfileRun
     [
         "put-10x10", "put-100x1", "txn-10x10", "range-10x10", "range-100x1", "range-1000-pairs", "range-tls", "cluster-put-all", "cluster-range-all",
         "lease-one-stream", "lease-new-streams", "watch-create", "events-one-key", "events-many-keys", "json-put", "json-range", "put-one", "large-put", "kubernetes",
-        "put-1000x1", "store-100000", "tool-put", "tool-range", "v2-set", "v2-get",
+        "put-1000x1", "store-100000", "v2-set", "v2-get",
     ];
 
     /// <summary>Runs the rows and writes the profile.</summary>
@@ -43,6 +45,8 @@ internal static class ProfileRun
             if (!File.Exists(file))
                 throw new InvalidOperationException("the server wrote no profile; unset ETCDNET_BINARY");
         }
+        await RunKubernetesAsync(counted.At("go-1"), members: 1);
+        await RunKubernetesAsync(counted.At("go-3"), members: 3);
 
         using var program = new ProgramMetadata(Assemblies(references));
         var writer = new ProfileWriter(program);
@@ -51,6 +55,24 @@ internal static class ProfileRun
             writer.Add(method);
         writer.Save(output);
         Console.WriteLine($"{writer.Count} methods");
+    }
+
+    /// <summary>Runs the Kubernetes load through etcd's Go client, with mutual TLS.</summary>
+    private static async Task RunKubernetesAsync(string file, int members)
+    {
+        if (Generator.Program.Obstacle is { } obstacle)
+            throw new InvalidOperationException(obstacle);
+        Console.WriteLine($"Kubernetes, members: {members}");
+        Environment.SetEnvironmentVariable("DOTNET_PGODataPath", file);
+        using var security = new ClusterSecurity();
+        await using Fleet fleet = await Fleet.StartAsync(ServerTarget.EtcdNet, members, security);
+        KubernetesOptions options = KubernetesOptions.Parse(["3000", "--seconds", "20", "--compact-every", "8"])!;
+        await using (var load = new Generator(options, fleet.Urls, security))
+        {
+            await load.FillAsync();
+            await load.RunAsync(static _ => Task.CompletedTask);
+        }
+        await fleet.StopAsync();
     }
 
     private static List<MethodProfile> Read(string path)

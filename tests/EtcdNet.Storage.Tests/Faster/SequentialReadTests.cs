@@ -2,10 +2,10 @@ using System.Buffers;
 using System.Buffers.Binary;
 using EtcdNet.StateMachine;
 using EtcdNet.StateMachine.Mvcc;
-using EtcdNet.Storage.Disk;
 using EtcdNet.Storage.Faster;
 using EtcdNet.Storage.Records;
 using EtcdNet.Storage.Tests.Support;
+using EtcdNet.Testing;
 
 namespace EtcdNet.Storage.Tests.Faster;
 
