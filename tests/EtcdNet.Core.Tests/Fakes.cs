@@ -15,6 +15,7 @@ internal static class Deadline
     public static async Task UntilAsync(Func<bool> condition, string what, TimeSpan? limit = null)
     {
         long end = Environment.TickCount64 + (long)(limit ?? Limit).TotalMilliseconds;
+        using var polls = new PeriodicTimer(TimeSpan.FromMilliseconds(2));
         for (int checks = 0; !condition(); checks++)
         {
             Assert.True(Environment.TickCount64 < end, $"waited too long for: {what}");
@@ -22,7 +23,7 @@ internal static class Deadline
             if (checks < YieldsMax)
                 await Task.Yield();
             else
-                await Task.Delay(2);
+                await polls.WaitForNextTickAsync();
         }
     }
 }

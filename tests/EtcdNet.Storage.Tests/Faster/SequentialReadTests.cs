@@ -2,6 +2,7 @@ using System.Buffers;
 using System.Buffers.Binary;
 using EtcdNet.StateMachine;
 using EtcdNet.StateMachine.Mvcc;
+using EtcdNet.Storage.Disk;
 using EtcdNet.Storage.Faster;
 using EtcdNet.Storage.Records;
 using EtcdNet.Storage.Tests.Support;
