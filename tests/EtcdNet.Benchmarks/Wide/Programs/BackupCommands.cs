@@ -78,16 +78,16 @@ internal static class BackupCommands
     private static CommandRow Row(
         string name, Func<Store, Task<string>> run, Func<Store, string, Task<bool>> check,
         Func<Store, Task>? prepare = null) => new(name, run, check)
-    {
-        PrepareAsync = async store =>
         {
-            if (Directory.Exists(Work(store, "")))
-                Directory.Delete(Work(store, ""), recursive: true);
-            Directory.CreateDirectory(Work(store, ""));
-            await store.Side.SharedAsync("snapshot", () => SaveAsync(store, Snapshot(store)));
-            await (prepare?.Invoke(store) ?? Task.CompletedTask);
-        },
-    };
+            PrepareAsync = async store =>
+            {
+                if (Directory.Exists(Work(store, "")))
+                    Directory.Delete(Work(store, ""), recursive: true);
+                Directory.CreateDirectory(Work(store, ""));
+                await store.Side.SharedAsync("snapshot", () => SaveAsync(store, Snapshot(store)));
+                await (prepare?.Invoke(store) ?? Task.CompletedTask);
+            },
+        };
 
     private static string Snapshot(Store store) => store.Files.At("snapshot.db");
 

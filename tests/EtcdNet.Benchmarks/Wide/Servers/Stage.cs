@@ -71,7 +71,8 @@ internal sealed record Stage(string Kind, string Prefix)
                 var login = new AuthenticateRequest { Name = user, Password = ClusterSecurity.Password };
                 return (await caller.CallAsync<AuthenticateResponse>("Auth/Authenticate", login)).Token;
             }),
-        }) with { UsesToken = true };
+        }) with
+        { UsesToken = true };
 
     /// <summary>Returns a row that measures in its own way.</summary>
     public WideRow Row(string name, Func<Bench, Task<Cost>> measure)

@@ -54,7 +54,8 @@ internal static class WriteRows
                 Key = keys == 1 ? b.Key(name, n) : Dataset.Prefix($"{name}/{n}"),
                 RangeEnd = keys == 1 ? ByteString.Empty : Dataset.PrefixEnd($"{name}/{n}"),
                 PrevKv = prevKv,
-            }) { Count = calls }.Expect<DeleteRangeResponse>(response => response.Deleted == keys);
+            })
+            { Count = calls }.Expect<DeleteRangeResponse>(response => response.Deleted == keys);
             return stage
                 .After(b => b.FillAsync(
                     keys * calls, n => Kv.PutOp(b, b.Key(keys == 1 ? name : $"{name}/{n / keys}", n), n).RequestPut))
@@ -116,6 +117,7 @@ internal static class WriteRows
             .Row(keys.Size, new Rpc("KV/Compact", (b, n) => new CompactionRequest
             {
                 Revision = b.Mark + ((n + 1) * keys.Count / Filler.PutsPerTxn), Physical = true,
-            }) { Count = versions }.Large(Rpc.One));
+            })
+            { Count = versions }.Large(Rpc.One));
     }
 }
