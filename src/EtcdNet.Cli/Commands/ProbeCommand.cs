@@ -21,7 +21,10 @@ internal static class ProbeCommand
             ClientOptions options = await ClientCommand.ReadOptionsAsync(call, flags).ConfigureAwait(false);
             ClusterReport report = await measure(options).ConfigureAwait(false);
             foreach (string unused in report.UnusedEndpoints)
-                call.Terminal.ErrorStream.WriteLine(new Cell("Warning: ", Tone.Warning), $"ignoring {unused}");
+            {
+                call.Terminal.ErrorStream.WriteLine(
+                    new Cell("Warning: ", Tone.Warning), $"ignoring an endpoint: {unused}");
+            }
             return WithConnection(report, options, call);
         }
         catch (ConfigurationException error)

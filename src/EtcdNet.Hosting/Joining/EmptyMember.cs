@@ -137,6 +137,8 @@ internal sealed class EmptyMember(JoinSession session, WaitReporter reporter, Pr
             // The listing may have been slow, so the peers are asked once more.
             (_plannedAt, mayBootstrap) = (session.Time.GetTimestamp(), false);
         }
+        if (_plan.Wait is { Kind: "choice" } && JoinRules.FindSkippedRestore(bootstrap) is { } skipped)
+            return skipped;
         return _plan.Wait ?? JoinRules.CheckPlans(Card(), bootstrap) ?? (mayBootstrap
             ? null
             : new JoinStep.Wait("peers", "all listed members are empty, and will bootstrap in a few seconds"));

@@ -77,6 +77,13 @@ public sealed class JoinRules
                 + "restart this member");
     }
 
+    /// <summary>Returns the advice for an empty member if another initial member was restored, or null.</summary>
+    public static JoinStep.Wait? FindSkippedRestore(JoinStep.Bootstrap bootstrap) =>
+        bootstrap.Members.FirstOrDefault(static card => card.Member?.Record?.IsRestored() == true) is { } peer
+            ? new JoinStep.Wait("restore", $"{peer.Name} was restored and waits for this member, which is empty; "
+                + "restore this member in the same way. If the restored data is not needed, move it away")
+            : null;
+
     /// <summary>Returns why the initial members cannot bootstrap with this plan, or null if they can.</summary>
     public static JoinStep.Wait? CheckPlans(JoinCard own, JoinStep.Bootstrap bootstrap)
     {

@@ -56,6 +56,30 @@ public sealed partial class WipedServerTests
         Assert.Equal("", await site.RunAsync("etcdnet get /late"));
     }
 
+    [Fact]
+    public async Task A_member_that_a_restore_has_skipped_asks_for_the_same_restore()
+    {
+        await using var site = new Site();
+        await site.CreateAsync();
+        await site.SaveAsync();
+        await site.RunAsync("rm -r host?/lib/*");
+        await RestoreAsync(1);
+        await RestoreAsync(2);
+        foreach (int host in (int[])[1, 2, 3])
+            await site.TakeAsync(new("start", Step.Start, host));
+        await UntilLoggedAsync(site, "was restored and waits for this member, which is empty", 3);
+        Assert.False(site.HasLogged(3, "all members are empty"));
+
+        await RestoreAsync(3);
+
+        await Deadline.UntilAsync(
+            async () => (await site.TryAsync("etcdnet get /late --print-value-only")).Output == "2\n", Site.Limit,
+            () => site.Logs);
+
+        Task RestoreAsync(int host) =>
+            site.RunAsync($"cd host{host}; etcdnet snapshot restore ../cluster/saved.db --config-file etc/etcdnet.yml");
+    }
+
     private static async Task WipeAsync(Site site, string directories, params int[] hosts)
     {
         foreach (int host in hosts)
