@@ -1,4 +1,5 @@
 using Microsoft.AspNetCore.Http;
+using Microsoft.AspNetCore.Http.Features;
 
 namespace EtcdNet.Api.Http;
 
@@ -9,6 +10,10 @@ namespace EtcdNet.Api.Http;
 /// </summary>
 internal static class PathCleaner
 {
+    /// <summary>Returns the raw request target. In the native build, the indexer is much cheaper than Get.</summary>
+    public static string RawTarget(this HttpContext context) =>
+        ((IHttpRequestFeature)context.Features[typeof(IHttpRequestFeature)]!).RawTarget;
+
     /// <summary>Returns the redirect location, or null if the path is already canonical.</summary>
     /// <param name="target">The raw request target.</param>
     public static string? Of(string target)

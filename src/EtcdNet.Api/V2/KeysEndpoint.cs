@@ -190,7 +190,7 @@ internal sealed class KeysEndpoint(
         MemoryReservation memory = context.Memory();
         long causeChars = result.Error?.Cause.Length ?? 0;
         memory.Resize(Math.Max(memory.Bytes, EventWriter.MemoryFor(result.Event) + (sizeof(char) * causeChars)));
-        if (causeChars > EventWriter.ChunkChars)
+        if (causeChars > EventWriter.ShortCauseCharsMax)
         {
             await admission.ChargeErrorAsync(causeChars).ConfigureAwait(false);
             await new EventWriter(context, time, context.RequestAborted).WriteErrorAsync(result.Error!, result.Index)
@@ -199,7 +199,7 @@ internal sealed class KeysEndpoint(
         }
         if (result.Error is { } error)
         {
-            V2Responses.WriteKeyError(context, error.Code, EventWriter.WithoutPrefix(error.Cause), result.Index);
+            V2Responses.WriteKeyError(context, error.Code, EventWriter.WithoutPrefix(error.Cause).Span, result.Index);
             return;
         }
         V2Event change = result.Event;

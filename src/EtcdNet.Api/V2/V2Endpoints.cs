@@ -12,7 +12,6 @@ using EtcdNet.Peer.Transport;
 using EtcdNet.StateMachine.Errors;
 using EtcdNet.Transport;
 using Microsoft.AspNetCore.Http;
-using Microsoft.AspNetCore.Http.Features;
 using Serilog;
 
 namespace EtcdNet.Api.V2;
@@ -120,7 +119,7 @@ internal sealed class V2Endpoints
             return V2Responses.WriteErrorAsync(context, StatusCodes.Status503ServiceUnavailable, reason);
         if ((state & ServingState.Redirecting) != 0)
             DrainIfRedirecting(GrpcConnection.Of(context.Features));
-        if (DecodePath(context.Features.Get<IHttpRequestFeature>()!.RawTarget) is not { } path)
+        if (DecodePath(context.RawTarget()) is not { } path)
             HttpResponseWriter.Plain(context, StatusCodes.Status400BadRequest, "400 Bad Request");
         else if (Below(path, "/v2/keys") is { } key)
             return _keys.HandleAsync(context, key);

@@ -75,6 +75,8 @@ internal sealed class V2Form
     {
         if (string.IsNullOrEmpty(contentType))
             return false;
+        if (contentType == FormType)
+            return true;
         string type = contentType.Split(';', 2)[0].Trim();
         // A malformed type may be meant as a form, and ignoring its body would store an empty value. Go also accepts a
         // type without a subtype.

@@ -21,7 +21,7 @@ internal static class V2Responses
     }
 
     /// <summary>Writes an error of /v2/keys, which has a code and the index of the store.</summary>
-    public static void WriteKeyError(HttpContext context, int code, string cause, ulong index = 0)
+    public static void WriteKeyError(HttpContext context, int code, ReadOnlySpan<char> cause, ulong index = 0)
     {
         StringBuilder body = BeginKeyError(context, new StringBuilder(), code, index);
         if (cause.Length > 0)

@@ -1,6 +1,7 @@
 using System.Net;
 using System.Text;
 using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.StateMachine.V2;
 
 namespace EtcdNet.Core.V2;
 
@@ -25,9 +26,8 @@ public static class V2Limits
     /// <summary>The maximum number of v2 watches per member.</summary>
     public const int WatchersMax = 10_000;
 
-    // Upper bounds in bytes: the JSON of a v2 node, not counting its key and value, and one JSON-escaped character.
+    // An upper bound of the JSON of a v2 node, not counting its key and value.
     private const int NodeBytes = 256;
-    private const int EscapeBytes = 6;
 
     // The length of the internal prefix (/1 or /2) that begins every path and that clients do not see.
     private const int PrefixBytes = 2;
@@ -44,19 +44,12 @@ public static class V2Limits
     /// <summary>Estimates how much a request adds to the store, assuming that it creates every parent.</summary>
     internal static long Growth(Request request) => request.Method == "DELETE" || IsRefresh(request)
         ? 0
-        : JsonBytes(request.Val) + (request.Path.AsSpan().Count('/') * (NodeBytes + (2 * JsonBytes(request.Path))));
+        : JsonSize.Of(request.Val)
+            + (request.Path.AsSpan().Count('/') * (NodeBytes + (2 * JsonSize.Of(request.Path))));
 
     // A refresh only changes a TTL and adds no data. A request that creates a key ignores the refresh option.
     private static bool IsRefresh(Request request) =>
         request is { Refresh: true, Method: "PUT" } and not { HasPrevExist: true, PrevExist: false };
-
-    private static long JsonBytes(string text)
-    {
-        long bytes = 0;
-        foreach (char c in text)
-            bytes += c is < ' ' or > '~' or '"' or '\\' or '<' or '>' or '&' or '\'' or '+' or '`' ? EscapeBytes : 1;
-        return bytes;
-    }
 
     private static V2RejectedException BadRequest(string message) => new((int)HttpStatusCode.BadRequest, message);
 }
