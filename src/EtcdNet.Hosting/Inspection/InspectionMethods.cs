@@ -18,6 +18,9 @@ internal static class InspectionMethods
 {
     private const RpcTraits AboutMember = RpcTraits.Diagnostic | RpcTraits.OnLearner;
 
+    // Describing this much takes about a millisecond if it consists of the smallest fields.
+    private const int ShortValueBytesMax = 16 << 10;
+
     public static IReadOnlyList<GrpcMethod> Of(CallGate gate, RunningMember member, Lazy<InspectionService> service) =>
     [
         Unary(gate, "Session", SessionRequest.Parser, (request, call) => service.Value.SessionAsync(request, call),
@@ -44,7 +47,8 @@ internal static class InspectionMethods
         if ((await member.Services.Kv.RangeAsync(range, call).ConfigureAwait(false)).Kvs is not [{ Value: var value }])
             return new DescribeResponse();
         await call.Memory.ReserveAsync(KubernetesValue.MemoryFor(value.Span), call.Cancellation).ConfigureAwait(false);
-        await LongWork.Medium.EnterAsync(call.Cancellation);
+        if (value.Length > ShortValueBytesMax)
+            await LongWork.Medium.EnterAsync(call.Cancellation);
         return new DescribeResponse { Text = KubernetesValue.Describe(value.Span) ?? "" };
     }
 

@@ -1,9 +1,10 @@
 using System.Buffers;
+using System.Buffers.Binary;
 using System.Security.Cryptography;
 using System.Text;
 using System.Text.Unicode;
+using EtcdNet.Memory;
 using EtcdNet.Runtime;
-using Google.Protobuf;
 using WireType = Google.Protobuf.WireFormat.WireType;
 
 namespace EtcdNet.Operations.Diagnostics;
@@ -18,16 +19,15 @@ internal sealed class KubernetesValue
     public const int LengthMax = 2 << 20;
     public const int FieldsMax = 100_000;
 
-    // A wrong guess can cost an exception. After this many, bytes are no longer tried as messages.
-    private const int FailuresMax = 1000;
     private const int HexRowBytes = 32;
+    private const int VarintBytesMax = 10;
 
     private static readonly SearchValues<byte> Controls =
         SearchValues.Create([.. Enumerable.Range(0, ' ').Except(['\t', '\n', '\r']).Select(code => (byte)code)]);
 
-    private readonly StringBuilder _text = new();
     private readonly int _lengthMax;
-    private int _failures;
+    private byte[] _text = [];
+    private int _length;
     private int _fields;
 
     private KubernetesValue(int valueBytes) => _lengthMax = LengthFor(valueBytes);
@@ -45,15 +45,17 @@ internal sealed class KubernetesValue
         if (!value.StartsWith("k8s\0"u8))
             return null;
         var writer = new KubernetesValue(value.Length);
-        if (writer.Parse(value[4..].ToArray()) is not [{ Number: 1 } type, { Number: 2 } body, .. var rest]
-            || writer.Parse(type.Bytes) is not [_, ..] names || writer.Parse(body.Bytes) is not { } fields)
-            return null;
-        writer.WriteFields(names, Shape.Type, 0);
-        writer.WriteFields(fields, Shape.Resource, 0);
-        writer.WriteFields(rest, Shape.Type, 0);
-        if (writer._text.Length >= writer._lengthMax)
-            writer._text.Append($"The rest is not shown. Value: {Fingerprint(value)}\n");
-        return writer._text.ToString();
+        byte[] copy = BoundedArrayPool.Instance.Rent(value.Length);
+        try
+        {
+            value.CopyTo(copy);
+            return writer.Write(new(copy, 0, value.Length));
+        }
+        finally
+        {
+            BoundedArrayPool.Instance.Return(copy);
+            writer.Release();
+        }
     }
 
     /// <summary>Estimates the most bytes for the copies of a value, of its text and of its parsed fields.</summary>
@@ -109,9 +111,23 @@ internal sealed class KubernetesValue
         _ => (null, Shape.Unknown),
     };
 
+    private string? Write(ArraySegment<byte> value)
+    {
+        if (Parse(value[4..]) is not [{ Number: 1 } type, { Number: 2 } body, .. var rest]
+            || Parse(type.Bytes) is not [_, ..] names || Parse(body.Bytes) is not { } fields)
+            return null;
+        Reserve(value.Count + (value.Count / 2));
+        WriteFields(names, Shape.Type, 0);
+        WriteFields(fields, Shape.Resource, 0);
+        WriteFields(rest, Shape.Type, 0);
+        if (_length >= _lengthMax)
+            Append($"The rest is not shown. Value: {Fingerprint(value)}\n");
+        return Encoding.UTF8.GetString(_text, 0, _length);
+    }
+
     private void WriteFields(List<Field> fields, Shape parent, int depth)
     {
-        for (int i = 0; i < fields.Count && _text.Length < _lengthMax; i++)
+        for (int i = 0; i < fields.Count && _length < _lengthMax; i++)
         {
             (int number, long? integer, ArraySegment<byte> bytes) = fields[i];
             (string? name, Shape shape) = Identify(parent, number);
@@ -151,6 +167,8 @@ internal sealed class KubernetesValue
             (string mark, ArraySegment<byte> lines) = bytes[^1] == '\n' ? ("|", bytes[..^1]) : ("|-", bytes);
             WriteBlock(depth, $"{label}: {mark}", EscapeLines(lines));
         }
+        else if (bytes.Count > 0 && !bytes.AsSpan().ContainsAnyExceptInRange((byte)' ', (byte)'~'))
+            WriteLine(depth, label + ": ", bytes);
         else
             WriteLine(depth, $"{label}: {(bytes.Count == 0 ? "\"\"" : Escape(Encoding.UTF8.GetString(bytes)))}");
     }
@@ -158,59 +176,95 @@ internal sealed class KubernetesValue
     private void WriteBlock(int depth, string heading, IEnumerable<string> lines)
     {
         WriteLine(depth, heading);
-        foreach (string line in lines.TakeWhile(_ => _text.Length < _lengthMax))
+        foreach (string line in lines.TakeWhile(_ => _length < _lengthMax))
             WriteLine(depth + 1, line);
     }
 
-    private void WriteLine(int depth, string line)
+    private void WriteLine(int depth, string start, ReadOnlySpan<byte> printable = default)
     {
-        if (_lengthMax - _text.Length is > 0 and var left)
-            _text.Append(' ', 2 * depth).Append(line, 0, Math.Min(line.Length, left)).Append('\n');
+        if (_length >= _lengthMax)
+            return;
+        Reserve(2 * depth);
+        _text.AsSpan(_length, 2 * depth).Fill((byte)' ');
+        int end = _lengthMax + (2 * depth);
+        _length += 2 * depth;
+        Append(start.AsSpan(0, Math.Min(start.Length, end - _length)));
+        Reserve(printable.Length + 1);
+        printable.CopyTo(_text.AsSpan(_length));
+        _length = Math.Min(_length + printable.Length, end);
+        _text[_length++] = (byte)'\n';
     }
 
-    // Reads one level of a message without copying it. Returns null if the bytes are not a message.
+    private void Append(ReadOnlySpan<char> text)
+    {
+        Reserve(Encoding.UTF8.GetByteCount(text));
+        _length += Encoding.UTF8.GetBytes(text, _text.AsSpan(_length));
+    }
+
+    private void Reserve(int bytes)
+    {
+        if (_length + bytes <= _text.Length)
+            return;
+        byte[] larger = BoundedArrayPool.Instance.Rent(Math.Max(_length + bytes, 2 * _length));
+        _text.AsSpan(0, _length).CopyTo(larger);
+        Release();
+        _text = larger;
+    }
+
+    private void Release()
+    {
+        if (_text.Length > 0)
+            BoundedArrayPool.Instance.Return(_text);
+    }
+
+    // Reads one level of a message without copying it. Returns null if the bytes are not a message. With
+    // CodedInputStream, each wrong guess would cost an exception.
     private List<Field>? Parse(ArraySegment<byte> bytes)
     {
-        if (bytes.Array is not { } array || _failures >= FailuresMax)
+        if (bytes.Array is null)
             return null;
-        using var input = new CodedInputStream(array, bytes.Offset, bytes.Count);
-        var fields = new List<Field>();
-        try
+        var fields = new List<Field>(2);
+        while (bytes.Count > 0)
         {
-            while (input.ReadTag() is not 0 and var tag)
+            if (ReadVarint(ref bytes) is not (>= 8 and <= uint.MaxValue and var tag) || ++_fields > FieldsMax)
+                return null;
+            int number = (int)(tag >> 3);
+            switch ((WireType)(tag & 7))
             {
-                if (++_fields > FieldsMax)
+                case WireType.Varint when ReadVarint(ref bytes) is { } integer:
+                    fields.Add(new(number, integer, default));
+                    break;
+                case WireType.Fixed64 when BinaryPrimitives.TryReadInt64LittleEndian(bytes, out long wide):
+                    fields.Add(new(number, wide, default));
+                    bytes = bytes[sizeof(long)..];
+                    break;
+                case WireType.Fixed32 when BinaryPrimitives.TryReadInt32LittleEndian(bytes, out int narrow):
+                    fields.Add(new(number, narrow, default));
+                    bytes = bytes[sizeof(int)..];
+                    break;
+                case WireType.LengthDelimited when ReadVarint(ref bytes) is >= 0 and var size && size <= bytes.Count:
+                    fields.Add(new(number, null, bytes[..(int)size]));
+                    bytes = bytes[(int)size..];
+                    break;
+                default:
                     return null;
-                int number = WireFormat.GetTagFieldNumber(tag);
-                switch (WireFormat.GetTagWireType(tag))
-                {
-                    case WireType.Varint:
-                        fields.Add(new(number, input.ReadInt64(), default));
-                        break;
-                    case WireType.Fixed64:
-                        fields.Add(new(number, input.ReadSFixed64(), default));
-                        break;
-                    case WireType.Fixed32:
-                        fields.Add(new(number, input.ReadSFixed32(), default));
-                        break;
-                    case WireType.LengthDelimited:
-                        // Positions are indexes into the array. The content follows the last byte of its length.
-                        int start = (int)input.Position;
-                        input.SkipLastField();
-                        start += array.AsSpan(start).IndexOfAnyInRange((byte)0, (byte)0x7f) + 1;
-                        fields.Add(new(number, null, new(array, start, (int)input.Position - start)));
-                        break;
-                    default:
-                        return null;
-                }
             }
-            return fields;
         }
-        catch (InvalidProtocolBufferException)
+        return fields;
+    }
+
+    private static long? ReadVarint(ref ArraySegment<byte> bytes)
+    {
+        long value = 0;
+        for (int i = 0; i < Math.Min(bytes.Count, VarintBytesMax); i++)
         {
-            _failures++;
-            return null;
+            value |= (long)(bytes[i] & 0x7f) << (7 * i);
+            if (bytes[i] >= 0x80)
+                continue;
+            bytes = bytes[(i + 1)..];
+            return value;
         }
+        return null;
     }
 
     private static bool IsText(ReadOnlySpan<byte> bytes) => !bytes.ContainsAny(Controls) && Utf8.IsValid(bytes);
