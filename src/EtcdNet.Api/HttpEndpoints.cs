@@ -32,6 +32,7 @@ public sealed class HttpEndpoints
     private bool hasLoggedV2Hint;
     private DebugVars? vars;
     private LogLevelEndpoint? logLevel;
+    private Tuple<ClusterVersions, string>? versionBody;
 
     /// <summary>
     /// Registers the promhttp_* metrics, so create only one instance per <paramref name="registry"/>.
@@ -69,12 +70,13 @@ public sealed class HttpEndpoints
         // The console is for its own origin only, so --cors does not apply to it.
         bool isConsole = console is not null && ConsoleEndpoint.Owns(context.Request.Path);
         if (isConsole ? access.TryRejectForConsole(context) : access.TryRespond(context)) return;
-        if (PathCleaner.Of(context.Features.Get<IHttpRequestFeature>()!.RawTarget) is { } place)
+        if (PathCleaner.Of(context.RawTarget()) is { } place)
         {
             HttpResponseWriter.MovedTo(context, place);
             return;
         }
-        if (MonitoringCertificate.Is(context.Features.Get<ITlsConnectionFeature>()?.ClientCertificate))
+        if (context.Features[typeof(ITlsConnectionFeature)] is ITlsConnectionFeature tls
+            && MonitoringCertificate.Is(tls.ClientCertificate))
         {
             if (!await TryHandleAsync(context))
                 HttpResponseWriter.Text(context, StatusCodes.Status403Forbidden, MonitoringCertificate.Denial + "\n");
@@ -137,21 +139,17 @@ public sealed class HttpEndpoints
 
     /// <summary>Returns the body of /version for the peer port, which also reports the state of the v2 store.</summary>
     public string PeerVersionJson(V2Support support) =>
-        JsonObject([.. VersionFields(), $"\"etcdnetV2\":{(int)support}"]);
+        JsonObject([.. VersionFields(versions()), $"\"etcdnetV2\":{(int)support}"]);
 
     private static string JsonObject(string[] fields) => "{" + string.Join(',', fields) + "}";
 
-    private string[] VersionFields()
-    {
-        var known = versions();
-        return
-        [
-            $"\"etcdserver\":{JsonText.Quote(known.Server)}",
-            $"\"etcdcluster\":{JsonText.Quote(known.Cluster ?? "not_decided")}",
-            $"\"storage\":{JsonText.Quote(known.Storage ?? "")}",
-            $"\"etcdnet\":{JsonText.Quote(Versions.EtcdNet)}",
-        ];
-    }
+    private static string[] VersionFields(ClusterVersions known) =>
+    [
+        $"\"etcdserver\":{JsonText.Quote(known.Server)}",
+        $"\"etcdcluster\":{JsonText.Quote(known.Cluster ?? "not_decided")}",
+        $"\"storage\":{JsonText.Quote(known.Storage ?? "")}",
+        $"\"etcdnet\":{JsonText.Quote(Versions.EtcdNet)}",
+    ];
 
     private Task RejectV2Async(HttpContext context)
     {
@@ -162,6 +160,11 @@ public sealed class HttpEndpoints
         return Task.CompletedTask;
     }
 
-    private void WriteVersion(HttpContext context) =>
-        HttpResponseWriter.Write(context, StatusCodes.Status200OK, "application/json", JsonObject(VersionFields()));
+    private void WriteVersion(HttpContext context)
+    {
+        ClusterVersions known = versions();
+        if (versionBody is not { } body || body.Item1 != known)
+            versionBody = body = Tuple.Create(known, JsonObject(VersionFields(known)));
+        HttpResponseWriter.Write(context, StatusCodes.Status200OK, "application/json", body.Item2);
+    }
 }

@@ -25,14 +25,17 @@ internal static class DidYouMean
         int[] row = [.. Enumerable.Range(0, b.Length + 1)];
         for (int i = 1; i <= a.Length; i++)
         {
-            int diagonal = row[0];
+            int diagonal = row[0], least = i;
             row[0] = i;
             for (int j = 1; j <= b.Length; j++)
             {
                 int replaced = diagonal + (char.ToLowerInvariant(a[i - 1]) == char.ToLowerInvariant(b[j - 1]) ? 0 : 1);
                 diagonal = row[j];
                 row[j] = Math.Min(replaced, Math.Min(row[j], row[j - 1]) + 1);
+                least = Math.Min(least, row[j]);
             }
+            if (least > ChangesMax)
+                return least;
         }
         return row[b.Length];
     }

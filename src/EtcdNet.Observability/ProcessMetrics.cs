@@ -13,13 +13,28 @@ public static class ProcessMetrics
     /// <summary>Registers the metrics. They are read on each scrape and cost nothing between scrapes.</summary>
     public static void Define(CollectorRegistry registry)
     {
-        registry.GaugeFrom("os_fd_limit", "The file descriptor limit.", ProcFile.FileDescriptorLimit);
-        registry.GaugeFrom("os_fd_used", "The number of used file descriptors.", () => ProcFile.OpenFileDescriptors());
+        IMetricFactory factory = registry.Factory();
+        Gauge osLimit = factory.CreateGauge("os_fd_limit", "The file descriptor limit.");
+        Gauge osUsed = factory.CreateGauge("os_fd_used", "The number of used file descriptors.");
         registry.CounterFrom("process_cpu_seconds_total", "Total user and system CPU time spent in seconds.", ProcFile.CpuSeconds);
-        registry.GaugeFrom("process_max_fds", "Maximum number of open file descriptors.", ProcFile.FileDescriptorLimit);
-        registry.CounterFrom("process_network_receive_bytes_total", "Number of bytes received by the process over the network.", () => ProcFile.NetworkBytes().Received);
-        registry.CounterFrom("process_network_transmit_bytes_total", "Number of bytes sent by the process over the network.", () => ProcFile.NetworkBytes().Sent);
-        registry.GaugeFrom("process_open_fds", "Number of open file descriptors.", () => ProcFile.OpenFileDescriptors());
+        Gauge limit = factory.CreateGauge("process_max_fds", "Maximum number of open file descriptors.");
+        Counter received = factory.CreateCounter(
+            "process_network_receive_bytes_total", "Number of bytes received by the process over the network.");
+        Counter sent = factory.CreateCounter(
+            "process_network_transmit_bytes_total", "Number of bytes sent by the process over the network.");
+        Gauge used = factory.CreateGauge("process_open_fds", "Number of open file descriptors.");
+        // Each of these files is read once. Listing the descriptors takes long with many connections.
+        registry.AddBeforeCollectCallback(() =>
+        {
+            double descriptorsMax = ProcFile.FileDescriptorLimit(), descriptors = ProcFile.OpenFileDescriptors();
+            osLimit.Set(descriptorsMax);
+            limit.Set(descriptorsMax);
+            osUsed.Set(descriptors);
+            used.Set(descriptors);
+            (double receivedBytes, double sentBytes) = ProcFile.NetworkBytes();
+            received.IncTo(receivedBytes);
+            sent.IncTo(sentBytes);
+        });
         registry.GaugeFrom("process_resident_memory_bytes", "Resident memory size in bytes.", ProcFile.ResidentBytes);
         var started = ProcFile.StartTimeSeconds();
         registry.GaugeFrom("process_start_time_seconds", "Start time of the process since unix epoch in seconds.", () => started);

@@ -7,8 +7,10 @@ internal static class SystemdService
 {
     private const string Suffix = ".service";
 
+    private static string? s_unit;
+
     /// <summary>Returns the name of the unit without its suffix; empty if the process is no such service.</summary>
-    public static string Unit() => UnitOf(
+    public static string Unit() => s_unit ??= UnitOf(
         ProcFile.Lines("/proc/self/cgroup"), Environment.GetEnvironmentVariable, Environment.ProcessId);
 
     /// <inheritdoc cref="Unit"/>

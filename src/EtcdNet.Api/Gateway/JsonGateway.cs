@@ -140,7 +140,7 @@ internal sealed class JsonGateway(FrozenDictionary<string, GrpcMethod> routes, I
     private static async Task CallAsync(
         HttpContext context, GatewayExchange exchange, GatewayResponse response, GrpcMethod method)
     {
-        GrpcLoopback loopback = context.Features.Get<GrpcLoopback>()
+        GrpcLoopback loopback = (GrpcLoopback?)context.Features[typeof(GrpcLoopback)]
             ?? throw new InvalidOperationException("the gateway requires a gRPC host");
         using CancellationTokenRegistration leaving =
             method is { MayWait: true, Name: not KeepAlive } ? GrpcConnection.AbortOnHalfClose(context) : default;

@@ -1,4 +1,3 @@
-using System.Text;
 using EtcdNet.Api.Http;
 using EtcdNet.Core.Consensus;
 using EtcdNet.Core.Logging;
@@ -56,7 +55,8 @@ internal sealed class HealthChecks
         }
         if (!HttpResponseWriter.AllowGet(context)) return true;
 
-        var (healthy, report) = await RunAsync(context, parts[0], wanted);
+        IQueryCollection query = QueryOf(context);
+        var (healthy, report) = await RunAsync(query, parts[0], wanted, context.RequestAborted);
         if (!healthy)
         {
             string reason = report.TrimEnd('\n').Replace("\n", "; ", StringComparison.Ordinal);
@@ -67,7 +67,7 @@ internal sealed class HealthChecks
         }
         else
         {
-            HttpResponseWriter.Text(context, StatusCodes.Status200OK, context.Request.Query.ContainsKey("verbose") ? report + "ok\n" : "ok\n");
+            HttpResponseWriter.Text(context, StatusCodes.Status200OK, query.ContainsKey("verbose") ? report + "ok\n" : "ok\n");
         }
         return true;
     }
@@ -78,33 +78,46 @@ internal sealed class HealthChecks
         return probe.State.HasFlag(ServingState.Diverged) ? Divergence.Error.Message : null;
     }
 
-    private async Task<(bool Healthy, string Report)> RunAsync(HttpContext context, string type, Check[] wanted)
+    /// <summary>Runs the checks. The report is empty if all pass and the query does not ask for it.</summary>
+    private async ValueTask<(bool Healthy, string Report)> RunAsync(
+        IQueryCollection query, string type, Check[] wanted, CancellationToken aborted)
     {
-        var excluded = context.Request.Query["exclude"].ToHashSet(StringComparer.Ordinal);
+        if (query["exclude"] is { Count: > 0 } names)
+            wanted = Exclude(wanted, names.ToHashSet(StringComparer.Ordinal));
+        var healthy = true;
+        var errors = new string?[wanted.Length];
+        for (int i = 0; i < wanted.Length; i++)
+        {
+            errors[i] = await wanted[i].Run(aborted);
+            metrics.ObserveHealthCheck(type, wanted[i].Name, errors[i] is null);
+            healthy &= errors[i] is null;
+        }
+        return (healthy, healthy && !query.ContainsKey("verbose") ? "" : string.Concat(wanted.Zip(errors,
+            static (check, error) => error is null ? $"[+]{check.Name} ok\n" : $"[-]{check.Name} failed: {error}\n")));
+    }
+
+    private Check[] Exclude(Check[] wanted, HashSet<string?> excluded)
+    {
         var unknown = excluded.Where(name => wanted.All(check => check.Name != name)).ToArray();
         if (unknown.Length > 0)
             exclusions.Admit(log)?.With(("exclude", unknown)).Warning("some health checks cannot be excluded");
-        var healthy = true;
-        var report = new StringBuilder();
-        foreach (var check in wanted)
-        {
-            if (excluded.Contains(check.Name)) continue;
-            var error = await check.Run(context.RequestAborted);
-            metrics.ObserveHealthCheck(type, check.Name, error is null);
-            report.Append(error is null ? $"[+]{check.Name} ok\n" : $"[-]{check.Name} failed: {error}\n");
-            healthy &= error is null;
-        }
-        return (healthy, report.ToString());
+        return [.. wanted.Where(check => !excluded.Contains(check.Name))];
     }
+
+    /// <summary>Returns the query, without creating a parser for an empty one.</summary>
+    internal static IQueryCollection QueryOf(HttpContext context) =>
+        context.Request.QueryString.HasValue ? context.Request.Query : QueryCollection.Empty;
 
     /// <summary>Runs a read with a timeout. Returns its error message, or null on success. Never throws.</summary>
     internal static async ValueTask<string?> ReadErrorAsync(Func<CancellationToken, ValueTask> read, CancellationToken aborted)
     {
         using var limited = CancellationTokenSource.CreateLinkedTokenSource(aborted);
-        limited.CancelAfter(Timeout);
         try
         {
-            await read(limited.Token);
+            // Most reads complete at once, and need no timer.
+            ValueTask reading = read(limited.Token);
+            if (!reading.IsCompleted) limited.CancelAfter(Timeout);
+            await reading;
             return null;
         }
         catch (OperationCanceledException)

@@ -32,9 +32,11 @@ internal sealed class LegacyHealth(IHealthProbe probe, ServerMetrics metrics, IL
     /// <summary>Returns why the member is unhealthy, or an empty string if it is healthy.</summary>
     private async ValueTask<string> ReasonAsync(HttpContext context)
     {
-        var query = context.Request.Query;
+        var query = HealthChecks.QueryOf(context);
         var serializable = query["serializable"] == "true";
-        var alarm = probe.Alarms.Order(StringComparer.Ordinal).Reverse().FirstOrDefault(alarm => !query["exclude"].Contains(alarm));
+        var alarm = probe.Alarms is { Count: > 0 } alarms
+            ? alarms.Except(query["exclude"]).Max(StringComparer.Ordinal)
+            : null;
         if (alarm is not null) return $"ALARM {alarm}";
         ServingState state = probe.State;
         if (MemberServing.DataError(state) is { } invalid) return invalid.Message;

@@ -168,10 +168,11 @@ internal sealed class GrpcApplication(
         try
         {
             using var memory = new MemoryReservation(account);
-            if (http.Features.Get<IHttpRequestBodyDetectionFeature>() is { CanHaveBody: true })
+            if (http.Features[typeof(IHttpRequestBodyDetectionFeature)]
+                is IHttpRequestBodyDetectionFeature { CanHaveBody: true })
                 memory.UnreadBytes = Math.Min(http.Request.ContentLength ?? long.MaxValue, buffers.StreamWindow);
-            http.Features.Set(memory);
-            http.Features.Set(loopback);
+            http.Features[typeof(MemoryReservation)] = memory;
+            http.Features[typeof(GrpcLoopback)] = loopback;
             await handler(http).ConfigureAwait(false);
             if (HttpProtocol.IsHttp2(http.Request.Protocol))
                 PendingRead.Cancel(http);
