@@ -20,6 +20,8 @@ internal abstract class FileDiskFile(FileDisk disk, string path, SafeFileHandle 
 
     protected SafeFileHandle Handle => handle;
 
+    public virtual long FindDataEnd() => Length;
+
     public int Read(long offset, Span<byte> buffer)
     {
         int total = 0;

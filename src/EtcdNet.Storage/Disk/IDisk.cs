@@ -112,6 +112,12 @@ public interface IDiskFile : IDisposable
     /// <summary>Whether the file system overwrites written blocks in place, without updating its metadata.</summary>
     bool OverwritesInPlace => false;
 
+    /// <summary>
+    /// Returns an offset from which the rest of the file reads as zeros, without reading it. That is the length if the
+    /// file system cannot tell.
+    /// </summary>
+    long FindDataEnd() => Length;
+
     /// <summary>Fills the buffer from an offset. Stops early only at the end of the file.</summary>
     /// <returns>Bytes read.</returns>
     int Read(long offset, Span<byte> buffer);

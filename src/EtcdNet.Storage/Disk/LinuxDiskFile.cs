@@ -15,6 +15,24 @@ internal sealed class LinuxDiskFile(FileDisk disk, string path, SafeFileHandle h
     public override bool OverwritesInPlace =>
         Native.FileSystemOf(Handle) is Native.FileSystemExt4 or Native.FileSystemXfs;
 
+    // A reserved block counts as data once it is written or cached. Other file systems are not asked, because some,
+    // such as ZFS, have reported unsynced data as a hole.
+    public override long FindDataEnd()
+    {
+        if (Native.FileSystemOf(Handle) is not (Native.FileSystemExt4 or Native.FileSystemXfs))
+            return Length;
+        for (long end = 0; ;)
+        {
+            long start = Native.Seek(Handle, end, Native.SeekData);
+            if (start < 0)
+                return Marshal.GetLastPInvokeError() == Native.ErrorNoAddress ? end : Length;
+            long hole = Native.Seek(Handle, start, Native.SeekHole);
+            if (hole <= end)
+                return Length;
+            end = hole;
+        }
+    }
+
     public override void Sync()
     {
         Disk.ThrowIfFailed();

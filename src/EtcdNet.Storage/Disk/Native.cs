@@ -25,11 +25,14 @@ internal static partial class Native
     internal const int AllocateReserve = 0;
     internal const int AllocatePunchHoleKeepSize = 2 | 1;
     internal const int AllocateZeroKeepSize = 16 | 1;
+    internal const int SeekData = 3;
+    internal const int SeekHole = 4;
     internal const long FileSystemExt4 = 0xEF53;
     internal const long FileSystemXfs = 0x58465342;
     internal const int ErrorNoEntry = 2;
     internal const int ErrorInterrupted = 4;
     internal const int ErrorInputOutput = 5;
+    internal const int ErrorNoAddress = 6;
     internal const int ErrorNotImplemented = 38;
     internal const int ErrorWouldBlock = 11;
     internal const int ErrorTooManyOpenInSystem = 23;
@@ -82,6 +85,9 @@ internal static partial class Native
 
     [LibraryImport("libc", EntryPoint = "fallocate", SetLastError = true)]
     internal static partial int Allocate(SafeHandle file, int mode, long offset, long length);
+
+    [LibraryImport("libc", EntryPoint = "lseek", SetLastError = true)]
+    internal static partial long Seek(SafeHandle file, long offset, int whence);
 
     [LibraryImport("libc", EntryPoint = "posix_fadvise")]
     internal static partial int Advise(SafeHandle file, long offset, long length, int advice);

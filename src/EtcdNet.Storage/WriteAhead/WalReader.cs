@@ -180,7 +180,8 @@ internal sealed class WalReader(IDisk disk, string directory, ulong fromIndex)
         long capacity = file.Length;
         if (header.FileBytes != 0 && capacity < header.FileBytes)
             throw Damaged(name, capacity, $"the file ends here, but it was created with {header.FileBytes} bytes");
-        window.Attach(file, capacity);
+        // Ask before reading, because the zeros that the kernel reads ahead count as data.
+        window.Attach(file, capacity, next is null ? file.FindDataEnd() : capacity);
         long offset = WalSegmentHeader.Bytes;
         uint crc = 0;
         WalRecordType lastType = default;

@@ -10,12 +10,17 @@ internal sealed class WalSegmentWindow : IDisposable
     private byte[] _buffer = BoundedArrayPool.Instance.Rent(WindowBytes);
     private IDiskFile _file = null!;
     private long _capacity;
+    private long _dataEnd;
     private long _start;
     private int _filled;
 
-    internal void Attach(IDiskFile file, long capacity)
+    /// <summary>Starts to read a file.</summary>
+    /// <param name="file">The file.</param>
+    /// <param name="capacity">Its length.</param>
+    /// <param name="dataEnd">Where only zeros follow. They are read on request, but not searched.</param>
+    internal void Attach(IDiskFile file, long capacity, long dataEnd = long.MaxValue)
     {
-        (_file, _capacity) = (file, capacity);
+        (_file, _capacity, _dataEnd) = (file, capacity, dataEnd);
         (_start, _filled) = (0, 0);
     }
 
@@ -59,6 +64,7 @@ internal sealed class WalSegmentWindow : IDisposable
     internal long FindGarbageEnd(long offset, long limit)
     {
         long end = offset;
+        limit = Math.Min(limit, _dataEnd);
         for (ReadOnlySpan<byte> bytes = LoadSome(offset, limit); !bytes.IsEmpty; bytes = LoadSome(offset, limit))
         {
             int last = bytes.LastIndexOfAnyExcept((byte)0);
@@ -97,7 +103,7 @@ internal sealed class WalSegmentWindow : IDisposable
                 BoundedArrayPool.Instance.Replace(ref _buffer, bytes);
 
             _start = offset;
-            _filled = _file.Read(offset, _buffer);
+            _filled = _file.Read(offset, _buffer.AsSpan(0, (int)Math.Clamp(_dataEnd - offset, bytes, _buffer.Length)));
             if (_filled < bytes)
                 return default;
         }
