@@ -37,7 +37,7 @@ public static class DataDirectoryBuilder
         IDisk disk, string dataDirectory, MemberFilesOptions options, WalMetadata identity, StateSource source, Func<EntryId, (HardState State, IReadOnlyList<Entry> Entries)> log)
     {
         using MemberFiles files = OpenNew(disk, dataDirectory, options);
-        files.Start(identity, static (_, _) => { });
+        files.StartWithoutStore(identity);
         IncomingStore incoming = files.BeginInstall();
         incoming.Checkpointer.IsUrgent = true;
         try
@@ -51,7 +51,8 @@ public static class DataDirectoryBuilder
             // As in the WAL writer, the stored commit index must never be ahead of the stored entries.
             files.Wal.SaveSnapshot(new WalSnapshotMark(last.Index, last.Term), state with { Commit = last.Index });
             files.Wal.Save(state, entries);
-            files.CompleteInstall(incoming).Dispose();
+            incoming.Checkpointer.Dispose();
+            incoming.Backend.Dispose();
             return image;
         }
         catch
@@ -69,7 +70,7 @@ public static class DataDirectoryBuilder
     public static void MakeOfLog(IDisk disk, string dataDirectory, MemberFilesOptions options, WalMetadata identity, HardState state, IReadOnlyList<Entry> entries)
     {
         using MemberFiles files = OpenNew(disk, dataDirectory, options);
-        files.Start(identity, static (_, _) => { });
+        files.StartWithoutStore(identity);
         files.Wal.Save(state, entries);
     }
 

@@ -100,8 +100,7 @@ public sealed class MemberFiles : IDisposable
         if (IsNew)
         {
             WalMetadata metadata = identity ?? throw new InvalidOperationException("a new member needs an identity");
-            _wal = Wal.Create(_disk, _directory.Wal, metadata, _options.Wal);
-            _contents = new WalContents { Metadata = metadata, HardState = default, Entries = [], FirstIndex = 1, TornBytes = 0, EndFile = _directory.Wal, EndOffset = 0 };
+            CreateLog(metadata);
             StartEmpty(load);
             _directory.CompleteInitialisation();
             return;
@@ -115,6 +114,13 @@ public sealed class MemberFiles : IDisposable
             StartFromLogAlone(load);
         if (identity is { } expected && expected != Contents.Metadata)
             throw new DataDirectoryException($"{_directory.Root} belongs to member {Contents.Metadata.MemberId:x} of cluster {Contents.Metadata.ClusterId:x}, not to member {expected.MemberId:x} of cluster {expected.ClusterId:x}");
+    }
+
+    /// <summary>Creates a new member without a store, for a caller that only writes the WAL or installs one.</summary>
+    internal void StartWithoutStore(WalMetadata identity)
+    {
+        CreateLog(identity);
+        _directory.CompleteInitialisation();
     }
 
     /// <summary>Creates Raft's stable log from the recovered entries.</summary>
@@ -376,6 +382,16 @@ public sealed class MemberFiles : IDisposable
         Wal.Dispose();
         _wal = null;
         ReadLog(index);
+    }
+
+    private void CreateLog(WalMetadata metadata)
+    {
+        _wal = Wal.Create(_disk, _directory.Wal, metadata, _options.Wal);
+        _contents = new WalContents
+        {
+            Metadata = metadata, HardState = default, Entries = [], FirstIndex = 1, TornBytes = 0,
+            EndFile = _directory.Wal, EndOffset = 0,
+        };
     }
 
     private void StartEmpty(StateLoader load)

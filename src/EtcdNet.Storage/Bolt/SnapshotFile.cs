@@ -12,7 +12,9 @@ public sealed class SnapshotFile : IDisposable
     // Every page size is a multiple of this, so a file length that leaves a remainder of 32 bytes indicates a SHA-256
     // trailer.
     private const int SectorBytes = 512;
-    private const int ChunkBytes = 1 << 20;
+
+    // Small enough to stay in the processor's cache and off the large object heap.
+    private const int ChunkBytes = 64 << 10;
 
     private readonly IDiskFile _file;
     private readonly IDisposable _lock;

@@ -63,17 +63,20 @@ public sealed partial class FasterBackend
             {
                 WritesSummaries = isLarge,
             };
-            uint[] sums =
-                verifier.Extend(checkpoint.BeginAddress, checkpoint.TailAddress, learn: true, progress, summarized);
+            var split = new SplitRecords();
+            var totals = new HybridLogTotals();
+            PartVisitor count = Counter(checkpoint.BeginAddress, split, totals);
+            // Without summaries, the verifier sees every record, so counting them needs no pass of its own.
+            uint[] sums = verifier.Extend(
+                checkpoint.BeginAddress, checkpoint.TailAddress, learn: true, progress, summarized,
+                summarized is null ? count : null);
             CompareSums(device, checkpoint, sums);
             if (summarized is not null)
                 device.Unverified = new UnverifiedPages(device, checkpoint, summarized);
             IndexImageReader? index = options.ReadsIndex ? IndexImageReader.TryOpen(disk, device, checkpoint) : null;
-            var split = new SplitRecords();
-            var totals = new HybridLogTotals();
             // Recover FASTER in the background. The caller can scan the records without it in the meantime.
             Task<FasterKV<RevisionKey, SpanByte>> opening =
-                Task.Run(() => Reopen(device, checkpoint, summarized, options, split, totals));
+                Task.Run(() => Reopen(device, checkpoint, summarized, options, count));
             var backend = new FasterBackend(
                 checkpoint.StoreDirectory, options, device, opening, split, totals, checkpoint)
             {
@@ -96,7 +99,7 @@ public sealed partial class FasterBackend
 
     private static FasterKV<RevisionKey, SpanByte> Reopen(
         StoreDevice device, Checkpoint checkpoint, SummarizedPages? summarized, FasterOptions options,
-        SplitRecords split, HybridLogTotals totals)
+        PartVisitor count)
     {
         var manager = new NoCheckpointManager();
         FasterKV<RevisionKey, SpanByte> store = Build(options, device, manager);
@@ -113,14 +116,23 @@ public sealed partial class FasterBackend
             throw failure;
         if (store.Log.TailAddress != checkpoint.TailAddress || store.Log.BeginAddress != checkpoint.BeginAddress)
             throw device.Damaged(checkpoint.TailAddress, $"recovery of address {checkpoint.TailAddress} ended at {store.Log.TailAddress}");
-        long previousEnd = checkpoint.BeginAddress;
-        StoreFileRecords.Walk(device, checkpoint, summarized, checkpoint.BeginAddress, (in record) =>
+        if (summarized is not null)
+            StoreFileRecords.Walk(device, checkpoint, summarized, checkpoint.BeginAddress, count);
+        return store;
+    }
+
+    // Returns a visitor that notes the records from the begin address on, which can lie within a page.
+    private static PartVisitor Counter(long begin, SplitRecords split, HybridLogTotals totals)
+    {
+        long previousEnd = begin;
+        return (in record) =>
         {
+            if (record.Address < begin)
+                return;
             split.Add(record.Key, record.Stored, record.Address);
             totals.Add(record.Key, previousEnd, record.Address);
             previousEnd = record.Address + record.Bytes;
-        });
-        return store;
+        };
     }
 
     private static void CompareSums(StoreDevice device, Checkpoint checkpoint, uint[] found)

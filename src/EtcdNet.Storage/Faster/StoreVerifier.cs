@@ -43,10 +43,12 @@ internal sealed class StoreVerifier
     /// <param name="learn">True at startup, to register the sectors' checksums with the device.</param>
     /// <param name="progress">Receives the progress; may be null.</param>
     /// <param name="skipped">The pages whose checksums are taken from the manifest without reading them.</param>
+    /// <param name="visitor">Receives each record that is verified; may be null.</param>
     /// <returns>One checksum per page.</returns>
     /// <exception cref="StoreCorruptedException">A record is corrupt or a file ends too early.</exception>
     internal uint[] Extend(
-        long begin, long tail, bool learn = false, ProgressMeter? progress = null, SummarizedPages? skipped = null)
+        long begin, long tail, bool learn = false, ProgressMeter? progress = null, SummarizedPages? skipped = null,
+        PartVisitor? visitor = null)
     {
         long start = _until;
         progress?.Begin("verifying the store", tail - start);
@@ -59,7 +61,7 @@ internal sealed class StoreVerifier
             }
             else
             {
-                Advance(tail, learn);
+                Advance(tail, learn, visitor);
             }
             progress?.Report(_until - start);
         }
@@ -77,16 +79,16 @@ internal sealed class StoreVerifier
     internal void ReadUntil(long tail, Func<bool> shouldStop)
     {
         while (_until < tail && !shouldStop())
-            Advance(tail, learn: false);
+            Advance(tail, learn: false, visitor: null);
     }
 
-    private void Advance(long tail, bool learn)
+    private void Advance(long tail, bool learn, PartVisitor? visitor)
     {
         long page = _until >> _pageBits << _pageBits;
         long pageEnd = page + (1L << _pageBits);
         if (WritesSummaries && _until == Math.Max(page, FirstAddress))
             _summary.Begin();
-        long next = ReadChunk(Math.Min(tail, pageEnd), learn);
+        long next = ReadChunk(Math.Min(tail, pageEnd), learn, visitor);
         // No progress means that the next record is longer than the buffer, so enlarge the buffer.
         if (next == _until)
             _chunk = new byte[_chunk.Length + Math.Min(_chunk.Length, 4 * ChunkBytes)];
@@ -98,7 +100,7 @@ internal sealed class StoreVerifier
     /// <summary>
     /// Verifies the next complete records before an end address, and returns the address that follows them.
     /// </summary>
-    private long ReadChunk(long end, bool learn)
+    private long ReadChunk(long end, bool learn, PartVisitor? visitor)
     {
         long pieceEnd = Math.Min(end, (_until & -StoreDevice.Sector) + _chunk.Length);
         Span<byte> bytes = ReadPart(_until, pieceEnd, learn);
@@ -107,6 +109,7 @@ internal sealed class StoreVerifier
         {
             if (_summary.IsBuilding)
                 _summary.Add(records.Address, records.Key, records.Stored);
+            visitor?.Invoke(new StoredPart(records.Address, records.Key, records.Stored, omittedBytes: 0));
         }
 
         Add((int)((_until >> _pageBits) - _firstPage), bytes[..(int)(records.NextAddress - _until)]);
