@@ -1,4 +1,5 @@
 using System.Security.Cryptography;
+using EtcdNet.Memory;
 using EtcdNet.Raft;
 
 namespace EtcdNet.Operations.Backups;
@@ -30,22 +31,47 @@ internal static class ArchiveFiles
     public static async Task<ArchiveFile?> ReadAsync(
         IBackupTarget target, ArchiveFileName name, CancellationToken cancellation)
     {
-        using var bytes = new MemoryStream();
-        await foreach (ReadOnlyMemory<byte> chunk in target.ReadAsync(name.ToString(), cancellation)
-            .ConfigureAwait(false))
-        {
-            bytes.Write(chunk.Span);
-        }
+        byte[] bytes = await ReadBytesAsync(target, name.ToString(), cancellation).ConfigureAwait(false);
         try
         {
-            IReadOnlyList<Entry> entries = LogArchiveSegment.Read(bytes.GetBuffer().AsMemory(0, (int)bytes.Length));
+            IReadOnlyList<Entry> entries = LogArchiveSegment.Read(bytes);
             return entries.Count > 0 && (entries[0].Index, entries[^1].Index) == (name.First, name.Last)
-                ? new ArchiveFile(name, entries, LogArchiveSegment.ReadMarks(bytes.GetBuffer()))
+                ? new ArchiveFile(name, entries, LogArchiveSegment.ReadMarks(bytes))
                 : null;
         }
         catch (InvalidDataException)
         {
             return null;
+        }
+    }
+
+    // The entries keep the array alive, so it has the exact size.
+    private static async Task<byte[]> ReadBytesAsync(IBackupTarget target, string name, CancellationToken cancellation)
+    {
+        List<ArraySegment<byte>> chunks = [];
+        try
+        {
+            await foreach (ReadOnlyMemory<byte> chunk in target.ReadAsync(name, cancellation).ConfigureAwait(false))
+            {
+                chunks.Add(new(BoundedArrayPool.Instance.Rent(chunk.Length), 0, chunk.Length));
+                chunk.CopyTo(chunks[^1]);
+            }
+            long length = chunks.Sum(static chunk => (long)chunk.Count);
+            byte[] bytes = length <= Array.MaxLength
+                ? LargeObjects.NewBytes((int)length)
+                : throw new IOException($"{name} is too large for a log file");
+            int at = 0;
+            foreach (ArraySegment<byte> chunk in chunks)
+            {
+                chunk.CopyTo(bytes, at);
+                at += chunk.Count;
+            }
+            return bytes;
+        }
+        finally
+        {
+            foreach (ArraySegment<byte> chunk in chunks)
+                BoundedArrayPool.Instance.Return(chunk.Array!);
         }
     }
 }

@@ -1,5 +1,5 @@
-using System.Runtime.InteropServices;
 using System.Security.Cryptography;
+using EtcdNet.Protocol.Wire;
 using EtcdNet.Raft;
 using Google.Protobuf;
 
@@ -46,20 +46,19 @@ public static class LogArchiveSegment
         entries.Select((entry, i) => LengthOf(entry, i == 0 ? marks : 0))
             .Sum(static length => CodedOutputStream.ComputeLengthSize(length) + length) + SHA256.HashSizeInBytes;
 
-    /// <summary>Decodes the entries of a file.</summary>
-    /// <exception cref="InvalidDataException">The checksum does not match.</exception>
+    /// <summary>Decodes the entries of a file. Their data refers to its memory.</summary>
+    /// <exception cref="InvalidDataException">The file is corrupt.</exception>
     public static IReadOnlyList<Entry> Read(ReadOnlyMemory<byte> file)
     {
         int length = file.Length - SHA256.HashSizeInBytes;
         if (length < 0 || !SHA256.HashData(file.Span[..length]).AsSpan().SequenceEqual(file.Span[length..]))
             throw new InvalidDataException("the file is corrupt: its checksum does not match");
         var entries = new List<Entry>();
-        ArraySegment<byte> array = MemoryMarshal.TryGetArray(file, out var shared) ? shared : file.ToArray();
-        using var bytes = new MemoryStream(array.Array!, array.Offset, length, writable: false);
-        while (bytes.Position < bytes.Length)
+        for (var reader = new FieldReader(file.Span[..length]); !reader.AtEnd;)
         {
-            Protocol.Raftpb.Entry entry = Protocol.Raftpb.Entry.Parser.ParseDelimitedFrom(bytes);
-            entries.Add(new Entry((EntryType)entry.Type, entry.Term, entry.Index, entry.Data.Memory));
+            entries.Add(reader.TryReadBytes(out ReadOnlySpan<byte> message)
+                ? ReadEntry(file.Slice(reader.Position - message.Length, message.Length))
+                : throw Malformed());
         }
         return entries;
     }
@@ -76,6 +75,33 @@ public static class LogArchiveSegment
 
         DateTimeOffset ReadTime() => new(input.ReadSFixed64(), TimeSpan.Zero);
     }
+
+    private static Entry ReadEntry(ReadOnlyMemory<byte> message)
+    {
+        const uint TypeTag = 1 << 3, TermTag = 2 << 3, IndexTag = 3 << 3;
+        const uint DataTag = (4 << 3) | (uint)WireFormat.WireType.LengthDelimited;
+        ulong type = 0, term = 0, index = 0;
+        ReadOnlyMemory<byte> data = default;
+        for (var reader = new FieldReader(message.Span); !reader.AtEnd;)
+        {
+            ReadOnlySpan<byte> bytes = default;
+            bool isRead = reader.TryReadTag(out uint tag) && tag switch
+            {
+                TypeTag => reader.TryReadVarint(out type),
+                TermTag => reader.TryReadVarint(out term),
+                IndexTag => reader.TryReadVarint(out index),
+                DataTag => reader.TryReadBytes(out bytes),
+                _ => reader.TrySkip(tag),
+            };
+            if (!isRead)
+                throw Malformed();
+            if (tag == DataTag)
+                data = message.Slice(reader.Position - bytes.Length, bytes.Length);
+        }
+        return new Entry((EntryType)type, term, index, data);
+    }
+
+    private static InvalidDataException Malformed() => new("the file is corrupt: an entry is malformed");
 
     private static int LengthOf(Entry entry, int marks) => MessageOf(entry).CalculateSize() + (marks * MarkFieldBytes);
 

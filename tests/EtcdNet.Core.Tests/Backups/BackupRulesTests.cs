@@ -1,3 +1,4 @@
+using System.Security.Cryptography;
 using EtcdNet.Operations.Backups;
 using EtcdNet.Raft;
 
@@ -126,6 +127,17 @@ public sealed class BackupRulesTests
             Assert.Throws<InvalidDataException>(() => LogArchiveSegment.Read(wrong));
         }
         Assert.Throws<InvalidDataException>(() => LogArchiveSegment.Read(piece.AsMemory(0, 20)));
+    }
+
+    [Theory]
+    [InlineData("05")]
+    [InlineData("0110")]
+    [InlineData("022201")]
+    [InlineData("0100")]
+    public void A_malformed_entry_is_refused_despite_its_checksum(string hex)
+    {
+        byte[] content = Convert.FromHexString(hex), piece = [.. content, .. SHA256.HashData(content)];
+        Assert.Throws<InvalidDataException>(() => LogArchiveSegment.Read(piece));
     }
 
     [Fact]
