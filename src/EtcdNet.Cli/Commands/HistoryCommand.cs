@@ -4,6 +4,7 @@ using EtcdNet.Protocol.Etcdnetpb;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.Mvccpb;
 using EtcdNet.Runtime;
+using EtcdNet.StateMachine.Errors;
 using Google.Protobuf;
 using Grpc.Core;
 
@@ -12,8 +13,9 @@ namespace EtcdNet.Cli.Commands;
 /// <summary><c>etcdnet history</c>.</summary>
 internal static class HistoryCommand
 {
-    // The values of a page are read at the same time.
-    private const int PageVersions = 16;
+    // One transaction reads the values of a page. The maximum is the default of --max-txn-ops.
+    private const int FirstPageVersions = 16, PageVersionsMax = 128;
+    private const int PageBytes = 2 << 20;
     private const int ShownBytesMax = 48;
 
     public static Command Definition { get; } = new("history", "KEY", """
@@ -24,16 +26,19 @@ internal static class HistoryCommand
     private static async Task<int> RunAsync(CommandCall call)
     {
         var listing = new Listing(call, "events");
-        var request = new KeyHistoryRequest { Key = ArgumentEncoding.BytesOf(call, 0), Limit = PageVersions };
+        var request = new KeyHistoryRequest { Key = ArgumentEncoding.BytesOf(call, 0), Limit = FirstPageVersions };
         using ClusterClient client = await ClientCommand.CreatePagingClientAsync(call).ConfigureAwait(false);
         KeyHistoryResponse page;
         Event[] events;
         long? revision = null;
+        int versionsMax = PageVersionsMax;
         do
         {
-            (page, events) = await Listing.ReadAsync(() => ReadAsync(client, request)).ConfigureAwait(false);
+            (page, events) = await Listing.ReadAsync(ReadPageAsync).ConfigureAwait(false);
             revision ??= page.Revision;
             request.BeforeRevision = page.Versions.LastOrDefault()?.ModRevision ?? 0;
+            int largest = events.Select(static change => change.Kv.Value.Length).Append(1).Max();
+            request.Limit = Math.Clamp(PageBytes / largest, 1, versionsMax);
         }
         while (listing.Add(events, page.More, page.Revision, $"{"VERSION",7}  {"SIZE",7}  VALUE", RowOf));
         long compacted = Math.Max(0, page.CompactRevision);
@@ -45,7 +50,27 @@ internal static class HistoryCommand
                     ? $" Read the version of revision {oldest} with --rev {compacted}." : ""));
         }
         return 0;
+
+        async Task<(KeyHistoryResponse, Event[])> ReadPageAsync()
+        {
+            while (true)
+            {
+                try
+                {
+                    return await ReadAsync(client, request).ConfigureAwait(false);
+                }
+                catch (ClientCallException error) when (request.Limit > 1 && IsTooLarge(error))
+                {
+                    request.Limit = versionsMax = request.Limit / 2;
+                }
+            }
+        }
     }
+
+    // Each operation repeats the key, so a long key can make the request too large.
+    private static bool IsTooLarge(ClientCallException error) => error.StatusCode == StatusCode.ResourceExhausted
+        || error.Cause?.Status.Detail == EtcdError.TooManyOps.Message
+        || error.Cause?.Status.Detail == EtcdError.RequestTooLarge.Message;
 
     private static async Task<(KeyHistoryResponse, Event[])> ReadAsync(ClusterClient client, KeyHistoryRequest request)
     {
@@ -59,22 +84,33 @@ internal static class HistoryCommand
             throw new IOException("this endpoint is etcd or a proxy, which cannot list a key's versions. "
                 + "'etcdnet watch KEY --rev REVISION' shows the changes since a retained revision", error);
         }
-        return (page, await Task.WhenAll(page.Versions.Select(EventOfAsync)).ConfigureAwait(false));
+        RangeRequest[] reads = [.. page.Versions.Where(static version => version.Version != 0).Select(version =>
+            new RangeRequest { Key = request.Key, Revision = Math.Max(version.ModRevision, page.CompactRevision) })];
+        var ranges = new Queue<RangeResponse>(await ReadAllAsync(client, reads).ConfigureAwait(false));
+        return (page, [.. page.Versions.Select(EventOf)]);
 
-        async Task<Event> EventOfAsync(KeyHistoryEntry version)
+        Event EventOf(KeyHistoryEntry version)
         {
             if (version.Version == 0)
             {
                 var deleted = new KeyValue { Key = request.Key, ModRevision = version.ModRevision };
                 return new Event { Type = Event.Types.EventType.Delete, Kv = deleted };
             }
-            long revision = Math.Max(version.ModRevision, page.CompactRevision);
-            RangeResponse range = await client
-                .ReadAsync(EtcdMethods.Range, new() { Key = request.Key, Revision = revision }).ConfigureAwait(false);
-            return range.Kvs is [var pair] && pair.ModRevision == version.ModRevision
+            return ranges.Dequeue().Kvs is [var pair] && pair.ModRevision == version.ModRevision
                 ? new Event { Kv = pair }
-                : throw new IOException($"revision {revision} has changed; the cluster may have been restored");
+                : throw new IOException(
+                    $"revision {version.ModRevision} has changed; the cluster may have been restored");
         }
+    }
+
+    private static async Task<IEnumerable<RangeResponse>> ReadAllAsync(ClusterClient client, RangeRequest[] reads)
+    {
+        if (reads.Length <= 1)
+            return reads is [var only] ? [await client.ReadAsync(EtcdMethods.Range, only).ConfigureAwait(false)] : [];
+        var request = new TxnRequest();
+        request.Success.AddRange(reads.Select(static read => new RequestOp { RequestRange = read }));
+        TxnResponse response = await client.ReadAsync(EtcdMethods.Txn, request).ConfigureAwait(false);
+        return response.Responses.Select(static result => result.ResponseRange);
     }
 
     private static (string, string) RowOf(Event change) => ($"{change.Kv.ModRevision}", change.Kv.Version == 0

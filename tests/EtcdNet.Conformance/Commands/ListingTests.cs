@@ -103,6 +103,29 @@ public sealed class ListingTests
             """);
     }
 
+    [Theory]
+    [InlineData("--max-txn-ops=128", 1, 0)]
+    [InlineData("--max-txn-ops=5", 1, 0)]
+    [InlineData("--max-txn-ops=1", 1, 0)]
+    [InlineData("--max-request-bytes=20000", 5000, 0)]
+    [InlineData("--max-txn-ops=128", 1, 1_400_000)]
+    public async Task History_adapts_its_pages_to_the_limits(string flag, int keyBytes, int oldValueBytes)
+    {
+        ServerTarget.RequireEtcdNet();
+        await using ServerProcess server = await ServerProcess.StartAsync(ServerTarget.EtcdNet, null, flag);
+        using var client = new EtcdClient(server.ClientUrl);
+        string key = new('k', keyBytes);
+        string[] values = [.. Enumerable.Range(0, 200).Select(i => $"{i}".PadRight(i < 30 ? oldValueBytes : 0))];
+        foreach (string value in values)
+            _ = (await client.PutAsync(key, value)).Answer;
+
+        var history = JsonElement.Parse(await RunAsync(server, "history", key, "-w", "json"));
+        Assert.Equal(
+            values.Reverse().Select(static value => Bytes(value).ToBase64()),
+            history.GetProperty("events").EnumerateArray()
+                .Select(static each => each.GetProperty("kv").GetProperty("value").GetString()));
+    }
+
     [Fact]
     public async Task Only_etcdnet_decodes_and_lists()
     {
