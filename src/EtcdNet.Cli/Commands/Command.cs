@@ -50,9 +50,8 @@ internal sealed record Command(string Name, string Words, string Help, IReadOnly
 
     /// <summary>Returns a flag's one-letter names. A server flag has none, even if a command shares its name.</summary>
     public static IEnumerable<string> LettersOf(Flag flag) =>
-        ReferenceEquals(FlagTable.ByName.GetValueOrDefault(flag.Name), flag)
-            ? []
-            : Letters.Where(letter => letter.Value == flag.Name).Select(static letter => letter.Key);
+        Letters.GetValueOrDefault(flag.Name[..1]) == flag.Name
+        && !ReferenceEquals(FlagTable.ByName.GetValueOrDefault(flag.Name), flag) ? [flag.Name[..1]] : [];
 
     /// <summary>Creates a flag that is off by default.</summary>
     public static Flag Switch(string name, string help) => Flag(name, FlagKind.Bool, "false", help);

@@ -4,6 +4,7 @@ using System.Text;
 using System.Text.Json;
 using EtcdNet.Api.V2;
 using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Protocol.Mvccpb;
 using Google.Protobuf;
 using Field = (string Name, object? Value);
 
@@ -14,6 +15,8 @@ namespace EtcdNet.Cli.Commands;
 /// </summary>
 internal static class EtcdctlJson
 {
+    private const int PendingBytesMax = 48 << 10;
+
     /// <summary>Writes a message, a list, or an object that is given as an array of names and values.</summary>
     public static void Write(Stream output, object value)
     {
@@ -48,24 +51,59 @@ internal static class EtcdctlJson
         ],
         LeaseLeasesResponse list => [.. FieldsOf(list.Header), ("leases", list.Leases)],
         LeaseStatus lease => [("id", lease.ID)],
+        RangeResponse range => SetOnly(
+            [("header", range.Header), ("kvs", range.Kvs), ("more", range.More), ("count", range.Count)]),
+        ResponseHeader header => SetOnly(
+        [
+            ("cluster_id", header.ClusterId), ("member_id", header.MemberId), ("revision", header.Revision),
+            ("raft_term", header.RaftTerm),
+        ]),
         ResponseOp result => [("Response", SetFieldsOf(result))],
         _ => SetFieldsOf(message),
     };
 
-    private static Field[] SetFieldsOf(IMessage message) =>
-        [
-            .. from member in message.Descriptor.Fields.InFieldNumberOrder()
-               let raw = member.Accessor.GetValue(message)
-               let value = raw is Enum ? Convert.ToInt64(raw, CultureInfo.InvariantCulture) : raw
-               where value is not (null or false or "" or 0L or 0UL or 0U or ByteString { IsEmpty: true }
-                   or IList { Count: 0 })
-               select (member.Name, value),
-        ];
+    // Loading the descriptors takes longer than a small read, so FieldsOf lists the fields of its response.
+    private static Field[] SetFieldsOf(IMessage message) => SetOnly(
+        from member in message.Descriptor.Fields.InFieldNumberOrder()
+        let raw = member.Accessor.GetValue(message)
+        select (member.Name, raw is Enum ? Convert.ToInt64(raw, CultureInfo.InvariantCulture) : raw));
+
+    private static Field[] SetOnly(IEnumerable<Field> fields) => [.. fields.Where(static each => each.Value
+        is not (null or false or "" or 0L or 0UL or 0U or ByteString { IsEmpty: true } or IList { Count: 0 }))];
+
+    private static void WritePair(Utf8JsonWriter json, KeyValue pair)
+    {
+        json.WriteStartObject();
+        Bytes("key"u8, pair.Key);
+        Number("create_revision"u8, pair.CreateRevision);
+        Number("mod_revision"u8, pair.ModRevision);
+        Number("version"u8, pair.Version);
+        Bytes("value"u8, pair.Value);
+        Number("lease"u8, pair.Lease);
+        json.WriteEndObject();
+        if (json.BytesPending > PendingBytesMax)
+            json.Flush();
+
+        void Bytes(ReadOnlySpan<byte> name, ByteString bytes)
+        {
+            if (!bytes.IsEmpty)
+                json.WriteBase64String(name, bytes.Span);
+        }
+
+        void Number(ReadOnlySpan<byte> name, long number)
+        {
+            if (number != 0)
+                json.WriteNumber(name, number);
+        }
+    }
 
     private static void WriteValue(Utf8JsonWriter json, object? value)
     {
-        switch (value is IMessage message ? FieldsOf(message) : value)
+        switch (value is IMessage message and not KeyValue ? FieldsOf(message) : value)
         {
+            case KeyValue pair:
+                WritePair(json, pair);
+                break;
             case Field[] fields:
                 json.WriteStartObject();
                 foreach ((string name, object? item) in fields)

@@ -129,12 +129,11 @@ internal sealed class KeyPrinter(CommandCall call)
         output.WriteByte((byte)'\n');
     }
 
-    /// <summary>Formats a response in memory and writes it at once, so that Ctrl+C does not split an event.</summary>
     private void Print(IMessage response, Action<Stream> simple, Func<TextTable?> table)
     {
         if (call.Dialect.TryPrint(call, response))
             return;
-        using var output = new MemoryStream();
+        Stream output = EtcdctlOutput.Begin(call, response);
         if (_format == "table" && table() is { } rows)
         {
             using var writer = new StreamWriter(output, leaveOpen: true);
@@ -144,6 +143,6 @@ internal sealed class KeyPrinter(CommandCall call)
         {
             simple(output);
         }
-        EtcdctlOutput.Write(call, output.GetBuffer().AsSpan(0, (int)output.Length));
+        EtcdctlOutput.End(call, output);
     }
 }

@@ -20,6 +20,8 @@ public static class RawText
     /// <summary>Converts any bytes to a string from which <see cref="BytesOf"/> restores them.</summary>
     public static string Of(ReadOnlySpan<byte> bytes)
     {
+        if (Utf8.IsValid(bytes))
+            return Encoding.UTF8.GetString(bytes);
         var text = new StringBuilder(bytes.Length);
         Span<char> units = stackalloc char[2];
         while (!bytes.IsEmpty)

@@ -46,10 +46,31 @@ public sealed class TxnInputTests
     [InlineData("\nput a", "line 2: put needs a value")]
     [InlineData("\nput a \"open", "line 2: a quote is not closed")]
     [InlineData("\n\nput a \"C:\\data\"", "line 3: invalid escape \\d")]
+    [InlineData("\nput a \"open\\\"", "line 2: a quote is not closed")]
+    [InlineData("\nput a 'open", "line 2: a quote is not closed")]
+    [InlineData("\nput a \"\\x4\"", "line 2: invalid escape \\x")]
+    [InlineData("\nput a \"\\400\"", "line 2: invalid escape \\4")]
+    [InlineData("\nput a \"\\018\"", "line 2: invalid escape \\0")]
+    [InlineData("\nput a \"\\ud800\"", "line 2: invalid escape \\ud800")]
     [InlineData("\nget a --endpoints b", "line 2: unknown flag")]
     public void An_error_names_its_line(string text, string message) => Assert.StartsWith(
         message, Assert.Throws<ConfigurationException>(() => Read(Encoding.UTF8.GetBytes(text + "\n\n\n\n"))).Message,
         StringComparison.Ordinal);
+
+    [Theory]
+    [InlineData("a\"b \t c\"", "a\"b", "c\"")]
+    [InlineData(@"""a\""""b'c' 'd\' """"", "a\"", "b'c'", @"d\", "")]
+    [InlineData(@"""\x414\1010\u00e9f\U0001F600\\n\n""", "A4A0éf😀\\n\n")]
+    public void A_line_is_split_into_words(string line, params string[] words) =>
+        Assert.Equal(words, InputLines.Split(line));
+
+    [Fact]
+    public void A_line_may_be_longer_than_a_read()
+    {
+        string value = string.Concat(Enumerable.Repeat("é€", 20_000));
+        TxnRequest txn = Read(Encoding.UTF8.GetBytes($"\nput a {value}\nput b {value}\n\n\n"));
+        Assert.Equal([value, value], txn.Success.Select(static each => each.RequestPut.Value.ToStringUtf8()));
+    }
 
     private static TxnRequest Read(byte[] input)
     {

@@ -8,13 +8,15 @@ namespace EtcdNet.Cli.Commands.Etcdctl;
 /// <summary>Prints a response in etcdctl's formats for programs: json, fields and protobuf.</summary>
 internal static class EtcdctlOutput
 {
+    private const int PieceBytes = 64 << 10;
+
     /// <summary>Returns false if the caller must print a table or the simple format instead.</summary>
     /// <param name="call">The command.</param>
     /// <param name="response">A message, or a list with the named values of each endpoint.</param>
     public static bool TryPrint(CommandCall call, object response)
     {
         string format = call.Flags.Text("write-out");
-        using var output = new MemoryStream();
+        Stream output = Begin(call, response);
         if (format == "json")
         {
             EtcdctlJson.Write(output, response is MemberListResponse list && call.Flags.Bool("hex")
@@ -34,8 +36,26 @@ internal static class EtcdctlOutput
         {
             return false;
         }
-        Write(call, output.GetBuffer().AsSpan(0, (int)output.Length));
+        End(call, output);
         return true;
+    }
+
+    /// <summary>
+    /// Returns the stream for a response, which <see cref="End"/> completes. Keys for a pipe or a file are passed on in
+    /// pieces. Other output is written at once, so that Ctrl+C does not split an event.
+    /// </summary>
+    public static Stream Begin(CommandCall call, object response) =>
+        response is RangeResponse && call.Terminal is { RawOutput: { } raw, OutputStream.IsTerminal: false }
+            ? new BufferedStream(raw, PieceBytes)
+            : new MemoryStream();
+
+    /// <summary>Writes what is left in a stream of <see cref="Begin"/>.</summary>
+    public static void End(CommandCall call, Stream output)
+    {
+        if (output is MemoryStream whole)
+            Write(call, whole.GetBuffer().AsSpan(0, (int)whole.Length));
+        else
+            output.Flush();
     }
 
     /// <summary>Writes to standard output. A terminal gets text, because its encoding may not be UTF-8.</summary>
