@@ -1,3 +1,4 @@
+using System.Runtime.InteropServices;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.Mvccpb;
 using Google.Protobuf;
@@ -49,7 +50,7 @@ internal sealed class RangeReader(RecordReader records)
         response.More = request.Limit > 0 && keys.Matches > request.Limit;
         if (request.SortTarget == SortTarget.Value)
         {
-            response.Kvs.AddRange(SortByValue(request, keys, budget));
+            SortByValue(request, keys, response, budget);
             return response;
         }
         response.Kvs.Capacity = (int)keys.Selected;
@@ -81,39 +82,42 @@ internal sealed class RangeReader(RecordReader records)
     }
 
     /// <summary>Reads every value, but keeps only the pairs that are within the limit so far.</summary>
-    private KeyValue[] SortByValue(RangeRequest request, RangeCursor keys, ResponseBudget? budget)
+    private void SortByValue(RangeRequest request, RangeCursor keys, RangeResponse response, ResponseBudget? budget)
     {
-        int direction = request.SortOrder == SortOrder.Descend ? -1 : 1;
-        // The last pair of the result is on top. Equal values stay in key order.
-        var kept = new PriorityQueue<KeyValue, KeyValue>(Comparer<KeyValue>.Create((left, right) =>
-            Order(right.Value.Span, left) is not 0 and var order
-                ? order
-                : right.Key.Span.SequenceCompareTo(left.Key.Span)));
+        var order = new ValueOrder(isDescending: request.SortOrder == SortOrder.Descend);
+        List<KeyValue> pairs = new((int)keys.Selected);
+        // The last pair of the result is on top.
+        PriorityQueue<KeyValue, KeyValue>? kept = response.More
+            ? new(Comparer<KeyValue>.Create((left, right) => order.Compare(right, left)))
+            : null;
         var scan = new ValueScan(records, keys.Batch, Keep);
         while (budget is not { IsExceeded: true } && keys.MoveNext())
             scan.Run();
-        var sorted = new KeyValue[kept.Count];
-        for (int i = sorted.Length - 1; i >= 0; i--)
+        if (kept is not null)
+            pairs.AddRange(kept.UnorderedItems.Select(static item => item.Element));
+        order.Sort(CollectionsMarshal.AsSpan(pairs));
+        response.Kvs.Capacity = pairs.Count;
+        foreach (KeyValue pair in pairs)
         {
-            sorted[i] = kept.Dequeue();
             if (request.KeysOnly)
-                sorted[i].Value = ByteString.Empty;
+                pair.Value = ByteString.Empty;
+            response.Kvs.Add(pair);
         }
-        return sorted;
-
-        int Order(ReadOnlySpan<byte> value, KeyValue other) => direction * value.SequenceCompareTo(other.Value.Span);
 
         bool Keep(int index, ReadOnlySpan<byte> value)
         {
-            if (request.Limit > 0 && kept.Count == request.Limit)
+            if (kept?.Count == request.Limit)
             {
-                if (Order(value, kept.Peek()) >= 0)
+                if (order.Compare(value, kept.Peek()) >= 0)
                     return true;
                 KeyValue last = kept.Dequeue();
                 budget?.Return(SizeOf(last));
             }
             KeyValue pair = PairOf(keys.Batch, index, value);
-            kept.Enqueue(pair, pair);
+            if (kept is null)
+                pairs.Add(pair);
+            else
+                kept.Enqueue(pair, pair);
             return budget?.TryTake(SizeOf(pair)) ?? true;
         }
     }

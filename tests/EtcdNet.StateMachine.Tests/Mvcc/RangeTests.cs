@@ -119,6 +119,30 @@ public sealed class RangeTests
         }
     }
 
+    [Theory]
+    [InlineData(SortOrder.Ascend)]
+    [InlineData(SortOrder.Descend)]
+    public void A_sort_by_value_separates_values_with_long_common_prefixes_and_trailing_zeros(SortOrder order)
+    {
+        var random = new Random(1);
+        string[] parts = ["", "\0", "a", "aaaaaaaaa", "b"];
+        for (int i = 0; i < 2000; i++)
+        {
+            string prefix = new('a', i % 2 * random.Next(100));
+            _machine.Put($"k{i}", "x" + prefix + string.Concat(random.GetItems(parts, random.Next(5))));
+        }
+        KeyValue[] all = [.. _machine.Range("k", "l").Kvs];
+
+        RangeResponse sorted = _machine.Range(
+            "k", "l", with: request => (request.SortTarget, request.SortOrder) = (SortTarget.Value, order));
+
+        Assert.Equal(
+            order == SortOrder.Descend
+                ? all.OrderByDescending(pair => pair.Value.ToStringUtf8(), StringComparer.Ordinal)
+                : all.OrderBy(pair => pair.Value.ToStringUtf8(), StringComparer.Ordinal),
+            sorted.Kvs);
+    }
+
     [Fact]
     public void Filters_leave_the_count_alone()
     {
