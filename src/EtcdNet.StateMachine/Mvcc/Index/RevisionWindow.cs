@@ -1,3 +1,4 @@
+using System.Numerics;
 using System.Runtime.CompilerServices;
 
 namespace EtcdNet.StateMachine.Mvcc.Index;
@@ -17,6 +18,9 @@ internal sealed class RevisionWindow(KeyRange range, Revision limit, int capacit
 {
     // A key can have millions of versions, and an epoch must be held only briefly.
     private const int VersionsPerStep = 4096;
+
+    private const int RadixBits = 8;
+    private const int RadixRowsMin = 24;
 
     private Row[] _rows = [];
     private int _generation;
@@ -65,7 +69,7 @@ internal sealed class RevisionWindow(KeyRange range, Revision limit, int capacit
             if (Count == _rows.Length)
                 MakeRoom();
         }
-        _rows.AsSpan(0, Count).Sort(default(NaturalOrder<Row>));
+        Sort(_rows.AsSpan(0, Count));
     }
 
     // Returns true if it has paused. The arguments then are the key and its version at which to continue.
@@ -120,9 +124,59 @@ internal sealed class RevisionWindow(KeyRange range, Revision limit, int capacit
             return;
         }
         // Leave the newer half to a later window.
-        _rows.AsSpan().Sort(default(NaturalOrder<Row>));
+        Sort(_rows);
         Count /= 2;
         End = _rows[Count].Revision;
+    }
+
+    /// <summary>
+    /// A radix sort in place, by the highest bits that differ. Revisions are dense, so it needs only two or three
+    /// passes, and avoids the mispredicted branches of comparisons.
+    /// </summary>
+    private static void Sort(Span<Row> rows)
+    {
+        (ulong mains, ulong subs) = (0, 0);
+        foreach (ref readonly Row row in rows)
+        {
+            mains |= row.Part(isMain: true) ^ rows[0].Part(isMain: true);
+            subs |= row.Part(isMain: false) ^ rows[0].Part(isMain: false);
+        }
+        if (rows.Length < RadixRowsMin || (mains | subs) == 0)
+        {
+            rows.Sort(default(NaturalOrder<Row>));
+            return;
+        }
+        bool byMain = mains != 0;
+        int differing = 1 + BitOperations.Log2(byMain ? mains : subs);
+        int bits = Math.Min(Math.Min(differing, RadixBits), 1 + BitOperations.Log2((uint)rows.Length));
+        Span<int> ends = stackalloc int[1 << bits];
+        Distribute(rows, byMain, differing - bits, ends);
+        for (int bucket = 0, start = 0; bucket < ends.Length; start = ends[bucket++])
+        {
+            if (ends[bucket] - start > 1)
+                Sort(rows[start..ends[bucket]]);
+        }
+    }
+
+    // Moves each row into the bucket of its digit, and stores where each bucket ends.
+    private static void Distribute(Span<Row> rows, bool byMain, int shift, Span<int> ends)
+    {
+        Span<int> next = stackalloc int[ends.Length];
+        int mask = ends.Length - 1;
+        ends.Clear();
+        foreach (ref readonly Row row in rows)
+            ends[(int)(row.Part(byMain) >> shift) & mask]++;
+        for (int bucket = 0, start = 0; bucket < ends.Length; start = ends[bucket++])
+            (next[bucket], ends[bucket]) = (start, start + ends[bucket]);
+        for (int bucket = 0; bucket < ends.Length; bucket++)
+        {
+            while (next[bucket] < ends[bucket])
+            {
+                ref Row row = ref rows[next[bucket]];
+                ref Row place = ref rows[next[(int)(row.Part(byMain) >> shift) & mask]++];
+                (row, place) = (place, row);
+            }
+        }
     }
 
     /// <summary>A record's location and tombstone flag, packed into 24 bytes.</summary>
@@ -138,6 +192,8 @@ internal sealed class RevisionWindow(KeyRange range, Revision limit, int capacit
         public Revision Revision => new(_main, _subAndTombstone >> 1);
 
         public bool IsTombstone => (_subAndTombstone & 1) != 0;
+
+        public ulong Part(bool isMain) => isMain ? (ulong)_main : (uint)_subAndTombstone >> 1;
 
         public int CompareTo(Row other) =>
             _main != other._main ? _main.CompareTo(other._main) : _subAndTombstone.CompareTo(other._subAndTombstone);
