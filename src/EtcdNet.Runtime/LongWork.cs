@@ -47,6 +47,9 @@ public sealed class LongWork
     /// <summary>For maintenance that scans the whole store, and can take minutes.</summary>
     public static LongWork Scans { get; } = new("scan-work");
 
+    /// <summary>For the hash that a compaction waits for, which the scans of clients must not delay.</summary>
+    public static LongWork Compactions { get; } = new("compaction-hash");
+
     /// <summary>The lane of the calling thread, or null.</summary>
     public static LongWork? Current => s_current;
 

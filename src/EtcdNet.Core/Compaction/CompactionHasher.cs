@@ -1,4 +1,5 @@
 using System.Diagnostics.CodeAnalysis;
+using EtcdNet.Runtime;
 using EtcdNet.StateMachine;
 using EtcdNet.StateMachine.Mvcc;
 using Serilog;
@@ -48,13 +49,8 @@ internal sealed class CompactionHasher(MvccStore store, Action wake, ILogger log
             }
             else
             {
-                CancellationToken cancellation = _pending.Token;
                 int pending = Interlocked.Increment(ref _hashing);
-                // A hash can take seconds, and watches need the pool's threads. The priority stays normal, because a
-                // garbage collection has to wait for this thread.
-                _running = _running.ContinueWith(
-                    _ => Run(compaction, cancellation), CancellationToken.None, TaskContinuationOptions.LongRunning,
-                    TaskScheduler.Default);
+                _running = RunAsync(_running, compaction, _pending.Token);
                 // Compactions that arrive faster than they are hashed would otherwise block the compactor forever.
                 if (pending > PendingMax)
                     CancelPending();
@@ -92,11 +88,12 @@ internal sealed class CompactionHasher(MvccStore store, Action wake, ILogger log
         _running.Wait();
     }
 
-    private void Run(ScheduledCompaction compaction, CancellationToken cancellation)
+    private async Task RunAsync(Task previous, ScheduledCompaction compaction, CancellationToken cancellation)
     {
+        await previous.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         try
         {
-            cancellation.ThrowIfCancellationRequested();
+            await LongWork.Compactions.EnterAsync(cancellation);
             compaction.Hash(cancellation);
         }
         catch (OperationCanceledException)

@@ -20,14 +20,15 @@ internal sealed partial class KeyIndex
         private byte[]? _key;
         private bool _hasKey;
 
-        /// <summary>Visits at most this many keys and versions. Returns true if work remains.</summary>
+        /// <summary>Visits about this many keys and versions. Returns true if work remains.</summary>
         public bool Step(long budget)
         {
-            for (; _hasKey = _hasKey || FindNextKey(); budget--)
+            while (_hasKey = _hasKey || FindNextKey())
             {
-                if (budget == 0)
+                if (budget <= 0)
                     return true;
-                _hasKey = PruneOldest(_key);
+                _hasKey = PruneOldest(_key, out bool hasRemovedOlder);
+                budget -= (hasRemovedOlder ? 1 : 0) + (_hasKey ? 0 : 1);
                 index.PublishIfMuchIsRetired();
             }
             return false;
@@ -36,7 +37,7 @@ internal sealed partial class KeyIndex
         /// <summary>Prunes one key of the index, regardless of the position of the pass.</summary>
         public void Prune(ReadOnlySpan<byte> key)
         {
-            while (PruneOldest(key))
+            while (PruneOldest(key, out _))
             {
             }
         }
@@ -59,20 +60,25 @@ internal sealed partial class KeyIndex
 
         // Returns false when the key is finished. Versions are removed oldest first, so that a put never outlives the
         // tombstone that hides it.
-        private bool PruneOldest(ReadOnlySpan<byte> key)
+        private bool PruneOldest(ReadOnlySpan<byte> key, out bool hasRemovedOlder)
         {
+            hasRemovedOlder = false;
             Invariant.Check(index._keys.TryGet(key, out ReadOnlySpan<byte> value));
             long historyId = VersionCodec.Decode(value, index.Generation, out KeyVersion newest);
             var versions = new VersionCursor(index.Working, value, from: default);
             versions.TryRead(out KeyVersion oldest);
             if (versions.TryRead(out KeyVersion next))
             {
-                if (next.Main > compactRevision && !oldest.IsTombstoneBefore(compactRevision))
+                if (!IsDiscarded(oldest, next))
                     return false;
+                // Looking ahead saves a search that would only find that the key is finished.
+                bool hasThird = versions.TryRead(out KeyVersion third);
                 Span<byte> buffer = stackalloc byte[VersionCodec.HistoryKeyBytesMax];
                 Invariant.Check(index._history.Remove(VersionCodec.HistoryKey(historyId, oldest.Revision, buffer)));
                 pruned(key, oldest);
-                return true;
+                hasRemovedOlder = true;
+                if (hasThird || newest.IsTombstone)
+                    return !hasThird || IsDiscarded(next, third);
             }
             if (newest.IsTombstoneBefore(compactRevision))
             {
@@ -86,5 +92,8 @@ internal sealed partial class KeyIndex
             }
             return false;
         }
+
+        private bool IsDiscarded(in KeyVersion oldest, in KeyVersion next) =>
+            next.Main <= compactRevision || oldest.IsTombstoneBefore(compactRevision);
     }
 }
