@@ -1,3 +1,5 @@
+using System.Diagnostics;
+using System.IO.Pipelines;
 using System.Runtime.CompilerServices;
 using EtcdNet.Transport.Dispatch;
 using Grpc.Core;
@@ -15,6 +17,7 @@ public sealed class GrpcStreamReader<T>
     private readonly GrpcCall _call;
     private readonly IAsyncStreamReader<object> _messages;
     private Task<bool>? _pending;
+    private bool _isBroken;
     private volatile bool _isClosed;
 
     internal GrpcStreamReader(GrpcCall call, IAsyncStreamReader<object> messages) =>
@@ -39,15 +42,14 @@ public sealed class GrpcStreamReader<T>
         ObjectDisposedException.ThrowIf(_isClosed, this);
         if (cancellation.IsCancellationRequested)
             return Broken(new OperationCanceledException(cancellation));
-        Task<bool> reading = _pending ??= _messages.MoveNext(CancellationToken.None);
-        // Most streams end with a reset, which fails the read. Inspect that exception below instead of rethrowing it.
+        Task<bool> reading = _pending ??= MoveNextAsync();
         await ((Task)reading.WaitAsync(cancellation)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (_isClosed)
             throw new OperationCanceledException("the call has ended");
         if (!reading.IsCompleted)
             return Broken(new OperationCanceledException(cancellation));
         _pending = null;
-        if (!reading.IsCompletedSuccessfully)
+        if (!reading.IsCompletedSuccessfully || _isBroken)
             return Failed(reading.Exception?.InnerException);
         T? message = reading.Result ? (T)_messages.Current : null;
         if (message is not null)
@@ -78,13 +80,31 @@ public sealed class GrpcStreamReader<T>
         int count = 0;
         for (; hasRoom(count); count++)
         {
-            _pending = _messages.MoveNext(CancellationToken.None);
+            _pending = MoveNextAsync();
             if (_pending is not { IsCompletedSuccessfully: true, Result: true })
                 return count;
             _pending = null;
             following.Enqueue((T)_messages.Current);
         }
         return count;
+    }
+
+    /// <summary>
+    /// Waits for bytes before Grpc.AspNetCore reads them. Most streams end with a reset, whose exception each of that
+    /// library's layers would throw again, which costs more than the rest of a short stream.
+    /// </summary>
+    private async Task<bool> MoveNextAsync()
+    {
+        PipeReader body = _call.Http.Request.BodyReader;
+#pragma warning disable CA2012 // Completion does not consume the read.
+        ValueTask<ReadResult> arriving = body.ReadAsync();
+#pragma warning restore CA2012
+        await new Completion(arriving);
+        if (_isBroken = !arriving.IsCompletedSuccessfully)
+            return false;
+        ReadResult read = await arriving.ConfigureAwait(false);
+        body.AdvanceTo(read.Buffer.Start);
+        return !(_isBroken = read.IsCanceled) && await _messages.MoveNext(CancellationToken.None).ConfigureAwait(false);
     }
 
     /// <param name="error">Null if the transport aborted the read.</param>
@@ -100,4 +120,20 @@ public sealed class GrpcStreamReader<T>
     }
 
     private T? Broken(Exception error) => _call.ReadingBroke(error) is { } failure ? throw failure : null;
+
+    /// <summary>Awaits a read without taking its result, so that a failure is not thrown.</summary>
+    private readonly struct Completion(ValueTask<ReadResult> read) : ICriticalNotifyCompletion
+    {
+        public bool IsCompleted => read.IsCompleted;
+
+        public Completion GetAwaiter() => this;
+
+        public void OnCompleted(Action continuation) =>
+            read.ConfigureAwait(false).GetAwaiter().OnCompleted(continuation);
+
+        public void UnsafeOnCompleted(Action continuation) =>
+            read.ConfigureAwait(false).GetAwaiter().UnsafeOnCompleted(continuation);
+
+        public void GetResult() => Debug.Assert(read.IsCompleted);
+    }
 }
