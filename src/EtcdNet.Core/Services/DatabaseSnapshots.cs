@@ -2,6 +2,7 @@ using EtcdNet.Core.Calls;
 using EtcdNet.Core.Consensus.Apply;
 using EtcdNet.Memory;
 using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Runtime;
 using EtcdNet.StateMachine;
 using EtcdNet.StateMachine.Errors;
 using EtcdNet.StateMachine.Mvcc;
@@ -56,7 +57,8 @@ internal sealed class DatabaseSnapshots(
     {
         PinnedState state = await PinAsync(cancellation).ConfigureAwait(false);
         long started = time.GetTimestamp();
-        using (var streamer = new SnapshotStreamer(state, open(state), time, _log))
+        bool isSmall = machine.Store.Footprint.Revisions + state.Leases.Count <= LongWork.ShortItemsMax;
+        using (var streamer = new SnapshotStreamer(state, open(state), time, _log) { IsSmall = isSmall })
         {
             await (authorize?.Invoke() ?? Task.CompletedTask).ConfigureAwait(false);
             try

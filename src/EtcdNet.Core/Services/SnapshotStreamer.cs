@@ -40,13 +40,16 @@ internal sealed class SnapshotStreamer(
     private ITimer? _watchdog;
     private long _sent;
 
+    /// <summary>Whether the store is so small that scanning its index is not long work.</summary>
+    public bool IsSmall { get; init; }
+
     /// <summary>Sends the database and its checksum.</summary>
     /// <exception cref="OperationCanceledException">The call was cancelled.</exception>
     /// <exception cref="StateMachine.Errors.EtcdException">Compacted: the client was too slow.</exception>
     /// <exception cref="BackendCorruptedException">A record is corrupt.</exception>
     public async Task RunAsync(CancellationToken cancellation)
     {
-        await LongWork.Scans.EnterAsync(cancellation);
+        await (IsSmall ? LongWork.Medium : LongWork.Scans).EnterAsync(cancellation);
         while (_file.MeasureNext(StepBytes))
             cancellation.ThrowIfCancellationRequested();
         string size = ByteSize.Text(_file.Size, MidpointRounding.AwayFromZero);
@@ -79,13 +82,11 @@ internal sealed class SnapshotStreamer(
     {
         // The file rewinds the history only in the middle of a step, too late to predict the first scan.
         state.History.Rewind();
-        while (true)
+        while (_sent < _file.Size)
         {
             LongWork lane = state.History.MayScanWithin(StepRecordsMax) ? LongWork.Scans : LongWork.Medium;
             await lane.YieldAsync(cancellation);
             ReadOnlyMemory<byte> step = _file.WriteNext(StepBytes);
-            if (step.IsEmpty)
-                return;
             cancellation.ThrowIfCancellationRequested();
             _hash.AppendData(step.Span);
             _batch.Clear();
@@ -97,6 +98,7 @@ internal sealed class SnapshotStreamer(
             }
             await responses.WriteAsync(_batch, cancellation).ConfigureAwait(false);
         }
+        _file.ReturnBuffer();
     }
 
     // The transport has consumed a message when its write completes, so the bytes need not be copied.

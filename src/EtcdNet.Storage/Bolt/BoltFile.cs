@@ -1,5 +1,6 @@
 using System.Buffers;
 using System.Text;
+using EtcdNet.StateMachine.Mvcc;
 
 namespace EtcdNet.Storage.Bolt;
 
@@ -16,7 +17,7 @@ public sealed class BoltFile : IDisposable
 
     private readonly BoltBucket[] _buckets;
     private readonly BoltPages _measured = new(null);
-    private readonly ArrayBufferWriter<byte> _chunk = new();
+    private readonly RecordBuffer _chunk = new();
     private BoltPages? _written;
     private IEnumerator<int> _pass;
     private int _returned;
@@ -58,12 +59,12 @@ public sealed class BoltFile : IDisposable
     {
         if (_written is null)
             BeginSecondPass();
-        if (_chunk.WrittenCount - _returned <= bytes)
+        if (_chunk.WrittenSpan.Length - _returned <= bytes)
         {
             // Move the rest to the front. Generate one byte more than needed, so that the pass has ended and been
             // checked before the last chunk is returned.
             ReadOnlySpan<byte> rest = _chunk.WrittenSpan[_returned..];
-            _chunk.ResetWrittenCount();
+            _chunk.Clear();
             _chunk.Write(rest);
             _returned = 0;
             bool more = Advance(_written!, bytes + 1L - rest.Length);
@@ -71,9 +72,19 @@ public sealed class BoltFile : IDisposable
                 throw new InvalidOperationException($"the file size changed from {Size} to {_written.Bytes} bytes");
         }
         ReadOnlyMemory<byte> chunk =
-            _chunk.WrittenMemory.Slice(_returned, Math.Min(bytes, _chunk.WrittenCount - _returned));
+            _chunk.WrittenMemory.Slice(_returned, Math.Min(bytes, _chunk.WrittenSpan.Length - _returned));
         _returned += chunk.Length;
         return chunk;
+    }
+
+    /// <summary>
+    /// Returns the buffer to the pool after the last chunk has been consumed. <see cref="Dispose"/> does not, because a
+    /// failed transfer may still be reading it.
+    /// </summary>
+    public void ReturnBuffer()
+    {
+        _chunk.Dispose();
+        _returned = 0;
     }
 
     /// <inheritdoc/>

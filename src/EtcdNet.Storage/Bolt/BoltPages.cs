@@ -4,7 +4,7 @@ namespace EtcdNet.Storage.Bolt;
 
 /// <summary>Allocates consecutive bbolt pages and optionally writes them.</summary>
 /// <param name="destination">Receives the pages. If it is null, the pages are only counted.</param>
-internal sealed class BoltPages(ArrayBufferWriter<byte>? destination)
+internal sealed class BoltPages(IBufferWriter<byte>? destination)
 {
     /// <summary>Whether the pages are only counted.</summary>
     public bool IsCounting => destination is null;
