@@ -42,6 +42,7 @@ public sealed record MemberServices(
             capacity.Quota.CheckLeaseGrantAsync, streamsEnd)
         {
             TtlMin = context.Options.LeaseTtlMin,
+            ChecksKeys = () => guard.IsOn,
             Audit = parts.Audit,
         };
         var cluster = new ClusterService(
