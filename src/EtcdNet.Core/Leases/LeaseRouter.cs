@@ -72,7 +72,7 @@ public sealed class LeaseRouter(
     {
         await ConfirmAsync(cancellation);
         // Read the time first, because this member may lose the leadership while the call waits for its turn.
-        LeaseTimeToLiveResponse? answer = ReadTimeToLive(request);
+        LeaseTimeToLiveResponse? answer = ReadTimeToLive(request.ID);
         if (answer is null || !request.Keys)
             return answer;
         long bytes = expirer.Store.ListBytesOf(request.ID, LongWork.BytesPerItem);
@@ -81,6 +81,14 @@ public sealed class LeaseRouter(
             Array.ConvertAll(expirer.Store.KeysOf(request.ID), Google.Protobuf.UnsafeByteOperations.UnsafeWrap));
         // A lease that was revoked during the wait must not appear to be alive without keys.
         return expirer.Store.TryGet(request.ID, out _) ? answer : null;
+    }
+
+    /// <summary>Returns the remaining time of each lease of a forwarded batch, or null if it does not exist.</summary>
+    /// <exception cref="EtcdException">NotLeader, or a linearizable read error.</exception>
+    public async ValueTask<LeaseTimeToLiveResponse?[]> TimesToLiveHereAsync(long[] ids, CancellationToken cancellation)
+    {
+        await ConfirmAsync(cancellation);
+        return Array.ConvertAll(ids, ReadTimeToLive);
     }
 
     /// <summary>Confirms that this member is the leader and has applied all acknowledged entries.</summary>
@@ -136,9 +144,9 @@ public sealed class LeaseRouter(
 
     private ValueTask ConfirmReadAsync(CancellationToken cancellation) => readIndex.WaitAsync(cancellation);
 
-    private LeaseTimeToLiveResponse? ReadTimeToLive(LeaseTimeToLiveRequest request)
+    private LeaseTimeToLiveResponse? ReadTimeToLive(long id)
     {
-        if (!expirer.TryGetRemaining(request.ID, out TimeSpan remaining, out long granted))
+        if (!expirer.TryGetRemaining(id, out TimeSpan remaining, out long granted))
             return null;
         // A new leader adds an election timeout, and its lease clock may still be stopped. Round down as a running
         // clock would, so that the default timeout of one second does not appear as more than the granted TTL.
@@ -146,7 +154,7 @@ public sealed class LeaseRouter(
             remaining -= TimeSpan.FromMilliseconds(1);
         return new LeaseTimeToLiveResponse
         {
-            ID = request.ID,
+            ID = id,
             TTL = (long)remaining.TotalSeconds,
             GrantedTTL = granted,
         };

@@ -125,6 +125,10 @@ internal sealed class PeerReceiver(
         TrustedLeases().TimeToLiveHereAsync(request, cancellation);
 
     /// <inheritdoc/>
+    public ValueTask<LeaseTimeToLiveResponse?[]> LeaseTimesToLiveAsync(long[] ids, CancellationToken cancellation) =>
+        TrustedLeases().TimesToLiveHereAsync(ids, cancellation);
+
+    /// <inheritdoc/>
     public ValueTask<IReadOnlyList<Member>> PromoteAsync(
         ulong id, ForwardedUser user, string remote, CancellationToken cancellation) =>
         promote(id, user, remote, cancellation);

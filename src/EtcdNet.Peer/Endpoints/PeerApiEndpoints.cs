@@ -25,7 +25,8 @@ internal sealed class PeerApiEndpoints(IPeerReceiver receiver, ulong memberId, P
     public Task? TryHandleAsync(HttpContext context) => context.Request.Path.Value switch
     {
         "/leases" => IfAllowed(context, "POST", RenewAsync),
-        RenewalCodec.Path => IfAllowed(context, "POST", RenewBatchAsync),
+        LeaseCodec.RenewalPath => IfAllowed(context, "POST", RenewBatchAsync),
+        LeaseCodec.TimeToLivePath => IfAllowed(context, "POST", TimeToLiveBatchAsync),
         "/leases/internal" => IfAllowed(context, "POST", TimeToLiveAsync),
         "/members/hashkv" => IfAllowed(context, "GET", HashKvAsync),
         SummaryList.Path => IfAllowed(context, "GET", SummariesAsync),
@@ -69,14 +70,26 @@ internal sealed class PeerApiEndpoints(IPeerReceiver receiver, ulong memberId, P
 
     private async Task RenewBatchAsync(HttpContext context)
     {
-        // The leader of another cluster would report all of these leases as expired.
-        if (context.Request.Headers[PeerHeaders.ClusterId] != PeerHeaders.Hex(receiver.ClusterId))
-            throw EtcdError.NotLeader.ToException();
-        long[] ids = RenewalCodec.Read(await ReadAsync(context).ConfigureAwait(false));
+        long[] ids = await ReadLeasesAsync(context).ConfigureAwait(false);
         long[] ttls = await receiver.RenewLeasesAsync(ids, context.RequestAborted).ConfigureAwait(false);
-        context.Response.ContentLength = ttls.Length * sizeof(long);
-        await context.Response.Body.WriteAsync(RenewalCodec.Write(ttls)).ConfigureAwait(false);
+        await WriteAsync(context, ttls).ConfigureAwait(false);
     }
+
+    private async Task TimeToLiveBatchAsync(HttpContext context)
+    {
+        long[] ids = await ReadLeasesAsync(context).ConfigureAwait(false);
+        var leases = await receiver.LeaseTimesToLiveAsync(ids, context.RequestAborted).ConfigureAwait(false);
+        List<long> ttls = new(2 * leases.Length);
+        foreach (LeaseTimeToLiveResponse? lease in leases)
+            ttls.AddRange(lease?.TTL ?? LeaseCodec.Missing, lease?.GrantedTTL ?? LeaseCodec.Missing);
+        await WriteAsync(context, ttls).ConfigureAwait(false);
+    }
+
+    // The leader of another cluster would report all of these leases as expired.
+    private async Task<long[]> ReadLeasesAsync(HttpContext context) =>
+        context.Request.Headers[PeerHeaders.ClusterId] == PeerHeaders.Hex(receiver.ClusterId)
+            ? LeaseCodec.Read(await ReadAsync(context).ConfigureAwait(false))
+            : throw EtcdError.NotLeader.ToException();
 
     private async Task TimeToLiveAsync(HttpContext context)
     {
@@ -163,6 +176,12 @@ internal sealed class PeerApiEndpoints(IPeerReceiver receiver, ulong memberId, P
         context.Response.ContentType = "application/protobuf";
         context.Response.ContentLength = bytes.Length;
         return context.Response.Body.WriteAsync(bytes).AsTask();
+    }
+
+    private static Task WriteAsync(HttpContext context, IReadOnlyList<long> numbers)
+    {
+        context.Response.ContentLength = numbers.Count * sizeof(long);
+        return context.Response.Body.WriteAsync(LeaseCodec.Write(numbers)).AsTask();
     }
 
     private static int StatusOf(EtcdException error) => error.Message switch

@@ -102,7 +102,8 @@ public sealed class PeerClient(PeerTransport transport, long? heapLimit = null) 
     public async ValueTask<long[]> RenewLeasesAsync(ulong leader, long[] ids, CancellationToken cancellation)
     {
         RemotePeer peer = transport.FindMember(leader) ?? throw EtcdError.NotLeader.ToException();
-        long[] ttls = await peer.Renewals.RenewAsync(ids, cancellation).ConfigureAwait(false);
+        long[] ttls = await peer.Renewals.AskAsync(ids, cancellation).ConfigureAwait(false)
+            ?? [.. Enumerable.Repeat(RenewalBatch.Deferred, ids.Length)];
         if (!ttls.Contains(RenewalBatch.Deferred))
             return ttls;
         // Half of the free slots stay available to other streams.
@@ -120,6 +121,11 @@ public sealed class PeerClient(PeerTransport transport, long? heapLimit = null) 
     public async ValueTask<LeaseTimeToLiveResponse?> LeaseTimeToLiveAsync(
         ulong leader, LeaseTimeToLiveRequest request, CancellationToken cancellation)
     {
+        RemotePeer peer = transport.FindMember(leader) ?? throw EtcdError.NotLeader.ToException();
+        long[]? ttls =
+            request.Keys ? null : await peer.TimesToLive.AskAsync([request.ID], cancellation).ConfigureAwait(false);
+        if (ttls is [var left, var granted])
+            return granted == LeaseCodec.Missing ? null : new() { ID = request.ID, TTL = left, GrantedTTL = granted };
         var question = new LeaseInternalRequest { LeaseTimeToLiveRequest = request };
         var (status, body) = await PostAsync(leader, "/leases/internal", question, cancellation).ConfigureAwait(false);
         return IsLeaseMissing(status, body)

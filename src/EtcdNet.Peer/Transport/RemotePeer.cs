@@ -38,12 +38,15 @@ internal sealed class RemotePeer : IAsyncDisposable
         _incomingMessages = new IncomingStream(link, StreamKind.Message, _messages);
         _incomingAppends = new IncomingStream(link, StreamKind.Append, _appends);
         _prober = new Prober(link, metrics, unpooled);
-        Renewals = new RenewalForwarder(link);
+        Renewals = LeaseForwarder.ForRenewals(link);
+        TimesToLive = LeaseForwarder.ForTimesToLive(link);
     }
 
     public PeerLink Link { get; }
 
-    public RenewalForwarder Renewals { get; }
+    public LeaseForwarder Renewals { get; }
+
+    public LeaseForwarder TimesToLive { get; }
 
     public ulong Id => Link.Id;
 

@@ -21,7 +21,8 @@ public sealed class PeerPortTests
 
     private static readonly string[] s_routes =
     [
-        "/leases/internal", "/leases", "/etcdnet/leases", "/raft", "/raft/snapshot", "/members/hashkv",
+        "/leases/internal", "/leases", "/etcdnet/leases", "/etcdnet/leases/ttl", "/raft",
+        "/raft/snapshot", "/members/hashkv",
         "/etcdnet/summaries",
     ];
 

@@ -39,7 +39,7 @@ public sealed class QuestionTests
         await Task.WhenAll(held.Append(fifth));
 
         Task AskAsync(long id) =>
-            client.LeaseTimeToLiveAsync(2, new LeaseTimeToLiveRequest { ID = id }, CancellationToken.None).AsTask();
+            client.LeaseTimeToLiveAsync(2, new LeaseTimeToLiveRequest { ID = id, Keys = true }, default).AsTask();
     }
 
     [Fact]

@@ -2,12 +2,13 @@ using System.Collections.Concurrent;
 using EtcdNet.Core.Leases;
 using EtcdNet.Peer.Tests.Support;
 using EtcdNet.Peer.Transport;
+using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.StateMachine.Errors;
 using EtcdNet.Testing;
 
 namespace EtcdNet.Peer.Tests.Endpoints;
 
-/// <summary>Tests the batches in which a follower forwards renewals.</summary>
+/// <summary>Tests the batches in which a follower forwards renewals and requests for TTLs.</summary>
 public sealed class RenewalTests
 {
     private const long Expiring = 1;
@@ -32,7 +33,7 @@ public sealed class RenewalTests
         leases.Confirmed.SetResult();
 
         Assert.Equal(streams, await Task.WhenAll(renewals));
-        Assert.InRange(leases.Batches.Count, 2, RenewalForwarder.ConnectionsMax + 5);
+        Assert.InRange(leases.Batches.Count, 2, LeaseForwarder.RenewalConnectionsMax + 5);
         Assert.InRange(leases.Batches.Max(), 40, RenewalBatch.SizeMax);
     }
 
@@ -86,6 +87,40 @@ public sealed class RenewalTests
         var error = await Assert.ThrowsAsync<EtcdException>(
             async () => await new PeerClient(own.Transport).RenewLeasesAsync(2, [5], default));
         Assert.Equal(EtcdError.NotLeader.Message, error.Message);
+        error = await Assert.ThrowsAsync<EtcdException>(
+            async () => await new PeerClient(own.Transport).LeaseTimeToLiveAsync(2, new() { ID = 5 }, default));
+        Assert.Equal(EtcdError.NotLeader.Message, error.Message);
+    }
+
+    [Fact]
+    public async Task Requests_for_TTLs_share_batches_and_each_gets_its_own_lease()
+    {
+        var leases = new Leases();
+        await using TestPeer leader = await TestPeer.StartAsync(2, receiver: leases), own = await FollowAsync(leader);
+        var client = new PeerClient(own.Transport);
+        long[] ids = [.. Enumerable.Range(0, 200).Select(static id => (long)id)];
+
+        Task<LeaseTimeToLiveResponse?>[] asked =
+            [.. ids.Select(id => client.LeaseTimeToLiveAsync(2, new() { ID = id }, default).AsTask())];
+        leases.Confirmed.SetResult();
+
+        Assert.Equal(ids.Select(Leases.Find), await Task.WhenAll(asked));
+        Assert.InRange(leases.Batches.Count, 1, 5);
+    }
+
+    [Fact]
+    public async Task A_leader_without_batches_is_asked_for_a_TTL_on_the_route_of_etcd()
+    {
+        using var etcd = new FakeMember();
+        await using TestPeer own = await TestPeer.StartAsync(1, WithManualClock);
+        own.Knows((FakeMember.Id, etcd.Url));
+
+        var asked = new PeerClient(own.Transport).LeaseTimeToLiveAsync(FakeMember.Id, new() { ID = 5 }, default);
+        using RawHttp request = await etcd.AcceptAsync("POST /leases/internal ");
+        await request.ReadWholeBodyAsync();
+        await request.WriteAsync("HTTP/1.1 200 OK\r\nContent-Length: 4\r\n\r\n\n\u0002\u0018\u0021");
+
+        Assert.Equal(33, (await asked)?.TTL);
     }
 
     private PeerTransportOptions WithManualClock(PeerTransportOptions usual) =>
@@ -106,6 +141,17 @@ public sealed class RenewalTests
         public Task<long> Revoked { get; set; } = Task.FromResult(0L);
 
         public ConcurrentQueue<int> Batches { get; } = [];
+
+        public static LeaseTimeToLiveResponse? Find(long id) =>
+            id % 7 == 3 ? null : new() { ID = id, TTL = id - 1, GrantedTTL = 2 * id };
+
+        public override async ValueTask<LeaseTimeToLiveResponse?[]> LeaseTimesToLiveAsync(
+            long[] ids, CancellationToken cancellation)
+        {
+            Batches.Enqueue(ids.Length);
+            await Confirmed.Task;
+            return Array.ConvertAll(ids, Find);
+        }
 
         public override ValueTask<long> RenewLeaseAsync(long id, CancellationToken cancellation) =>
             new(Revoked.WaitAsync(cancellation));

@@ -53,6 +53,10 @@ internal abstract class SilentReceiver : IPeerReceiver
     public virtual async ValueTask<long[]> RenewLeasesAsync(long[] ids, CancellationToken cancellation) =>
         await Task.WhenAll(ids.Select(id => RenewLeaseAsync(id, cancellation).AsTask()));
 
+    public virtual async ValueTask<LeaseTimeToLiveResponse?[]> LeaseTimesToLiveAsync(
+        long[] ids, CancellationToken cancellation) =>
+        await Task.WhenAll(ids.Select(id => LeaseTimeToLiveAsync(new() { ID = id }, cancellation).AsTask()));
+
     public virtual ValueTask<LeaseTimeToLiveResponse?> LeaseTimeToLiveAsync(LeaseTimeToLiveRequest request, CancellationToken cancellation) =>
         throw EtcdError.NotLeader.ToException();
 

@@ -98,6 +98,9 @@ public interface IPeerReceiver
     /// </exception>
     ValueTask<LeaseTimeToLiveResponse?> LeaseTimeToLiveAsync(LeaseTimeToLiveRequest request, CancellationToken cancellation);
 
+    /// <summary>Like <see cref="LeaseTimeToLiveAsync"/>, for several leases and without their keys.</summary>
+    ValueTask<LeaseTimeToLiveResponse?[]> LeaseTimesToLiveAsync(long[] ids, CancellationToken cancellation);
+
     /// <summary>Makes a learner a voter, writes an audit line, and returns the members.</summary>
     /// <param name="id">The learner.</param>
     /// <param name="user">Needs the root role while authentication is on. Its name is trusted as given.</param>

@@ -3,10 +3,16 @@ using System.Buffers.Binary;
 namespace EtcdNet.Peer.Wire;
 
 /// <summary>Encodes a batch of lease IDs, or their TTLs, as little-endian 64-bit numbers.</summary>
-internal static class RenewalCodec
+internal static class LeaseCodec
 {
-    /// <summary>The route on the peer port.</summary>
-    public const string Path = "/etcdnet/leases";
+    /// <summary>The route that renews each lease and responds with its TTL.</summary>
+    public const string RenewalPath = "/etcdnet/leases";
+
+    /// <summary>The route that responds with each lease's remaining and granted TTL.</summary>
+    public const string TimeToLivePath = "/etcdnet/leases/ttl";
+
+    /// <summary>Replaces both TTLs of a lease that does not exist.</summary>
+    public const long Missing = long.MinValue;
 
     public static byte[] Write(IReadOnlyList<long> numbers)
     {
