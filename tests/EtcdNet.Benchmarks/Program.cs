@@ -16,6 +16,9 @@ switch (args is [var word, ..] ? word : "rows")
 {
     case "rows":
         return await RowsComparison.RunAsync(args is [_, .. var rows] ? rows : []);
+    case "wide" when args is [_, LibraryRows.FirstStartFlag, var member]:
+        await LibraryRows.PrintFirstStartAsync(member == "embedded");
+        return 0;
     case "wide":
         return await WideComparison.RunAsync(args[1..], [.. ServerRows.All, .. ProgramRows.All]);
     case "regression" when args is [_]:

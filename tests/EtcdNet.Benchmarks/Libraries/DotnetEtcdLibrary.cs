@@ -26,6 +26,19 @@ internal sealed class DotnetEtcdLibrary(string url) : IClientLibrary
 
     public async Task<bool> DeleteAsync(string key) => (await _client.DeleteAsync(key)).Deleted > 0;
 
+    // The member's Lock service keeps the queue, and nothing tells the holder of a loss.
+    public async Task<Func<Task<bool>>> PrepareLockAsync(string name, TimeSpan ttl)
+    {
+        long lease = (await _client.LeaseGrantAsync(new() { TTL = (long)ttl.TotalSeconds })).ID;
+        return async () =>
+        {
+            V3Lockpb.LockResponse held = await _client.LockAsync(
+                new V3Lockpb.LockRequest { Name = ByteString.CopyFromUtf8(name), Lease = lease });
+            await _client.UnlockAsync(new V3Lockpb.UnlockRequest { Key = held.Key });
+            return !held.Key.IsEmpty;
+        };
+    }
+
     // This is the cheapest kind of callback: the others convert keys and values to strings.
     public void Watch(string prefix, Action<int> received) => _client.Watch(
         new WatchRequest

@@ -24,6 +24,17 @@ internal sealed class EtcdNetLibrary(string url) : IClientLibrary
 
     public Task<bool> DeleteAsync(string key) => _client.DeleteAsync(key);
 
+    public async Task<Func<Task<bool>>> PrepareLockAsync(string name, TimeSpan ttl)
+    {
+        // The session ends with the client.
+        Session session = await _client.OpenSessionAsync(ttl);
+        return async () =>
+        {
+            await using Ownership held = await session.LockAsync(name);
+            return held.FencingToken > 0;
+        };
+    }
+
     public void Watch(string prefix, Action<int> received) => _ = Task.Run(async () =>
     {
         await foreach (Change change in _client.WatchAsync(prefix, 1))

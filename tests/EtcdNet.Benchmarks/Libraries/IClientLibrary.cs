@@ -16,6 +16,9 @@ internal interface IClientLibrary : IDisposable
     /// <summary>Deletes a key, and returns whether it existed.</summary>
     Task<bool> DeleteAsync(string key);
 
+    /// <summary>Grants a lease. Returns an operation that takes a lock with it and releases the lock.</summary>
+    Task<Func<Task<bool>>> PrepareLockAsync(string name, TimeSpan ttl);
+
     /// <summary>Watches a prefix from the first revision until disposal, and reports the size of each value.</summary>
     void Watch(string prefix, Action<int> received);
 }

@@ -6,7 +6,7 @@ using static EtcdNet.Benchmarks.Wide.Programs.Store;
 namespace EtcdNet.Benchmarks.Wide.Programs;
 
 /// <summary>The commands that write and read snapshots, backups and data directories.</summary>
-internal static class BackupCommands
+internal static partial class BackupCommands
 {
     // The member that the rows restore, and a peer that it has lost and that never runs.
     private static readonly Lazy<ServerPlace> s_place = new(static () => ServerPlace.OnLoopback("restored"));
@@ -58,21 +58,39 @@ internal static class BackupCommands
         {
             Beside = new("etcd --force-new-cluster", s => ServeAsync(s, GetOneAsync, null, "--force-new-cluster")),
         },
-        Row("scheduled", s => ServeAsync(s, _ => AwaitBackupAsync(s), null, "--backup-dir", Work(s, "backups")),
+        Row("scheduled",
+            s => ServeAsync(s, _ => AwaitBackupAsync(Work(s, "new")), null, "--backup-dir", Work(s, "new")),
             IsCompleteAsync, RestoreAsync) with
         {
-            Beside = new("etcd, etcdctl snapshot save and etcdutl snapshot status", s => ServeAsync(s, async member =>
-            {
-                await SaveAsync(member, Work(s, "saved.db"));
-                await StatusAsync(s, Work(s, "saved.db"));
-                return Work(s, "saved.db");
-            })),
+            Beside = new("etcd, etcdctl snapshot save and etcdutl snapshot status", ServeAndSaveAsync),
         },
         Row("list", s => s.OfflineAsync("snapshot", "list", Archive(s), "-w=json"), Prints(_ => ".db"), ArchiveAsync)
             with { Beside = new("etcdutl snapshot status", s => StatusAsync(s, Snapshot(s)), CountsAllKeys) },
         Row("replay", s => RestoreAsync(s, Archive(s)), IsRestoredAsync, ArchiveAsync)
             with { Beside = new("etcdutl snapshot restore of the same keys", RestoreAsync) },
+        .. S3,
+        // These are last, because they add history.
+        Revert("revert-file", Snapshot, static _ => Task.CompletedTask),
+        Revert("revert-directory", Backups, BackUpAsync),
     ];
+
+    /// <summary>Returns a row that takes back the change of a tenth of the keys.</summary>
+    private static CommandRow Revert(string name, Func<Store, string> source, Func<Store, Task> createSource) => Row(
+        name, s => s.CallAsync("revert", Prefix(Pods), "--source", source(s), "--yes"), (s, _) => HasPodsAsync(s),
+        async s =>
+        {
+            await createSource(s);
+            await s.PutAsync(Pods, KeyCommands.Changed(s), shift: 1);
+        }) with
+    {
+        Beside = new("etcdutl snapshot restore, etcd, etcdctl get from both members, and txn", async s =>
+        {
+            await RestoreAsync(s);
+            await ServeAsync(s, member => KeyCommands.GetJsonAsync(member, Prefix(Pods)));
+            await KeyCommands.GetJsonAsync(s, Prefix(Pods));
+            return await KeyCommands.TxnsAsync(s, KeyCommands.Changed(s), Pods);
+        }),
+    };
 
     /// <summary>Returns a row that finds the store's snapshot and an empty working directory.</summary>
     private static CommandRow Row(
@@ -93,6 +111,8 @@ internal static class BackupCommands
 
     private static string Archive(Store store) => store.Files.At("archive");
 
+    private static string Backups(Store store) => store.Files.At("backups");
+
     private static string Work(Store store, string name) => Path.Combine(store.Files.At("work"), name);
 
     private static Task<string> SaveAsync(Store store, string file) => store.CallAsync("snapshot", "save", file);
@@ -105,10 +125,14 @@ internal static class BackupCommands
     private static Task<string> RestoreAsync(Store store) => RestoreAsync(store, Snapshot(store));
 
     private static Task<string> RestoreAsync(Store store, string source, string folder = "data", string peers = "") =>
-        store.OfflineAsync(
-            "snapshot", "restore", source, "--data-dir", Work(store, folder), "--name", s_place.Value.Name,
-            "--initial-cluster", s_place.Value.InitialCluster + peers,
-            "--initial-advertise-peer-urls", s_place.Value.PeerUrl);
+        store.OfflineAsync(RestoreArguments(store, source, folder, peers));
+
+    private static string[] RestoreArguments(Store store, string source, string folder = "data", string peers = "") =>
+    [
+        "snapshot", "restore", source, "--data-dir", Work(store, folder), "--name", s_place.Value.Name,
+        "--initial-cluster", s_place.Value.InitialCluster + peers,
+        "--initial-advertise-peer-urls", s_place.Value.PeerUrl,
+    ];
 
     // The total includes a few records that are not keys.
     private static Task<bool> CountsAllKeys(Store store, string status) =>
@@ -131,13 +155,38 @@ internal static class BackupCommands
         return await use(member);
     }
 
-    /// <summary>Returns the file of the backup that a member saves and verifies when it starts.</summary>
-    private static async Task<string> AwaitBackupAsync(Store store)
+    private static Task<string> ServeAndSaveAsync(Store store) => ServeAsync(store, async member =>
     {
-        var folder = new DirectoryInfo(Work(store, "backups"));
+        await SaveAsync(member, Work(store, "saved.db"));
+        await StatusAsync(store, Work(store, "saved.db"));
+        return Work(store, "saved.db");
+    });
+
+    /// <summary>Returns the file of the backup that a member saves and verifies when it starts.</summary>
+    private static async Task<string> AwaitBackupAsync(string directory)
+    {
+        var folder = new DirectoryInfo(directory);
         folder.Create();
         await Deadline.UntilAsync(() => Task.FromResult(folder.GetFiles("*.db") is not []), TimeSpan.FromMinutes(1));
         return folder.GetFiles("*.db")[0].FullName;
+    }
+
+    /// <summary>Lets the store's own member save one scheduled backup, because a revert checks its origin.</summary>
+    private static async Task BackUpAsync(Store store)
+    {
+        if (!store.Side.Target.IsEtcdNet || Directory.Exists(Backups(store)))
+            return;
+        ServerProcess own = store.Server;
+        await own.TerminateAsync();
+        await using (var saving = ServerProcess.Create(
+            own.Target, new(own.Name, own.Endpoint, own.PeerUrl), own.DataDirectory, "--backup-dir", Backups(store)))
+        {
+            await saving.StartAsync();
+            await AwaitBackupAsync(Backups(store));
+            await saving.TerminateAsync();
+        }
+
+        await own.StartAsync();
     }
 
     /// <summary>Creates scheduled backups that have the keys in their archived log.</summary>

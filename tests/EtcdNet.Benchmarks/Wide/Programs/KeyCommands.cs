@@ -1,3 +1,5 @@
+using EtcdNet.Protocol;
+using EtcdNet.Protocol.Etcdserverpb;
 using static EtcdNet.Benchmarks.Wide.Programs.CommandRow;
 using static EtcdNet.Benchmarks.Wide.Programs.Store;
 
@@ -67,6 +69,40 @@ internal static class KeyCommands
         {
             PrepareAsync = s => s.PutAsync(Copies, s.Numbers),
         },
+        new("lease-keys", s => s.CallAsync("lease", "timetolive", $"{s.Noted:x}", "--keys"),
+            Prints(_ => s_copies, s => s.Keys))
+        {
+            PrepareAsync = LeaseCopiesAsync,
+        },
+        new("lease-revoke", s => s.CallAsync("lease", "revoke", $"{s.Noted:x}"),
+            async (s, _) => await s.DeleteAsync(Copies) == 0)
+        {
+            PrepareAsync = LeaseCopiesAsync,
+        },
+        new("compaction", s => s.CallAsync("compaction", $"{s.Noted}", "--physical"), async (s, _) =>
+            (await s.Client.RangeAsync(new RangeRequest { Key = Dataset.Prefix(Copies), Revision = s.Noted - 1 }))
+            .Status == GrpcStatus.OutOfRange)
+        {
+            PrepareAsync = ChangeCopiesAsync,
+        },
+        new("hashkv", s => s.CallAsync("endpoint", "hashkv", "-w=json"), Prints(_ => "\"hash\":")),
+        new("defrag", s => s.CallAsync("defrag"), HasCopiesAsync)
+        {
+            PrepareAsync = async s =>
+            {
+                await s.PutAsync(Copies, s.Numbers);
+                long revision = await RevisionAsync(s);
+                _ = (await s.Client.CompactAsync(new() { Revision = revision, Physical = true })).Answer;
+            },
+        },
+    ];
+
+    /// <summary>The commands that write one key, whatever the input.</summary>
+    public static IEnumerable<CommandRow> Coordination =>
+    [
+        new("lock", s => s.CallAsync("lock", "job", "printenv", "ETCD_LOCK_KEY"), Prints(_ => "job/")),
+        // The key of a killed leader stays, so each repetition has its own election.
+        new("elect", s => s.ReadLinesAsync(2, "elect", $"election-{++s.Noted}", "proposal"), Prints(_ => "proposal")),
     ];
 
     private static Func<Store, string, Task<bool>> PrintsPods => Prints(_ => s_pods, s => s.Keys);
@@ -74,7 +110,7 @@ internal static class KeyCommands
     // The number of versions of one key, or of keys that differ between two revisions.
     private static int Changes(Store store) => store.Keys / 10;
 
-    private static IEnumerable<int> Changed(Store store) => Enumerable.Range(0, Changes(store));
+    public static IEnumerable<int> Changed(Store store) => Enumerable.Range(0, Changes(store));
 
     private static IEnumerable<int> Batch(Store store) => Changed(store).Take(TxnKeys);
 
@@ -87,7 +123,7 @@ internal static class KeyCommands
 
     private static Task<string> GetKeysAsync(Store store) => store.CallAsync("get", s_pods, "--prefix", "--keys-only");
 
-    private static Task<string> GetJsonAsync(Store store, string prefix, long revision = 0) =>
+    public static Task<string> GetJsonAsync(Store store, string prefix, long revision = 0) =>
         store.CallAsync("get", prefix, "--prefix", "-w=json", $"--rev={revision}");
 
     private static async Task<string> GetBothAsync(Store store) =>
@@ -96,13 +132,13 @@ internal static class KeyCommands
     private static Task<bool> HasCopiesAsync(Store store, string output) =>
         store.HasAsync(store.Server, Copies, store.Keys);
 
-    private static async Task<string> TxnsAsync(Store store, IEnumerable<int> numbers)
+    public static async Task<string> TxnsAsync(Store store, IEnumerable<int> numbers, string resource = Copies)
     {
-        string comparison = $"version(\"{store.Key(Pods, 0)}\") = \"1\"", output = "";
-        foreach (int[] chunk in numbers.Chunk(TxnKeys))
+        string comparison = $"version(\"{store.Key(Pods, 0)}\") > \"0\"", output = "";
+        foreach (int[] chunk in numbers.Chunk(store.KeysPerTxn))
         {
             IEnumerable<string> puts = chunk.Select(number =>
-                $"put {store.Key(Copies, number)} \"{store.Value(number).Replace("\"", "\\\"")}\"\n");
+                $"put {store.Key(resource, number)} \"{store.Value(number).Replace("\"", "\\\"")}\"\n");
             output = await store.FeedAsync($"{comparison}\n\n{string.Concat(puts)}\n\n", "txn");
         }
 
@@ -120,7 +156,16 @@ internal static class KeyCommands
     private static async Task ChangeCopiesAsync(Store store)
     {
         await store.PutAsync(Copies, store.Numbers);
-        store.Noted = (await store.Client.RangeAsync(s_single)).Answer.Header.Revision;
+        store.Noted = await RevisionAsync(store);
         await store.PutAsync(Copies, Changed(store), shift: 1);
     }
+
+    private static async Task LeaseCopiesAsync(Store store)
+    {
+        store.Noted = (await store.Client.LeaseGrantAsync(new() { TTL = 3600 })).Answer.ID;
+        await store.PutAsync(Copies, store.Numbers, lease: store.Noted);
+    }
+
+    private static async Task<long> RevisionAsync(Store store) =>
+        (await store.Client.RangeAsync(s_single)).Answer.Header.Revision;
 }

@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using System.Runtime;
+using System.Text.Json;
 using System.Threading.Channels;
 using EtcdNet.Benchmarks.Libraries;
 using EtcdNet.Testing.Processes;
@@ -9,9 +10,13 @@ namespace EtcdNet.Benchmarks.Wide.Programs;
 /// <summary>The rows for the .NET client and the embedded member, which both run in this process.</summary>
 internal static class LibraryRows
 {
-    private const int Callers = 8, ListedKeys = 100, WarmUpsMax = 20;
-    private const string Quota = "17179869184";
+    /// <summary>The argument of the <c>wide</c> command that runs <see cref="PrintFirstStartAsync"/>.</summary>
+    public const string FirstStartFlag = "--first-start";
 
+    private const int Callers = 8, ListedKeys = 100;
+    private const string ClientKind = ".NET client", Quota = "17179869184";
+
+    private static readonly TimeSpan s_warmUpLimit = TimeSpan.FromMinutes(3);
     private static readonly (string Name, int Bytes)[] s_sizes = [("small", 256), ("large", 20_000)];
 
     // Each prepares one caller, and returns its operation. The watches come first, because they read the history.
@@ -27,21 +32,25 @@ internal static class LibraryRows
             AfterPutsAsync(c, 0, async () => await c.PutAsync(0) && await c.Library.DeleteAsync(c.Key(0)))),
     ];
 
-    /// <summary>Both libraries call an EtcdNet member, whose CPU time does not count.</summary>
-    public static IEnumerable<WideRow> Client => Rows(".NET client", "client", "dotnet-etcd", static async side =>
-    {
-        string url = (await ServerAsync(side, ServerTarget.EtcdNet)).ClientUrl.OriginalString;
-        return (side.Target.IsEtcdNet ? new EtcdNetLibrary(url) : new DotnetEtcdLibrary(url), OwnSeconds);
-    });
+    public static IEnumerable<WideRow> Client =>
+    [
+        .. Rows(ClientKind, "client", "dotnet-etcd", ConnectClientAsync),
+        LockRow("free", static caller => $"locks/{caller}"),
+        LockRow($"{Callers}-waiters", static _ => "locks/shared"),
+    ];
 
     /// <summary>EtcdNet.Client calls both members. Its CPU time counts on both sides.</summary>
     public static IEnumerable<WideRow> Embedded =>
     [
-        .. from start in ((string Name, int Count)[])[("first", 1), ("again", 5)]
-           select new WideRow("Embedded member", $"embedded-start-{start.Name}", side => StartsAsync(side, start.Count))
-           {
-               Beside = "an etcd process",
-           },
+        new("Embedded member", "embedded-start-first", FirstStartAsync) { Beside = "an etcd process" },
+        new("Embedded member", "embedded-start-again", static async side =>
+        {
+            await StartsAsync(side, 1);
+            return await StartsAsync(side, 5);
+        })
+        {
+            Beside = "an etcd process",
+        },
         .. Rows("Embedded member", "embedded", "an etcd process", static async side =>
         {
             if (side.Target.IsEtcdNet)
@@ -52,25 +61,51 @@ internal static class LibraryRows
         }),
     ];
 
+    /// <summary>Prints the cost of one start, as JSON.</summary>
+    public static async Task PrintFirstStartAsync(bool isEmbedded)
+    {
+        var side = new Side(isEmbedded ? ServerTarget.EtcdNet : ServerTarget.Oracle, new(1), isQuick: false);
+        Cost cost = await StartsAsync(side, 1);
+        Console.WriteLine(JsonSerializer.Serialize(cost));
+    }
+
     private static IEnumerable<WideRow> Rows(
         string kind, string prefix, string beside, Func<Side, Task<(IClientLibrary, Func<double>)>> connect) =>
         from operation in s_operations
         from size in s_sizes
         let name = $"{prefix}-{operation.Name}-{size.Name}"
-        select new WideRow(kind, name, async side =>
-        {
-            (IClientLibrary connected, Func<double> cpuSeconds) = await connect(side);
-            using IClientLibrary library = connected;
-            Func<Task<bool>>[] calls = await Task.WhenAll(Enumerable.Range(0, Callers).Select(number =>
-                operation.PrepareAsync(new(library, side.Data, $"{name}-{number}", size.Bytes))));
-            await WarmUpAsync(calls);
-            var meter = new CostMeter(cpuSeconds);
-            long count = await meter.AddAsync(() => RepeatAsync(calls, side.Duration));
-            return meter.Cost with { Operations = count };
-        })
+        select new WideRow(kind, name, side => MeasureAsync(side, connect, (library, caller) =>
+            operation.PrepareAsync(new(library, side.Data, $"{name}-{caller}", size.Bytes))))
         {
             Beside = beside,
         };
+
+    private static WideRow LockRow(string name, Func<int, string> lockOf) => new(
+        ClientKind, $"client-lock-{name}", side => MeasureAsync(side, ConnectClientAsync,
+            (library, caller) => library.PrepareLockAsync(lockOf(caller), TimeSpan.FromHours(1))))
+    {
+        Beside = "dotnet-etcd with the member's Lock service",
+    };
+
+    private static async Task<Cost> MeasureAsync(
+        Side side, Func<Side, Task<(IClientLibrary, Func<double>)>> connect,
+        Func<IClientLibrary, int, Task<Func<Task<bool>>>> prepare)
+    {
+        (IClientLibrary connected, Func<double> cpuSeconds) = await connect(side);
+        using IClientLibrary library = connected;
+        Func<Task<bool>>[] calls =
+            await Task.WhenAll(Enumerable.Range(0, Callers).Select(caller => prepare(library, caller)));
+        // The first row of a stage reaches most of the code, which the runtime optimizes in steps with pauses.
+        await side.SharedAsync("warm", () => MeasureWarmAsync(calls, cpuSeconds, side.Duration, quietTurns: 10));
+        return await MeasureWarmAsync(calls, cpuSeconds, side.Duration, quietTurns: 2);
+    }
+
+    /// <summary>Both libraries call an EtcdNet member, whose CPU time does not count.</summary>
+    private static async Task<(IClientLibrary, Func<double>)> ConnectClientAsync(Side side)
+    {
+        string url = (await ServerAsync(side, ServerTarget.EtcdNet)).ClientUrl.OriginalString;
+        return (side.Target.IsEtcdNet ? new EtcdNetLibrary(url) : new DotnetEtcdLibrary(url), OwnSeconds);
+    }
 
     private static double OwnSeconds() => ProcessMeter.CpuSeconds(Environment.ProcessId);
 
@@ -79,6 +114,11 @@ internal static class LibraryRows
 
     private static Task<EtcdMember> EmbedAsync() =>
         EtcdMember.StartAsync(new() { Flags = { ["quota-backend-bytes"] = Quota } });
+
+    /// <summary>Uses a new process, because earlier rows have compiled much of the code in this one.</summary>
+    private static async Task<Cost> FirstStartAsync(Side side) => JsonSerializer.Deserialize<Cost>(await Store.RunAsync(
+        Path.ChangeExtension(typeof(LibraryRows).Assembly.Location, null),
+        ["wide", FirstStartFlag, side.Target.IsEtcdNet ? "embedded" : "etcd"]))!;
 
     /// <summary>Measures what a test does: it starts a member, writes a key and disposes of the member.</summary>
     private static async Task<Cost> StartsAsync(Side side, int count)
@@ -98,17 +138,23 @@ internal static class LibraryRows
         return meter.Cost;
     }
 
-    /// <summary>Repeats the calls until the compiler, whose time would count, has been nearly idle twice.</summary>
-    private static async Task WarmUpAsync(Func<Task<bool>>[] calls)
+    /// <summary>Repeats the calls until the compiler is nearly idle both before and during a measurement.</summary>
+    private static async Task<Cost> MeasureWarmAsync(
+        Func<Task<bool>>[] calls, Func<double> cpuSeconds, TimeSpan duration, int quietTurns)
     {
-        // The runtime starts to optimize after 100 ms without new methods.
-        var turn = TimeSpan.FromMilliseconds(200);
-        for (int turns = 0, quiet = 0; turns < WarmUpsMax && quiet < 2; turns++)
+        long started = Stopwatch.GetTimestamp();
+        for (int quiet = 0; Stopwatch.GetElapsedTime(started) < s_warmUpLimit;)
         {
-            TimeSpan before = JitInfo.GetCompilationTime();
-            await RepeatAsync(calls, turn);
+            // The runtime starts to optimize after 100 ms without new methods.
+            TimeSpan turn = quiet < quietTurns ? TimeSpan.FromMilliseconds(200) : duration;
+            (TimeSpan before, var meter) = (JitInfo.GetCompilationTime(), new CostMeter(cpuSeconds));
+            long count = await meter.AddAsync(() => RepeatAsync(calls, turn));
             quiet = JitInfo.GetCompilationTime() - before < turn / 20 ? quiet + 1 : 0;
+            if (quiet > quietTurns)
+                return meter.Cost with { Operations = count };
         }
+
+        throw new TimeoutException("the JIT compiler did not become idle");
     }
 
     private static async Task<long> RepeatAsync(Func<Task<bool>>[] calls, TimeSpan duration)

@@ -32,7 +32,10 @@ internal sealed class Store(Side side, Input input, ServerProcess server) : IAsy
 
     public IEnumerable<int> Numbers => Enumerable.Range(0, Keys);
 
-    /// <summary>A revision that a row's preparation has noted for its command.</summary>
+    /// <summary>The number of keys that one transaction can write.</summary>
+    public int KeysPerTxn => Math.Min(TxnKeys, 1_000_000 / input.ValueBytes);
+
+    /// <summary>A revision or a lease that a row's preparation has noted for its command.</summary>
     public long Noted { get; set; }
 
     public static string Prefix(string resource) => Dataset.Prefix(resource).ToStringUtf8();
@@ -54,8 +57,10 @@ internal sealed class Store(Side side, Input input, ServerProcess server) : IAsy
     }
 
     /// <summary>Runs a program, which must succeed, and returns its output.</summary>
-    public static async Task<string> RunAsync(string program, string[] arguments, string? input = null) =>
-        await Command.RunAsync(program, arguments, input, limit: s_limit) switch
+    public static async Task<string> RunAsync(
+        string program, string[] arguments, string? input = null,
+        IReadOnlyDictionary<string, string>? environment = null) =>
+        await Command.RunAsync(program, arguments, input, environment, s_limit) switch
         {
             { ExitCode: 0 } result => result.Output,
             var failed => throw new InvalidOperationException($"{program} {arguments[0]} failed: {failed.Error}"),
@@ -66,8 +71,9 @@ internal sealed class Store(Side side, Input input, ServerProcess server) : IAsy
     public string Value(int number) => side.Data.Value(number, input.ValueBytes).ToStringUtf8();
 
     /// <summary>Writes keys in transactions. With a shift, they get the values of other numbers.</summary>
-    public Task PutAsync(string resource, IEnumerable<int> numbers, int shift = 0) => Parallel.ForEachAsync(
-        numbers.Chunk(Math.Min(TxnKeys, 1_000_000 / input.ValueBytes)),
+    public Task PutAsync(
+        string resource, IEnumerable<int> numbers, int shift = 0, long lease = 0) => Parallel.ForEachAsync(
+        numbers.Chunk(KeysPerTxn),
         new ParallelOptions { MaxDegreeOfParallelism = 8 },
         async (chunk, cancellation) =>
         {
@@ -76,6 +82,7 @@ internal sealed class Store(Side side, Input input, ServerProcess server) : IAsy
                 RequestPut = new()
                 {
                     Key = side.Data.Key(resource, number), Value = side.Data.Value(number + shift, input.ValueBytes),
+                    Lease = lease,
                 },
             });
             _ = (await Client.TxnAsync(new() { Success = { puts } }, cancellation)).Answer;
@@ -109,14 +116,17 @@ internal sealed class Store(Side side, Input input, ServerProcess server) : IAsy
     public Task<string> OfflineAsync(params string[] arguments) => RunAsync(Tool("etcdutl"), arguments);
 
     /// <summary>Watches from the first revision until this number of events has been printed.</summary>
-    public async Task<string> WatchAsync(int events, params string[] range)
-    {
-        await using var watch =
-            Command.Start(Tool("etcdctl"), ["watch", .. range, "--rev=1", "--endpoints", server.Endpoint]);
+    public Task<string> WatchAsync(int events, params string[] range) =>
         // An event has three lines: its type, its key and its value.
-        string[] lines = new string[3 * events];
+        ReadLinesAsync(3 * events, ["watch", .. range, "--rev=1"]);
+
+    /// <summary>Runs etcdnet or etcdctl against the member, and kills it after this number of lines.</summary>
+    public async Task<string> ReadLinesAsync(int count, params string[] arguments)
+    {
+        await using var command = Command.Start(Tool("etcdctl"), [.. arguments, "--endpoints", server.Endpoint]);
+        string[] lines = new string[count];
         for (int i = 0; i < lines.Length; i++)
-            lines[i] = await watch.ReadLineAsync(s_limit);
+            lines[i] = await command.ReadLineAsync(s_limit);
         return string.Join('\n', lines);
     }
 

@@ -1,7 +1,9 @@
 using System.Net;
 using System.Net.Sockets;
+using EtcdNet.Benchmarks.Wide.Programs;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.Health;
+using EtcdNet.Testing.Processes;
 using static EtcdNet.Benchmarks.Wide.Servers.KeySet;
 using static EtcdNet.Protocol.Etcdserverpb.AlarmRequest.Types;
 
@@ -22,6 +24,12 @@ internal static class AdminRows
         {
             Stage small = new Stage("Maintenance", "admin").With(Services);
             Stage large = small.With(Pods);
+            // With the check, a voter can be removed only after five seconds.
+            Stage growing = small with
+            {
+                Prefix = "admin-member",
+                Flags = static _ => ["--strict-reconfig-check=false"],
+            };
             return
             [
                 small.Row("status", Status),
@@ -38,6 +46,7 @@ internal static class AdminRows
                 small.Row("downgrade-validate", new Rpc("Maintenance/Downgrade", static (b, _) =>
                     new DowngradeRequest { Version = $"3.{b.Side.Target.Version.Minor - 1}.0" })),
                 small.Row("member-add-update-remove", ChangeMembersAsync),
+                growing.Row("promote", PromoteAsync),
             ];
         }
     }
@@ -67,6 +76,41 @@ internal static class AdminRows
             await turn.Caller.CallAsync(
                 "Maintenance/Alarm", new AlarmRequest { Action = action, Alarm = AlarmType.Nospace });
         }
+    }
+
+    /// <summary>Measures only the promotion of running learners, on both members. Each is removed afterwards.</summary>
+    private static async Task<Cost> PromoteAsync(Bench bench)
+    {
+        using var leader = new Caller(bench);
+        ServerProcess? learner = null;
+        Bench both = bench with { CpuSeconds = () => bench.CpuSeconds() + ProcessMeter.CpuSeconds(learner!.Id) };
+        var meter = new CostMeter(both.CpuSeconds);
+        for (int left = bench.Side.Scaled(10); left > 0; left--)
+        {
+            var place = ServerPlace.OnLoopback($"learner{left}");
+            var added = await leader.CallAsync<MemberAddResponse>(
+                "Cluster/MemberAdd", new MemberAddRequest { PeerURLs = { place.PeerUrl }, IsLearner = true });
+            (ulong id, Member voter) = (added.Member.ID, added.Members.Single(static member => !member.IsLearner));
+            await using ServerProcess joining = learner = ServerProcess.Create(
+                bench.Side.Target,
+                place with { InitialCluster = $"{voter.Name}={voter.PeerURLs[0]},{place.InitialCluster}" },
+                null, "--initial-cluster-state=existing");
+            // A member is ready when it has applied an entry of its own, so it has caught up.
+            await joining.StartAsync();
+            await both.UntilQuietAsync();
+            MemberListResponse list = await meter.AddAsync(async () =>
+            {
+                await leader.CallAsync("Cluster/MemberPromote", new MemberPromoteRequest { ID = id });
+                // This read needs the new voter.
+                return await leader.CallAsync<MemberListResponse>(
+                    "Cluster/MemberList", new MemberListRequest { Linearizable = true });
+            });
+            if (list.Members is not [{ IsLearner: false }, { IsLearner: false }])
+                throw new InvalidOperationException($"the members after a promotion are {list.Members}");
+            await leader.CallAsync("Cluster/MemberRemove", new MemberRemoveRequest { ID = id });
+        }
+
+        return meter.Cost;
     }
 
     /// <summary>Adds, updates and removes learners, whose peer ports this process holds without listening.</summary>

@@ -84,7 +84,8 @@ internal sealed record Bench(Side Side, IReadOnlyList<Uri> Urls, Func<double> Cp
         return new Cost(budget.CpuSeconds, seconds, budget.Used);
     }
 
-    private async Task UntilQuietAsync()
+    /// <summary>Waits until the servers are nearly idle.</summary>
+    public async Task UntilQuietAsync()
     {
         using var timer = new PeriodicTimer(_look);
         for (int look = 0; look < LooksMax; look++)

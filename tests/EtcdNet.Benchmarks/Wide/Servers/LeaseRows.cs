@@ -1,5 +1,7 @@
+using System.Diagnostics;
 using EtcdNet.Benchmarks.Http2;
 using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Testing.Load;
 
 namespace EtcdNet.Benchmarks.Wide.Servers;
 
@@ -34,14 +36,16 @@ internal static class LeaseRows
                 Revoke(few, "revoke", 100_000, Many, 0),
                 Revoke(few, "revoke-1-key", 200_000, Many, 1),
                 Revoke(few, "revoke-1000-keys", 300_000, 30, 1000),
+                few.Row("expire-1-key", static b => ExpireAsync(b, 400_000, b.Side.Scaled(1000), 1)),
+                few.Row("expire-1000-keys", static b => ExpireAsync(b, 500_000, b.Side.Scaled(5), 1000)),
                 few.Row("grant", Grant),
             ];
         }
     }
 
     /// <summary>Grants leases with consecutive IDs.</summary>
-    public static Task GrantAsync(Bench bench, long first, int count) =>
-        bench.SendAsync("Lease/LeaseGrant", count, n => new LeaseGrantRequest { ID = first + n, TTL = Seconds });
+    public static Task GrantAsync(Bench bench, long first, int count, int seconds = Seconds) =>
+        bench.SendAsync("Lease/LeaseGrant", count, n => new LeaseGrantRequest { ID = first + n, TTL = seconds });
 
     /// <summary>Asks for a lease's TTL, and for its keys unless none are expected.</summary>
     public static Rpc TimeToLive(long id, int keys) =>
@@ -61,6 +65,36 @@ internal static class LeaseRows
 
     private static Rpc List(int leases) => new Rpc("Lease/LeaseLeases", new LeaseLeasesRequest())
         .Expect<LeaseLeasesResponse>(response => response.Leases.Count == leases);
+
+    /// <summary>
+    /// An operation is the expiry of a lease, whose deletions one watcher receives. The CPU time counts from just
+    /// before the first is due. The duration includes the TTL, so that the phase of the server's timer matters less.
+    /// </summary>
+    private static async Task<Cost> ExpireAsync(Bench bench, long first, int leases, int keys)
+    {
+        const int Ttl = 5;
+        var set = new KeySet("", $"expiring-{first}", leases * keys);
+        await using DuplexLoad watch = await DuplexLoad.OpenAsync(
+            bench.Url, WatchAnswers.Path, 1, 1, WatchAnswers.Read);
+        var deletions = new WatchCreateRequest
+        {
+            Key = set.Prefix, RangeEnd = set.End, Filters = { WatchCreateRequest.Types.FilterType.Noput },
+        };
+        await watch.AskAsync(1, _ => new WatchRequest { CreateRequest = deletions }, 1);
+        long started = Stopwatch.GetTimestamp();
+        Task due = SimulatedDelay.PassAsync(TimeSpan.FromSeconds(Ttl - 0.1));
+        await GrantAsync(bench, first, leases, Ttl);
+        await bench.FillAsync(set.Count, n =>
+            new PutRequest { Key = bench.Key(set.Resource, n), Value = bench.Value(n), Lease = first + (n / keys) });
+        await due;
+        double before = bench.CpuSeconds();
+        if (watch.Events > 0)
+            throw new InvalidOperationException("a lease expired before the measurement began");
+        await watch.UntilEventsAsync(set.Count);
+        double seconds = Stopwatch.GetElapsedTime(started).TotalSeconds;
+        await bench.UntilQuietAsync();
+        return new Cost(bench.CpuSeconds() - before, seconds, leases);
+    }
 
     private static WideRow Revoke(Stage stage, string name, long first, int leases, int keys)
     {
