@@ -17,15 +17,15 @@ public sealed class WalHoleTests : IDisposable
     public void Dispose() => _directory.Dispose();
 
     [Fact]
-    public void Unwritten_blocks_are_skipped()
+    public void Unwritten_blocks_are_skipped_on_ext4_and_XFS_only()
     {
         using IDiskFile file = _disk.Open(Path.Combine(_directory.Path, "file"), DiskOpenMode.Create);
-        Assert.SkipUnless(file.OverwritesInPlace, "the temporary directory is not on ext4 or XFS");
+        bool skips = file.OverwritesInPlace;
         file.Allocate(SegmentBytes);
-        Assert.Equal(0, file.FindDataEnd());
+        Assert.Equal(skips ? 0 : file.Length, file.FindDataEnd());
         file.Write(0, [1]);
         file.Write(5 << 20, [1]);
-        Assert.InRange(file.FindDataEnd(), (5 << 20) + 1, 8 << 20);
+        Assert.InRange(file.FindDataEnd(), skips ? (5 << 20) + 1 : file.Length, skips ? 8 << 20 : file.Length);
     }
 
     [Theory]
