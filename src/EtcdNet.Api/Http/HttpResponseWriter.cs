@@ -1,3 +1,4 @@
+using System.Buffers;
 using System.IO.Pipelines;
 using System.Text;
 using Microsoft.AspNetCore.Http;
@@ -22,10 +23,11 @@ internal static class HttpResponseWriter
     /// <summary>Writes a complete response with a Content-Length.</summary>
     public static void Write(HttpContext context, int status, string contentType, string text)
     {
+        var bytes = Encoding.UTF8.GetBytes(text);
         context.Response.StatusCode = status;
         context.Response.ContentType = contentType;
-        context.Response.ContentLength = Encoding.UTF8.GetByteCount(text);
-        if (!HttpMethods.IsHead(context.Request.Method)) Encoding.UTF8.GetBytes(text, context.Response.BodyWriter);
+        context.Response.ContentLength = bytes.Length;
+        if (!HttpMethods.IsHead(context.Request.Method)) context.Response.BodyWriter.Write(bytes);
     }
 
     /// <summary>Sends body bytes at the client's pace. Returns false if the client has disconnected.</summary>

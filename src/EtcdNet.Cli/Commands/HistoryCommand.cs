@@ -13,8 +13,8 @@ namespace EtcdNet.Cli.Commands;
 /// <summary><c>etcdnet history</c>.</summary>
 internal static class HistoryCommand
 {
-    // One transaction reads the values of a page. The maximum is the default of --max-txn-ops.
-    private const int FirstPageVersions = 16, PageVersionsMax = 128;
+    // One transaction reads the values of a page. This many of the largest default size fit in one response.
+    private const int PageVersionsMax = 20;
     private const int PageBytes = 2 << 20;
     private const int ShownBytesMax = 48;
 
@@ -26,7 +26,7 @@ internal static class HistoryCommand
     private static async Task<int> RunAsync(CommandCall call)
     {
         var listing = new Listing(call, "events");
-        var request = new KeyHistoryRequest { Key = ArgumentEncoding.BytesOf(call, 0), Limit = FirstPageVersions };
+        var request = new KeyHistoryRequest { Key = ArgumentEncoding.BytesOf(call, 0), Limit = PageVersionsMax };
         using ClusterClient client = await ClientCommand.CreatePagingClientAsync(call).ConfigureAwait(false);
         KeyHistoryResponse page;
         Event[] events;
@@ -68,7 +68,8 @@ internal static class HistoryCommand
     }
 
     // Each operation repeats the key, so a long key can make the request too large.
-    private static bool IsTooLarge(ClientCallException error) => error.StatusCode == StatusCode.ResourceExhausted
+    private static bool IsTooLarge(ClientCallException error) =>
+        (error.StatusCode == StatusCode.ResourceExhausted && !CallErrors.IsThrottled(error))
         || error.Cause?.Status.Detail == EtcdError.TooManyOps.Message
         || error.Cause?.Status.Detail == EtcdError.RequestTooLarge.Message;
 

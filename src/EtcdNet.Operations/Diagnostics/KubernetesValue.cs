@@ -191,7 +191,11 @@ internal sealed class KubernetesValue
         Append(start.AsSpan(0, Math.Min(start.Length, end - _length)));
         Reserve(printable.Length + 1);
         printable.CopyTo(_text.AsSpan(_length));
-        _length = Math.Min(_length + printable.Length, end);
+        int uncut = _length + printable.Length;
+        _length = Math.Min(uncut, end);
+        // Do not cut before a continuation byte of UTF-8.
+        while (_length < uncut && _text[_length] is >= 0x80 and <= 0xbf)
+            _length++;
         _text[_length++] = (byte)'\n';
     }
 

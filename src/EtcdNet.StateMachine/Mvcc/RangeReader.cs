@@ -85,7 +85,7 @@ internal sealed class RangeReader(RecordReader records)
     private void SortByValue(RangeRequest request, RangeCursor keys, RangeResponse response, ResponseBudget? budget)
     {
         var order = new ValueOrder(isDescending: request.SortOrder == SortOrder.Descend);
-        List<KeyValue> pairs = new((int)keys.Selected);
+        List<KeyValue> pairs = new((int)(response.More ? request.Limit : keys.Selected));
         // The last pair of the result is on top.
         PriorityQueue<KeyValue, KeyValue>? kept = response.More
             ? new(Comparer<KeyValue>.Create((left, right) => order.Compare(right, left)))

@@ -62,6 +62,13 @@ public sealed class KubernetesValueTests(ITestOutputHelper output)
         Assert.Contains("The rest is not shown", text, StringComparison.Ordinal);
         byte[] lines = Pod(Nest(Field(2, "a" + new string('\n', 85_000)), 23));
         Assert.InRange(KubernetesValue.Describe(lines)!.Length, lines.Length, 9 * lines.Length);
+        Assert.All(Enumerable.Range(1, 60), shift =>
+        {
+            string euros = new string('a', shift) + string.Concat(Enumerable.Repeat("\n\u20ac", 5000));
+            string cut = KubernetesValue.Describe(Pod(Nest(Field(2, euros), 23)))!;
+            Assert.Contains("The rest is not shown", cut, StringComparison.Ordinal);
+            Assert.DoesNotContain('\ufffd', cut);
+        });
         byte[] many = Field(2, Enumerable.Repeat(Field(1, 0), KubernetesValue.FieldsMax).ToArray());
         Assert.StartsWith(Heading + "2: (hex)\n", KubernetesValue.Describe(Pod(many)), StringComparison.Ordinal);
 
