@@ -27,8 +27,8 @@ public sealed partial class VersionTests
     }
 
     [Fact]
-    public void The_releases_page_lists_the_current_version() => Assert.Contains(
-        Repository.Lines("docs/releases.md"),
+    public void The_changelog_lists_the_current_version() => Assert.Contains(
+        Repository.Lines("docs/changelog.md"),
         static line => line.StartsWith($"| {s_version} |", StringComparison.Ordinal));
 
     [Theory]
