@@ -47,9 +47,6 @@ public sealed class LeaseService(
     /// <summary>Records the revocations; null for none.</summary>
     internal KeyAudit? Audit { get; init; }
 
-    /// <summary>Whether the guard is likely to visit the keys of leases. It only selects the thread.</summary>
-    internal Func<bool> ChecksKeys { get; init; } = static () => true;
-
     /// <summary>
     /// Grants a lease. If the ID is 0, the server picks a positive ID. A TTL below the minimum is raised.
     /// </summary>
@@ -210,8 +207,7 @@ public sealed class LeaseService(
         await readIndex.WaitAsync(context.Cancellation);
         await ResponseMemory.ReserveMessageAsync(context, expirer.Store.Count * ResponseMemory.ListItemBytes);
         // Even a few leases can have many keys to authorize.
-        await LongWork.EnterAsync(
-            Math.Max(expirer.Store.Count, ChecksKeys() ? LongWork.MediumItemsMax : 0), context.Cancellation);
+        await (LongWork.For(expirer.Store.Count) ?? LongWork.Medium).EnterAsync(context.Cancellation);
         long[] ids = [.. expirer.IdsByExpiry()];
         if (guard is not null)
             await guard.CheckAsync(context, LeaseAccess.Read, ids.SelectMany(expirer.Store.EnumerateKeys));

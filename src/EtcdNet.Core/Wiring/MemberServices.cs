@@ -42,7 +42,6 @@ public sealed record MemberServices(
             capacity.Quota.CheckLeaseGrantAsync, streamsEnd)
         {
             TtlMin = context.Options.LeaseTtlMin,
-            ChecksKeys = () => guard.IsOn,
             Audit = parts.Audit,
         };
         var cluster = new ClusterService(

@@ -94,6 +94,7 @@ public sealed class LongCallTests(ManyKeys keys) : StartsInPool, IClassFixture<M
         })),
         ["keys of a lease"] = (LongWork.Heavy, (m, c) =>
             m.Services.Lease.LeaseTimeToLiveAsync(new() { ID = 1, Keys = true }, c).AsTask()),
+        ["leases"] = (LongWork.Medium, (m, c) => m.Services.Lease.LeaseLeasesAsync(new(), c).AsTask()),
         ["hash"] = (LongWork.Scans, (m, c) => m.Services.Maintenance.HashAsync(new(), c).AsTask()),
         ["hash of keys"] = (LongWork.Scans, (m, c) => m.Services.Maintenance.HashKvAsync(new(), c).AsTask()),
         ["snapshot"] = (LongWork.Scans, (m, c) =>
@@ -159,27 +160,6 @@ public sealed class LongCallTests(ManyKeys keys) : StartsInPool, IClassFixture<M
             await leases.LeaseRevokeAsync(new() { ID = 2 }, new CallContext());
         }
         Assert.Equal(-1, (await listing.WaitAsync(Deadline.Limit)).TTL);
-    }
-
-    [Fact]
-    public async Task A_few_leases_are_listed_in_a_lane_only_if_their_keys_need_authorization()
-    {
-        await using var world = new ClusterWorld(1) { RequestTimeout = Deadline.Limit };
-        await world.StartAllAsync();
-        (AuthService auth, LeaseService leases) = (world[1].Services.Auth, world[1].Services.Lease);
-        var anonymous = new CallContext();
-        await auth.UserAddAsync(new() { Name = "root", Password = "root" }, anonymous);
-        await auth.RoleAddAsync(new() { Name = "root" }, anonymous);
-        await auth.UserGrantRoleAsync(new() { User = "root", Role = "root" }, anonymous);
-        Task listing;
-        using (await FullLane.OfAsync(LongWork.Medium))
-        {
-            await leases.LeaseLeasesAsync(new(), new CallContext()).AsTask().WaitAsync(Deadline.Limit);
-            await auth.AuthEnableAsync(new(), anonymous);
-            listing = leases.LeaseLeasesAsync(new(), new CallContext()).AsTask();
-            await world.UntilAsync(() => LongWork.Medium.Waiting > 0, "the call is queued");
-        }
-        await Assert.ThrowsAsync<StateMachine.Errors.EtcdException>(() => listing.WaitAsync(Deadline.Limit));
     }
 
     [Fact]
