@@ -32,7 +32,6 @@ public sealed class HttpEndpoints
     private bool hasLoggedV2Hint;
     private DebugVars? vars;
     private LogLevelEndpoint? logLevel;
-    private Tuple<ClusterVersions, string>? versionBody;
 
     /// <summary>
     /// Registers the promhttp_* metrics, so create only one instance per <paramref name="registry"/>.
@@ -139,17 +138,21 @@ public sealed class HttpEndpoints
 
     /// <summary>Returns the body of /version for the peer port, which also reports the state of the v2 store.</summary>
     public string PeerVersionJson(V2Support support) =>
-        JsonObject([.. VersionFields(versions()), $"\"etcdnetV2\":{(int)support}"]);
+        JsonObject([.. VersionFields(), $"\"etcdnetV2\":{(int)support}"]);
 
     private static string JsonObject(string[] fields) => "{" + string.Join(',', fields) + "}";
 
-    private static string[] VersionFields(ClusterVersions known) =>
-    [
-        $"\"etcdserver\":{JsonText.Quote(known.Server)}",
-        $"\"etcdcluster\":{JsonText.Quote(known.Cluster ?? "not_decided")}",
-        $"\"storage\":{JsonText.Quote(known.Storage ?? "")}",
-        $"\"etcdnet\":{JsonText.Quote(Versions.EtcdNet)}",
-    ];
+    private string[] VersionFields()
+    {
+        var known = versions();
+        return
+        [
+            $"\"etcdserver\":{JsonText.Quote(known.Server)}",
+            $"\"etcdcluster\":{JsonText.Quote(known.Cluster ?? "not_decided")}",
+            $"\"storage\":{JsonText.Quote(known.Storage ?? "")}",
+            $"\"etcdnet\":{JsonText.Quote(Versions.EtcdNet)}",
+        ];
+    }
 
     private Task RejectV2Async(HttpContext context)
     {
@@ -160,11 +163,6 @@ public sealed class HttpEndpoints
         return Task.CompletedTask;
     }
 
-    private void WriteVersion(HttpContext context)
-    {
-        ClusterVersions known = versions();
-        if (versionBody is not { } body || body.Item1 != known)
-            versionBody = body = Tuple.Create(known, JsonObject(VersionFields(known)));
-        HttpResponseWriter.Write(context, StatusCodes.Status200OK, "application/json", body.Item2);
-    }
+    private void WriteVersion(HttpContext context) =>
+        HttpResponseWriter.Write(context, StatusCodes.Status200OK, "application/json", JsonObject(VersionFields()));
 }

@@ -4,6 +4,7 @@ using System.Security.Cryptography;
 using System.Text;
 using System.Text.Unicode;
 using EtcdNet.Memory;
+using EtcdNet.Protocol.Wire;
 using EtcdNet.Runtime;
 using WireType = Google.Protobuf.WireFormat.WireType;
 
@@ -20,7 +21,6 @@ internal sealed class KubernetesValue
     public const int FieldsMax = 100_000;
 
     private const int HexRowBytes = 32;
-    private const int VarintBytesMax = 10;
 
     private static readonly SearchValues<byte> Controls =
         SearchValues.Create([.. Enumerable.Range(0, ' ').Except(['\t', '\n', '\r']).Select(code => (byte)code)]);
@@ -228,47 +228,27 @@ internal sealed class KubernetesValue
         if (bytes.Array is null)
             return null;
         var fields = new List<Field>(2);
-        while (bytes.Count > 0)
+        for (var reader = new FieldReader(bytes); !reader.AtEnd;)
         {
-            if (ReadVarint(ref bytes) is not (>= 8 and <= uint.MaxValue and var tag) || ++_fields > FieldsMax)
+            if (!reader.TryReadVarint(out ulong tag) || tag is < 8 or > uint.MaxValue || ++_fields > FieldsMax)
                 return null;
-            int number = (int)(tag >> 3);
+            int number = (int)(tag >> 3), start = reader.Position;
             switch ((WireType)(tag & 7))
             {
-                case WireType.Varint when ReadVarint(ref bytes) is { } integer:
-                    fields.Add(new(number, integer, default));
+                case WireType.Varint or WireType.Fixed64 when reader.TryReadNumber((uint)tag, out ulong integer):
+                    fields.Add(new(number, (long)integer, default));
                     break;
-                case WireType.Fixed64 when BinaryPrimitives.TryReadInt64LittleEndian(bytes, out long wide):
-                    fields.Add(new(number, wide, default));
-                    bytes = bytes[sizeof(long)..];
+                case WireType.Fixed32 when reader.TrySkip((uint)tag):
+                    fields.Add(new(number, BinaryPrimitives.ReadInt32LittleEndian(bytes[start..]), default));
                     break;
-                case WireType.Fixed32 when BinaryPrimitives.TryReadInt32LittleEndian(bytes, out int narrow):
-                    fields.Add(new(number, narrow, default));
-                    bytes = bytes[sizeof(int)..];
-                    break;
-                case WireType.LengthDelimited when ReadVarint(ref bytes) is >= 0 and var size && size <= bytes.Count:
-                    fields.Add(new(number, null, bytes[..(int)size]));
-                    bytes = bytes[(int)size..];
+                case WireType.LengthDelimited when reader.TryReadBytes(out ReadOnlySpan<byte> content):
+                    fields.Add(new(number, null, bytes.Slice(reader.Position - content.Length, content.Length)));
                     break;
                 default:
                     return null;
             }
         }
         return fields;
-    }
-
-    private static long? ReadVarint(ref ArraySegment<byte> bytes)
-    {
-        long value = 0;
-        for (int i = 0; i < Math.Min(bytes.Count, VarintBytesMax); i++)
-        {
-            value |= (long)(bytes[i] & 0x7f) << (7 * i);
-            if (bytes[i] >= 0x80)
-                continue;
-            bytes = bytes[(i + 1)..];
-            return value;
-        }
-        return null;
     }
 
     private static bool IsText(ReadOnlySpan<byte> bytes) => !bytes.ContainsAny(Controls) && Utf8.IsValid(bytes);
