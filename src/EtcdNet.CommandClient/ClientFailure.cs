@@ -142,8 +142,8 @@ internal static class ClientFailure
             + $"If the member is running without TLS, {WrongPortAdvice(flag)}",
         _ when options is { CertFile.Length: > 0 } => ClientTls.FindDateError(options) is { } error
             ? $", and the certificate in {flag}cert {options.CertFile} {error}"
-            : $". It may have rejected the client certificate: check that {flag}cert has not been revoked and was "
-                + "issued by a CA in the server's --trusted-ca-file",
+            : ". If the member is still running, it may have rejected the client certificate: check that "
+                + $"{flag}cert has not been revoked and was issued by a CA in the server's --trusted-ca-file",
         _ => $". If it requires a client certificate, set {flag}cert and {flag}key",
     };
 

@@ -60,7 +60,10 @@ public sealed class NewDataDirectory : IDisposable
         if (disk.FileExists(root))
             throw new DataDirectoryException($"{occupied}: it is a file");
         if (disk.ListIfExists(root).FirstOrDefault(name => IsConflict(disk, root, name, isForEtcd)) is { } found)
-            throw new DataDirectoryException($"{occupied}: it holds {found}");
+        {
+            throw new DataDirectoryException($"{occupied}: it holds {found}. Choose another directory, or stop the "
+                + "member that uses this one and move its data aside");
+        }
         if (log is not null && disk.FileExists(log))
             throw new DataDirectoryException($"wal-dir \"{logDirectory}\" exists and is a file");
         if (log is not null && (WalLocation.FindTakenName(disk, log) is not null || DataDirectorySwap.HasLog(disk, log))

@@ -80,7 +80,10 @@ internal static class TxnCommand
         // etcdctl ignores the rest of the line, which could be a second condition.
         if (Comparison.Match(line) is not { Success: true, Groups: var parts } match
             || (match.Length < line.Length && call.Dialect.HasSafeguards))
-            throw new FormatException("expected a comparison with quotes, such as mod(\"KEY\") > \"0\"");
+        {
+            throw new FormatException("expected a comparison with quotes and one of =, !=, < and >, such as "
+                + "mod(\"KEY\") > \"0\", or an empty line before the requests");
+        }
         string operand = InputLines.Unquote(parts[4].Value);
         Compare comparison = parts[1].Value switch
         {
