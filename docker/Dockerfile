@@ -1,4 +1,4 @@
-# The EtcdNet image. Build it from the repository root:  docker build -f docker/Dockerfile -t etcdnet:0.4.0 .
+# The EtcdNet image. Build it from the repository root:  docker build -f docker/Dockerfile -t etcdnet:0.5.0 .
 # README.md describes the variants "--target drop-in" and "--target server". Build an arm64 image on an arm64 machine.
 ARG DOTNET_VERSION=11.0
 # The source of the drop-in image's etcdctl and etcdutl. In 3.5, etcdctl still has "snapshot restore" and "status".

@@ -2,7 +2,7 @@
 # Only HAProxy (2379, statistics on 18404) and Prometheus (9090) are published, and only on localhost.
 name: etcdnet-cluster
 x-etcd: &etcd
-  image: etcdnet:${ETCD_VERSION:-0.4.0}
+  image: etcdnet:${ETCD_VERSION:-0.5.0}
   pull_policy: never
   restart: unless-stopped
   networks: [cluster]

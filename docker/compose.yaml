@@ -2,7 +2,7 @@
 name: etcdnet
 services:
   etcd:
-    image: etcdnet:${ETCD_VERSION:-0.4.0}
+    image: etcdnet:${ETCD_VERSION:-0.5.0}
     build:
       context: ..
       dockerfile: docker/Dockerfile
