@@ -61,8 +61,10 @@ public sealed class NewDataDirectory : IDisposable
             throw new DataDirectoryException($"{occupied}: it is a file");
         if (disk.ListIfExists(root).FirstOrDefault(name => IsConflict(disk, root, name, isForEtcd)) is { } found)
         {
-            throw new DataDirectoryException($"{occupied}: it holds {found}. Choose another directory, or stop the "
-                + "member that uses this one and move its data aside");
+            throw new DataDirectoryException($"{occupied}: it holds {found}. Choose another directory" + (isForEtcd
+                ? ""
+                : ", or first stop ALL members and set their data aside; see \"Restore a snapshot\" in "
+                    + "docs/operations/backup-restore.md"));
         }
         if (log is not null && disk.FileExists(log))
             throw new DataDirectoryException($"wal-dir \"{logDirectory}\" exists and is a file");

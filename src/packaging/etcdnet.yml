@@ -35,9 +35,6 @@ initial-cluster-state: new
 #backup-retention: 168h
 #backup-dir: /var/backups/etcdnet
 
-# Records who changed which keys, without values. The files are rotated.
-#etcdnet-audit-log: /var/log/etcdnet/audit.log
-
 # Logs to the journal with priorities, for "journalctl -u etcdnet -p warning".
 #log-outputs: systemd/journal
 

@@ -68,8 +68,10 @@ internal static class RestoreCommand
         using IBackupTarget? location = target is null ? null : BackupLocation.Open(call, call.Words[0], log);
         IReadOnlyList<BackupHistory> histories = BackupHistory.In(
             location is null ? Beside(plan.File) : await location.ListAsync(default).ConfigureAwait(false));
-        List<BackupHistory> configured =
-            bump.IsOff ? [] : await ConfiguredBackups.ListAsync(call, location?.Location, log).ConfigureAwait(false);
+        List<BackupHistory> configured = bump.IsOff && target is null
+            ? []
+            : await ConfiguredBackups.ListAsync(call, location?.Location, log).ConfigureAwait(false);
+        target?.RejectOutdated(histories, configured);
         var revisions = new RevisionBump([.. histories, .. configured]);
         plan = bump.ApplyTo(plan, revisions, isFile: location is null) with { Progress = progress };
         RestoredState? state =

@@ -50,7 +50,10 @@ internal static class TlsRisks
         foreach (Finding finding in Expiring(certFile, identity.Expiries, time))
             yield return finding;
         if (!OperatingSystem.IsWindows() && (File.GetUnixFileMode(keyFile) & UnixFileMode.OtherRead) != 0)
-            yield return Finding.Warning($"every user of this machine can read the private key {keyFile}; run chmod o= {keyFile}");
+        {
+            yield return Finding.Warning($"every user of this machine can read the private key {keyFile}; run chmod "
+                + $"o= {keyFile} if the member's user owns it, or else keep it in a private folder");
+        }
     }
 
     /// <summary>

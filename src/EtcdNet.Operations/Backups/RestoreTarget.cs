@@ -43,6 +43,28 @@ public sealed record RestoreTarget
     public static string Format(DateTimeOffset time) =>
         time.UtcDateTime.ToString("yyyy-MM-dd'T'HH:mm:ss'Z'", CultureInfo.InvariantCulture);
 
+    /// <summary>Rejects a restore of the latest state if the member's own destinations have later files.</summary>
+    /// <param name="source">The histories to restore from, which may be an outdated copy.</param>
+    /// <param name="own">The histories in the member's other destinations.</param>
+    /// <exception cref="InvalidDataException">The source is outdated, or the target is ambiguous.</exception>
+    public void RejectOutdated(IReadOnlyList<BackupHistory> source, IEnumerable<BackupHistory> own)
+    {
+        if (this is not { Revision: 0, Time: null, Member: "", AllowsIncomplete: false })
+            return;
+        BackupHistory history = SelectFrom(source);
+        bool isChosen = History != 0 || HistoryId != 0;
+        BackupHistory? later = own
+            .Where(other => other.Cluster == history.Cluster && other.End > history.End)
+            .Where(other => !isChosen || (other.Id == history.Id && other.Id != 0))
+            .MaxBy(static other => other.End);
+        if (later is not null)
+        {
+            throw new InvalidDataException($"these backups end at {Format(history.End)}, but the member's own reach "
+                + $"{Format(later.End)}. Nothing was changed.\nCopy the current backups of all members into one "
+                + "directory, and restore from it. To accept the older state, add --allow-incomplete");
+        }
+    }
+
     /// <summary>Returns the only history that can contain the target, reduced to the selected member.</summary>
     /// <exception cref="InvalidDataException">No history or several histories match.</exception>
     internal BackupHistory SelectFrom(IReadOnlyList<BackupHistory> all)

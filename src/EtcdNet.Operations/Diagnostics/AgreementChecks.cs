@@ -27,8 +27,9 @@ internal static class AgreementChecks
                 ShellCommand.Etcdnet(report, "migrate plan"))];
         }
         return [Finding.Problem("mixed-versions", Finding.Warning, $"The members run different versions: {versions}.",
-            "Mixed versions are meant for rolling upgrades. The cluster has only the features of its oldest member.",
-            "Save a snapshot, then upgrade the remaining members one at a time.",
+            "Mixed versions are meant for rolling upgrades from the previous release, and older ones are not "
+            + "supported. The cluster has only the features of its oldest member.",
+            "Save a snapshot, then upgrade the remaining members as docs/changelog.md describes for their version.",
             ShellCommand.Etcdnet(report, "snapshot save before-upgrade.db"))];
     }
 

@@ -37,10 +37,11 @@ public sealed record BootstrapPlan(string Text)
                 && newest.ChoiceId is var id && id != choice.Restore && id != choice.Discard)
             {
                 return Waiting("choice", "all members are empty, but the cluster has backups, the last from "
-                    + $"{RestoreTarget.Format(newest.Time)}; restart all members with {Flag}=restore:{id:x16} to "
-                    + $"restore them, or with {Flag}=discard:{id:x16} to start without that data (in a "
-                    + $"configuration file, '{Flag[2..]}: discard:{id:x16}'). If each member has its own backup "
-                    + "directory, run 'etcdnet snapshot restore BACKUPS' for each instead, with the files of all"
+                    + $"{RestoreTarget.Format(newest.Time)}, whose archived log may reach further. If each member has "
+                    + "its own backup directory, follow \"Restore to a revision or time\" in "
+                    + "docs/operations/backup-restore.md. If they share a destination, restart all members with "
+                    + $"{Flag}=restore:{id:x16} (in a configuration file, '{Flag[2..]}: restore:{id:x16}'). To start "
+                    + $"WITHOUT that data, use {Flag}=discard:{id:x16} ('{Flag[2..]}: discard:{id:x16}')"
                     + (choice == new RecoveryChoice() ? "" : ". The current value is ignored because it does not name "
                         + $"that history; to restore older data instead, add discard:{id:x16} to it after a comma")
                     + (newest.Cluster == cluster.ClusterId ? "" : OtherCluster));

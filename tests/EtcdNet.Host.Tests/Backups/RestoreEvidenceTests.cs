@@ -96,6 +96,36 @@ public sealed class RestoreEvidenceTests : IAsyncLifetime
         Assert.Contains("no backups of a, c.", (await RestoreAsync(0, $"~/b --history {0xa:x16}")).Error);
     }
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task An_outdated_copy_of_the_members_backups_is_restored_only_on_request(bool wasRestoredSince)
+    {
+        await SaveAsync();
+        Directory.Move(_directory.At("all"), _directory.At("old"));
+        string file = $"initial-cluster: {Voters}\nbackup-dir: {_directory.At("a")}";
+        await RestoreAsync(0, "~/old", file);
+        if (wasRestoredSince)
+        {
+            BackupName first = _worlds[0].Target.Files.Keys.Select(BackupName.Parse).OfType<BackupName>().First();
+            BackupName later = first with { History = 0xb, Time = first.Time + BackupWorld.Hour };
+            await File.WriteAllTextAsync(_directory.At($"a/{later}"), "");
+        }
+        else
+        {
+            _worlds[0].Put();
+            await _worlds[0].PassAsync(BackupWorld.Hour);
+            await SaveAsync();
+            Assert.StartsWith("Restored revision 4 ", (await RestoreAsync(0, "~/all", file)).Output);
+        }
+
+        Assert.Contains("but the member's own reach", (await RestoreAsync(1, "~/old", file)).Error);
+        await RestoreAsync(1, "~/old --bump-revision 0", file);
+        await RestoreAsync(wasRestoredSince ? 0 : 1, $"~/old --history {0xa:x16}", file);
+        await RestoreAsync(0, "~/old --to-revision 3", file);
+        Assert.StartsWith("Restored revision 3 ", (await RestoreAsync(0, "~/old --allow-incomplete", file)).Output);
+    }
+
     [Fact]
     public async Task A_chosen_revision_or_member_makes_no_claim()
     {
