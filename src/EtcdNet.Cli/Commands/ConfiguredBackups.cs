@@ -55,6 +55,6 @@ internal static class ConfiguredBackups
     }
 
     private static void Warn(ILogger log, Exception error) => log.ForContext("error", error.Message).Warning(
-        "cannot list the member's backups; if the cluster was restored or recovered after this data was current, "
-        + "its revisions may be used again unless --bump-revision is above them");
+        "cannot list the member's backups, which may have later data; if the cluster was restored or recovered after "
+        + "this data was current, its revisions may be used again unless --bump-revision is above them");
 }

@@ -61,6 +61,19 @@ public sealed record BackupHistory(ulong Cluster, int Number, IReadOnlyList<Rest
     public string SelectorAmong(IEnumerable<BackupHistory> all) =>
         Id != 0 && all.Count(other => other.Cluster == Cluster && other.Id == Id) == 1 ? $"{Id:x16}" : $"{Number}";
 
+    /// <summary>Returns whether the file names of another history have the same cluster and history IDs.</summary>
+    internal bool HasIdOf(BackupHistory other) => Cluster == other.Cluster && Id == other.Id;
+
+    /// <summary>Returns whether a member name is in both histories. A restore can change the cluster ID.</summary>
+    internal bool SharesMemberWith(BackupHistory other) => Sources.Select(static source => source.Backup.Member)
+        .Intersect(other.Sources.Select(static source => source.Backup.Member)).Any();
+
+    /// <summary>Returns a file whose name shows a later state than all files of a copy of this history.</summary>
+    internal string? FindFileBeyond(BackupHistory copy) =>
+        copy.Sources.Max(static source => source.LastIndex) is > 0 and var index
+            ? FindFileAfter(index, long.MaxValue) // The names do not show which revision a log reaches.
+            : FindFileAfter(ulong.MaxValue, copy.Sources.Max(static source => source.Backup.Revision));
+
     /// <summary>Returns a file whose name shows that the history continued after a state, or null.</summary>
     internal string? FindFileAfter(ulong index, long revision) =>
         Sources.LastOrDefault(source => source.Backup.Revision > revision)?.Backup.ToString()

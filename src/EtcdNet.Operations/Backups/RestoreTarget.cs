@@ -52,16 +52,22 @@ public sealed record RestoreTarget
         if (this is not { Revision: 0, Time: null, Member: "", AllowsIncomplete: false })
             return;
         BackupHistory history = SelectFrom(source);
-        bool isChosen = History != 0 || HistoryId != 0;
-        BackupHistory? later = own
-            .Where(other => other.Cluster == history.Cluster && other.End > history.End)
-            .Where(other => !isChosen || (other.Id == history.Id && other.Id != 0))
-            .MaxBy(static other => other.End);
-        if (later is not null)
+        foreach (BackupHistory later in own.Where(other => other.End > history.End))
         {
-            throw new InvalidDataException($"these backups end at {Format(history.End)}, but the member's own reach "
-                + $"{Format(later.End)}. Nothing was changed.\nCopy the current backups of all members into one "
-                + "directory, and restore from it. To accept the older state, add --allow-incomplete");
+            int copies = source.Count(later.HasIdOf);
+            if (copies == 1 && later.HasIdOf(history) && later.FindFileBeyond(history) is { } file)
+            {
+                throw new InvalidDataException($"the member's own backups have {file}, which is later than these. "
+                    + "Nothing was changed.\nCopy the current backups of all members into one directory, and restore "
+                    + "from it. To accept an older state, also because of damaged files, add --allow-incomplete");
+            }
+            if (copies == 0 && History == 0 && HistoryId == 0 && later.SharesMemberWith(history))
+            {
+                throw new InvalidDataException("the member's own backups have a later history, from revision "
+                    + $"{later.Sources[0].Backup.Revision} until {Format(later.End)}. Nothing was changed.\n"
+                    + "If you need its writes, copy the current backups of all members into one directory, and "
+                    + $"restore from it. Otherwise add --history {history.SelectorAmong(source)}");
+            }
         }
     }
 

@@ -104,12 +104,16 @@ public sealed class RestoreEvidenceTests : IAsyncLifetime
         await SaveAsync();
         Directory.Move(_directory.At("all"), _directory.At("old"));
         string file = $"initial-cluster: {Voters}\nbackup-dir: {_directory.At("a")}";
+        BackupName first = _worlds[0].Target.Files.Keys.Select(BackupName.Parse).OfType<BackupName>().First();
+        BackupName later = first with { Sequence = first.Sequence + 1, Time = first.Time + BackupWorld.Hour };
+        // Neither a later backup of the same state nor another cluster's backup makes the copy outdated.
+        await File.WriteAllTextAsync(_directory.At($"a/{later}"), "");
+        await File.WriteAllTextAsync(_directory.At($"a/{later with { Member = "x", Cluster = 9 }}"), "");
         await RestoreAsync(0, "~/old", file);
+        File.Delete(_directory.At($"a/{later}"));
         if (wasRestoredSince)
         {
-            BackupName first = _worlds[0].Target.Files.Keys.Select(BackupName.Parse).OfType<BackupName>().First();
-            BackupName later = first with { History = 0xb, Time = first.Time + BackupWorld.Hour };
-            await File.WriteAllTextAsync(_directory.At($"a/{later}"), "");
+            await File.WriteAllTextAsync(_directory.At($"a/{later with { History = 0xb, Cluster = 0xc8 }}"), "");
         }
         else
         {
@@ -119,7 +123,8 @@ public sealed class RestoreEvidenceTests : IAsyncLifetime
             Assert.StartsWith("Restored revision 4 ", (await RestoreAsync(0, "~/all", file)).Output);
         }
 
-        Assert.Contains("but the member's own reach", (await RestoreAsync(1, "~/old", file)).Error);
+        string advice = wasRestoredSince ? $"add --history {0xa:x16}" : "add --allow-incomplete";
+        Assert.Contains(advice, (await RestoreAsync(1, "~/old", file)).Error);
         await RestoreAsync(1, "~/old --bump-revision 0", file);
         await RestoreAsync(wasRestoredSince ? 0 : 1, $"~/old --history {0xa:x16}", file);
         await RestoreAsync(0, "~/old --to-revision 3", file);
