@@ -1,6 +1,7 @@
 using System.Buffers;
 using EtcdNet.Transport.Connections.Http2;
 using EtcdNet.Transport.Connections.Kestrel;
+using Microsoft.AspNetCore.Http.Features;
 
 namespace EtcdNet.Fuzz.Targets;
 
@@ -25,7 +26,7 @@ internal sealed class KestrelModel(KestrelStreams streams, OutgoingFrames output
             // Kestrel answers some requests without a handler.
             if (stream % 3 != 0)
             {
-                streams.OnHandlerStarted(stream);
+                streams.OnHandlerStarted(stream, new FeatureCollection());
                 streams.OnHandlerEnded(stream);
             }
             Write(FrameType.Data, FrameFlags.EndStream, stream, []);

@@ -19,6 +19,8 @@ internal sealed class FrameFilter(
     /// <summary>Kestrel's decoder keeps three buffers, which grow to the longest string that it has seen.</summary>
     private const int DecoderBuffers = 3;
 
+    private const int InitialWindowSetting = 4;
+
     // The reasons for resetting a stream.
     private const string AfterEnd = "a frame follows the end of the request";
     private const string AtLimit = "a connection has the maximum number of concurrent streams";
@@ -48,6 +50,7 @@ internal sealed class FrameFilter(
             { Type: FrameType.Data, Stream: > 0 } => TakeData(header, frame),
             { Type: FrameType.Reset, Stream: > 0, Length: sizeof(int) } => streams.TryCancel(header.Stream),
             { Type: FrameType.WindowUpdate, Stream: > 0, Length: sizeof(int) } => TakeWindowUpdate(header, frame),
+            { Type: FrameType.Settings } => TakeSettings(frame),
             { Type: FrameType.Priority, Stream: > 0, Length: FrameHeader.PriorityBytes } => false,
             { Type: FrameType.Ping } when !header.Has(FrameFlags.Ack) && _pings.PingArrived() =>
                 throw new Http2ConnectionException(Http2Error.EnhanceYourCalm, PingPolicy.TooManyPings),
@@ -191,6 +194,17 @@ internal sealed class FrameFilter(
             return true;
         Reset(header.Stream, Http2Error.Protocol, NoIncrement);
         return false;
+    }
+
+    private bool TakeSettings(in ReadOnlySequence<byte> frame)
+    {
+        var settings = new SequenceReader<byte>(frame.Slice(FrameHeader.Size));
+        while (settings.TryReadBigEndian(out short setting) && settings.TryReadBigEndian(out int value))
+        {
+            if (setting == InitialWindowSetting)
+                streams.OnResponseWindow(value);
+        }
+        return true;
     }
 
     private void Reset(int id, Http2Error error, string reason)

@@ -34,7 +34,7 @@ internal sealed class KestrelConnection : IDuplexPipe, IConnectionHeartbeatFeatu
         _streams = new KestrelStreams(host.StreamsMax, host.Buffers.StreamWindow, state.Account);
         _output = new OutgoingFrames(_transport.Output, host, state, _streams);
         _input = new IncomingFrames(_transport.Input, host, state, _streams, _output);
-        state.HeaderBudget = new HeaderBudget(request => _streams.OnHandlerStarted(StreamOf(request)));
+        state.HeaderBudget = new HeaderBudget(request => _streams.OnHandlerStarted(StreamOf(request), request));
         state.HandlerEnded = request => _streams.OnHandlerEnded(StreamOf(request));
         OnHeartbeat(static self => ((KestrelConnection)self).Beat(), this);
     }

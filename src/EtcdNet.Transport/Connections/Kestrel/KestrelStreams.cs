@@ -2,6 +2,7 @@ using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
 using EtcdNet.Memory;
 using EtcdNet.Transport.Connections.Http2;
+using Microsoft.AspNetCore.Http.Features;
 
 namespace EtcdNet.Transport.Connections.Kestrel;
 
@@ -31,6 +32,9 @@ internal sealed class KestrelStreams(int openMax, int windowBytes, MemoryAccount
     private int _open;
     private int _cancelled;
     private int _headerBacklogBytes;
+
+    // The smallest initial window that the client has had for a response. It begins with HTTP/2's default.
+    private int _responseWindowMin = ushort.MaxValue;
     private volatile bool _isFull;
     private bool _isClosed;
 
@@ -70,6 +74,23 @@ internal sealed class KestrelStreams(int openMax, int windowBytes, MemoryAccount
     {
         lock (_gate)
             return _entries.TryGetValue(id, out Entry entry) && !Has(entry.State, State.Cancelled);
+    }
+
+    /// <summary>Whether both the request and the response have ended, or the stream is unknown.</summary>
+    public bool HasEnded(int id)
+    {
+        lock (_gate)
+        {
+            return !_entries.TryGetValue(id, out Entry entry)
+                || entry.State.HasFlag(State.RequestEnded | State.ResponseEnded);
+        }
+    }
+
+    /// <summary>Records the client's setting for the initial window of responses.</summary>
+    public void OnResponseWindow(int bytes)
+    {
+        lock (_gate)
+            _responseWindowMin = Math.Min(_responseWindowMin, bytes);
     }
 
     /// <summary>Records a part of a request's body, if Kestrel may read it.</summary>
@@ -114,14 +135,23 @@ internal sealed class KestrelStreams(int openMax, int windowBytes, MemoryAccount
         }
     }
 
-    /// <summary>Records that Kestrel has written the end of a response.</summary>
-    public void OnResponseEnded(int id)
+    /// <summary>Records that Kestrel has written a part of a response.</summary>
+    /// <returns>The request, if the part ends a response that may have used up its window; otherwise, null.</returns>
+    public IFeatureCollection? OnResponse(int id, int dataBytes, bool isLast)
     {
         lock (_gate)
         {
+            ref Entry entry = ref CollectionsMarshal.GetValueRefOrNullRef(_entries, id);
+            if (Unsafe.IsNullRef(ref entry))
+                return null;
+            entry.ResponseBytes += dataBytes;
+            if (!isLast)
+                return null;
+            IFeatureCollection? exhausted = entry.ResponseBytes >= _responseWindowMin ? entry.Request : null;
             // Kestrel answers some requests itself, such as those that exceed its limits after transcoding.
-            bool hasHandler = _entries.TryGetValue(id, out Entry entry) && Has(entry.State, State.HandlerStarted);
+            bool hasHandler = Has(entry.State, State.HandlerStarted);
             Add(id, hasHandler ? State.ResponseEnded : State.ResponseEnded | State.HandlerEnded);
+            return exhausted;
         }
     }
 
@@ -139,7 +169,7 @@ internal sealed class KestrelStreams(int openMax, int windowBytes, MemoryAccount
     }
 
     /// <summary>Stops counting the headers of a request, because the <see cref="HeaderBudget"/> takes over.</summary>
-    public void OnHandlerStarted(int id)
+    public void OnHandlerStarted(int id, IFeatureCollection request)
     {
         lock (_gate)
         {
@@ -147,7 +177,7 @@ internal sealed class KestrelStreams(int openMax, int windowBytes, MemoryAccount
             if (Unsafe.IsNullRef(ref entry))
                 return;
             CountHeaders(-entry.HeaderBytes);
-            (entry.State, entry.HeaderBytes) = (entry.State | State.HandlerStarted, 0);
+            (entry.State, entry.HeaderBytes, entry.Request) = (entry.State | State.HandlerStarted, 0, request);
             UpdateRoom();
         }
     }
@@ -257,5 +287,6 @@ internal sealed class KestrelStreams(int openMax, int windowBytes, MemoryAccount
         _room = null;
     }
 
-    private record struct Entry(State State, int WindowBytes, int HeaderBytes);
+    private record struct Entry(
+        State State, int WindowBytes, int HeaderBytes, long ResponseBytes = 0, IFeatureCollection? Request = null);
 }

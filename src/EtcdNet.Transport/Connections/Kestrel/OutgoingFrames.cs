@@ -28,6 +28,7 @@ internal sealed class OutgoingFrames(
     // The start of a frame that is too short to be inspected. It is written again in front of the next bytes.
     private readonly byte[] _held = new byte[FrameHeader.Size + InspectedBytesMax];
     private volatile ArrayBufferWriter<byte>? _added;
+    private StreamRetirement? _retirement;
     private Memory<byte> _buffer;
     private int _heldBytes;
     private int _frameBytesLeft;
@@ -88,7 +89,9 @@ internal sealed class OutgoingFrames(
                 (_added, _isClosed) = (null, _addedGoAway);
             inner.Write(added.WrittenSpan);
         }
-        return inner.FlushAsync(cancellationToken);
+        ValueTask<FlushResult> flush = inner.FlushAsync(cancellationToken);
+        (StreamRetirement? retirement, _retirement) = (_retirement, null);
+        return retirement?.RunBeforeAsync(flush) ?? flush;
     }
 
     public override void CancelPendingFlush() => inner.CancelPendingFlush();
@@ -114,7 +117,7 @@ internal sealed class OutgoingFrames(
             int end = FrameHeader.Size + (isResponse ? 0 : Math.Min(header.Length, InspectedBytesMax));
             if (rest.Length < end)
                 break;
-            if (header.Type == FrameType.Ping && rest[FrameHeader.Size..end].SequenceEqual(s_flushPing))
+            if (IsHidden(header, rest[FrameHeader.Size..end]))
             {
                 rest[end..].CopyTo(rest);
                 written = written[..^end];
@@ -128,14 +131,25 @@ internal sealed class OutgoingFrames(
         return at;
     }
 
+    /// <summary>Whether Kestrel wrote a frame only because of <see cref="Send"/> or a retirement.</summary>
+    private bool IsHidden(in FrameHeader header, ReadOnlySpan<byte> payload) => header.Type switch
+    {
+        FrameType.Ping => payload.SequenceEqual(s_flushPing),
+        FrameType.Reset =>
+            (Http2Error)BinaryPrimitives.ReadInt32BigEndian(payload) == Http2Error.None
+            && streams.HasEnded(header.Stream),
+        _ => false,
+    };
+
     private void Inspect(in FrameHeader header, Span<byte> payload)
     {
         switch (header.Type)
         {
             case FrameType.Data or FrameType.Headers:
                 connection.ServerSent();
-                if (header.Has(FrameFlags.EndStream))
-                    streams.OnResponseEnded(header.Stream);
+                int dataBytes = header.Type == FrameType.Data ? header.Length : 0;
+                if (streams.OnResponse(header.Stream, dataBytes, header.Has(FrameFlags.EndStream)) is { } exhausted)
+                    (_retirement ??= new StreamRetirement()).Add(exhausted);
                 break;
             case FrameType.WindowUpdate:
                 streams.OnWindowUpdate(header.Stream, BinaryPrimitives.ReadInt32BigEndian(payload));
