@@ -92,6 +92,17 @@ internal sealed class ListenAddresses : IDisposable
             endpoint.Socket!.ThrowIfServed();
     }
 
+    /// <summary>
+    /// Starts listening on the peer ports just before the member dials its peers. A peer may call back to confirm the
+    /// member's certificate, and rejects the member if that connection is refused.
+    /// </summary>
+    /// <exception cref="GrpcBindException">Another process listens first.</exception>
+    public void ListenForPeers()
+    {
+        foreach (GrpcEndpoint endpoint in Peers)
+            endpoint.Socket!.Listen();
+    }
+
     /// <summary>Closes the sockets that no listener has taken over.</summary>
     public void Dispose() => _sockets.ForEach(static socket => socket.Dispose());
 

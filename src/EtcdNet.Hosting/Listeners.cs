@@ -105,6 +105,7 @@ internal sealed class Listeners : IAsyncDisposable
                 options, member, _policy?.Clients, new V2HttpMetrics(registry.Factory()), TimeProvider.System, limits,
                 log, _stopping.Token)
             { DrainIfRedirecting = gate.DrainIfRedirecting });
+        addresses.ListenForPeers();
         _peers = new PeerNetwork(
             options, tls.ForPeer, member, http.PeerVersionJson, registry, _v2?.PeerObserver, reporter.ReportAsync, log);
         var slow = new SlowCalls(
