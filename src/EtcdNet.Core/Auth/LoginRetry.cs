@@ -16,10 +16,12 @@ internal static class LoginRetry
     public const int MaxAttempts = 3;
 
     /// <summary>Runs a login, and repeats it if a leader change interrupts it.</summary>
+    /// <param name="login">Makes one attempt.</param>
+    /// <param name="hasLeader">Whether the member has a leader. If not, that is the cause of a timeout.</param>
     /// <exception cref="EtcdException">
     /// Unavailable, with the cause after a prefix, for a temporary failure. Other errors are not changed.
     /// </exception>
-    public static async ValueTask<T> RunAsync<T>(Func<ValueTask<T>> login)
+    public static async ValueTask<T> RunAsync<T>(Func<ValueTask<T>> login, Func<bool> hasLeader)
     {
         for (int attempt = 1; ; attempt++)
         {
@@ -31,7 +33,9 @@ internal static class LoginRetry
             {
                 if (attempt == MaxAttempts || !IsLeaderChange(error))
                 {
-                    string message = $"login failed, try again: {error.Message}";
+                    bool isLeaderless = error.Message == EtcdError.Timeout.Message && !hasLeader();
+                    string cause = isLeaderless ? EtcdError.NoLeader.Message : error.Message;
+                    string message = $"login failed, try again: {cause}";
                     throw new EtcdException(GrpcStatus.Unavailable, message) { Limit = error.Limit };
                 }
             }

@@ -1,6 +1,7 @@
 using System.Text;
 using EtcdNet.Core.Auth;
 using EtcdNet.Core.Calls;
+using EtcdNet.Core.Consensus;
 using EtcdNet.Core.Consensus.Proposals;
 using EtcdNet.Core.Logging;
 using EtcdNet.Core.Versioning;
@@ -27,6 +28,7 @@ public sealed class AuthService
     private readonly StateMachine.StateMachine _machine;
     private readonly IProposer _proposer;
     private readonly IReadIndexGate _reads;
+    private readonly ConsensusState _consensus;
     private readonly HeaderSource _headers;
     private readonly AuthGuard _guard;
     private readonly ITokenProvider _tokens;
@@ -37,14 +39,15 @@ public sealed class AuthService
     private readonly LogThrottle _failedLogins = new(TimeProvider.System);
 
     internal AuthService(
-        StateMachine.StateMachine machine, IProposer proposer, IReadIndexGate reads, HeaderSource headers,
+        StateMachine.StateMachine machine, IProposer proposer, IReadIndexGate reads, ConsensusState consensus,
         AuthGuard guard, ITokenProvider tokens, Passwords passwords, AuthQuota quota, AuditLog audit, ILogger log)
     {
         _store = machine.Auth;
         _machine = machine;
         _proposer = proposer;
         _reads = reads;
-        _headers = headers;
+        _consensus = consensus;
+        _headers = new HeaderSource(consensus);
         _guard = guard;
         _tokens = tokens;
         _passwords = passwords;
@@ -102,7 +105,7 @@ public sealed class AuthService
         // Drop the part of the password that bcrypt ignores, to bound memory. Up to 200 logins wait for bcrypt, and a
         // small compressed request can contain a very long password.
         request.Password = Bcrypt.Shorten(request.Password);
-        return LoginRetry.RunAsync(() => LogInAsync(request, call));
+        return LoginRetry.RunAsync(() => LogInAsync(request, call), () => _consensus.Leader != 0);
     }
 
     /// <summary>Adds a user.</summary>

@@ -55,7 +55,7 @@ public sealed record MemberServices(
             FindStall = () => core.Progress.Stall,
         };
         var auth = new AuthService(
-            machine, core.Proposer, core.Reads, headers, guard, parts.Auth.Tokens, parts.Auth.Passwords,
+            machine, core.Proposer, core.Reads, core.State, guard, parts.Auth.Tokens, parts.Auth.Passwords,
             new AuthQuota(machine, () => capacity.Quota.Memory.FreeBytes), audit, context.Log);
         var queue = new LockQueue(kv, watch, lease, guard);
         return new MemberServices(

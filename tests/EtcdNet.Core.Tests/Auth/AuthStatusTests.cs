@@ -22,7 +22,7 @@ public sealed class AuthStatusTests
         var tokens = new NoTokens();
         var passwords = new Passwords(4);
         var service = new AuthService(
-            machine, new DenyingProposer(), reads, new HeaderSource(new ConsensusState(1, 7)),
+            machine, new DenyingProposer(), reads, new ConsensusState(1, 7),
             new AuthGuard(machine.Auth, machine.Leases, tokens, serving: null!), tokens, passwords,
             new AuthQuota(machine, static () => 0), new AuditLog(Logger.None), Logger.None);
         Assert.False((await service.AuthStatusAsync(new AuthStatusRequest(), new CallContext())).Enabled);

@@ -34,7 +34,7 @@ public sealed class ExactAccessTests : IAsyncLifetime
         await _world.StartAllAsync();
         await ClusterWorld.RetryAsync(async () => await _world[1].Serving.CatchUpAsync(CancellationToken.None));
         _service = new AuthService(
-            _machine, _proposer, _reads, new HeaderSource(new ConsensusState(1, 7)), Guard(null), tokens: null!,
+            _machine, _proposer, _reads, new ConsensusState(1, 7), Guard(null), tokens: null!,
             new Passwords(4), _quota, new AuditLog(Logger.None), Logger.None);
         _proposer.Apply(new() { AuthRoleAdd = new() { Name = "r" } });
         Apply(Grant(Access.Read, ""));

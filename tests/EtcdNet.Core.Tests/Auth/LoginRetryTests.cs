@@ -14,8 +14,9 @@ public sealed class LoginRetryTests
     public async Task A_login_is_repeated_after_a_leader_change()
     {
         var failures = new Queue<EtcdError>([EtcdError.LeaderChanged, EtcdError.TimeoutDueToLeaderFail]);
-        Assert.Equal("token", await LoginRetry.RunAsync(() =>
-            failures.TryDequeue(out var failure) ? throw failure.ToException() : ValueTask.FromResult("token")));
+        Assert.Equal("token", await LoginRetry.RunAsync(
+            () => failures.TryDequeue(out var failure) ? throw failure.ToException() : ValueTask.FromResult("token"),
+            hasLeader: static () => true));
     }
 
     [Fact]
@@ -31,6 +32,15 @@ public sealed class LoginRetryTests
             string message = $"login failed, try again: {cause.Message}";
             Assert.Equal((GrpcStatus.Unavailable, message, attempts), await FailAsync(cause));
         }
+    }
+
+    [Fact]
+    public async Task A_timeout_without_a_leader_names_that_cause()
+    {
+        Assert.Equal(
+            (GrpcStatus.Unavailable, "login failed, try again: etcdserver: no leader", 1),
+            await FailAsync(EtcdError.Timeout, hasLeader: false));
+        Assert.EndsWith(EtcdError.Stopped.Message, (await FailAsync(EtcdError.Stopped, hasLeader: false)).Message);
     }
 
     [Fact]
@@ -53,7 +63,8 @@ public sealed class LoginRetryTests
         Assert.StartsWith("login failed, try again: etcdserver: ", error.Message, StringComparison.Ordinal);
     }
 
-    private static async Task<(GrpcStatus Code, string Message, int Attempts)> FailAsync(EtcdError cause)
+    private static async Task<(GrpcStatus Code, string Message, int Attempts)> FailAsync(
+        EtcdError cause, bool hasLeader = true)
     {
         int attempts = 0;
         EtcdException error = await Assert.ThrowsAsync<EtcdException>(async () => await LoginRetry.RunAsync<string>(
@@ -61,7 +72,8 @@ public sealed class LoginRetryTests
             {
                 attempts++;
                 throw cause.ToException();
-            }));
+            },
+            () => hasLeader));
         return (error.Code, error.Message, attempts);
     }
 }

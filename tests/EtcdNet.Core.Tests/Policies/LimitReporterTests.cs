@@ -19,8 +19,8 @@ public sealed class LimitReporterTests
         var budget = new MemoryBudget(1 << 20, () => false, time);
         var limits = new LimitReporter(time, log.Logger);
         limits.Bind(registry, budget);
-        EtcdException login = await Assert.ThrowsAsync<EtcdException>(
-            () => LoginRetry.RunAsync<int>(() => throw EtcdError.TooManyRequests(Limit.PasswordQueue)).AsTask());
+        EtcdException login = await Assert.ThrowsAsync<EtcdException>(() => LoginRetry.RunAsync<int>(
+            () => throw EtcdError.TooManyRequests(Limit.PasswordQueue), hasLeader: static () => true).AsTask());
         for (int second = 0; second < 100; second++)
         {
             limits.Report(login.Limit);
