@@ -11,6 +11,7 @@ internal static class CallErrors
     public const string NoLeader = "etcdserver: no leader";
     public const string NoSpace = "etcdserver: mvcc: database space exceeded";
     public const string NotEnoughStarted = "etcdserver: re-configuration failed due to not enough started members";
+    public const string PermissionDenied = "etcdserver: permission denied";
     public const string Unhealthy = "etcdserver: unhealthy cluster";
     public const string UserEmpty = "etcdserver: user name is empty";
 

@@ -75,7 +75,11 @@ internal sealed record PackageSettings(string? CertificateFile, string? KeyFile,
         $"{endpoint}: no response within {DialTimeout.TotalSeconds} s ({nameof(DialTimeout)})";
 
     public override string RejectionAdvice(string message) =>
-        message.EndsWith(CallErrors.UserEmpty, StringComparison.Ordinal) ? ". Set User and Password" : "";
+        message.EndsWith(CallErrors.UserEmpty, StringComparison.Ordinal) ? ". Set User and Password"
+        : message.EndsWith(CallErrors.PermissionDenied, StringComparison.Ordinal)
+            ? $". Check that the roles of {(Login is var (user, _) ? $"user {user}" : "the certificate's user")} cover "
+                + "all keys of the request. A lock or an election NAME needs readwrite on the prefix NAME/"
+        : "";
 
     private string ConnectionAdvice(EtcdUrl endpoint) =>
         !endpoint.IsTls ? $"the member may need TLS: use https:// and {nameof(TrustedCaFile)} (ETCDCTL_CACERT)"

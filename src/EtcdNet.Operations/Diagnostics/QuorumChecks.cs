@@ -42,25 +42,42 @@ internal static class QuorumChecks
             : isStalled ? "Too many members are stalled." : "No majority confirms the leader.") + count;
         if (isSplit)
             return [Finding.Skip($"{measured} {Finding.SplitFirst}")];
-        if (isListed && up >= needed)
+        return [NoMajority(report, measured)];
+    }
+
+    /// <summary>Explains a missing quorum in a cluster whose members have one history.</summary>
+    private static DoctorFinding NoMajority(ClusterReport report, string measured)
+    {
+        MemberReport[] voters = Voters(report), down = [.. voters.Where(static member => !member.Responds())];
+        MemberReport responding = report.Members.First(MemberFacts.Responds);
+        bool isListed = report.MemberListError is null;
+        bool isMajorityUp = isListed && 2 * down.Length < voters.Length;
+        // A member publishes its client URLs through the log, so without any, the cluster has never had a quorum.
+        if (isListed && voters.All(static voter => voter.Member.ClientURLs.Count == 0)
+            && (!isMajorityUp || (down.Length > 0 && JoinCheck.IsEnabled(report))))
         {
-            return [Finding.Problem("no-quorum", Finding.Error, measured, NoQuorum,
-                "Check that the members can reach each other's peer URLs and that their disks respond. Read the log "
-                + $"on the host of {responding[0].Name()}.", ShellCommand.Log(report, responding[0]))];
+            return Finding.Problem("no-quorum", Finding.Error, measured, NoQuorum,
+                $"The cluster has not begun yet. Start {Wording.Names(down)}. After a restore, first restore each "
+                + "member in the same way. With --etcdnet-join, the cluster needs all members to begin.", command: "");
         }
-        MemberReport[] down = [.. voters.Where(static member => !member.Responds())];
+        if (isMajorityUp)
+        {
+            return Finding.Problem("no-quorum", Finding.Error, measured, NoQuorum,
+                "Check that the members can reach each other's peer URLs and that their disks respond. Read the log "
+                + $"on the host of {responding.Name()}.", ShellCommand.Log(report, responding));
+        }
         if (down.Any(HasRejectedCertificate))
-            return [Rejected(Finding.Error, measured + Causes(down), NoQuorum, report)];
+            return Rejected(Finding.Error, measured + Causes(down), NoQuorum, report);
         bool isStopped = down.Length == 0 || down.Any(static member => !member.IsWaiting);
-        return [Finding.Problem("majority-down", Finding.Error, measured + Causes(down), NoQuorum,
+        return Finding.Problem("majority-down", Finding.Error, measured + Causes(down), NoQuorum,
             (isStopped
                 ? "Start the stopped members on their hosts."
                 : "Waiting members cannot join without a quorum. First check that each has its own volume and URLs.")
             + " If a majority is permanently lost, 'etcdnet recover' (in etcd, "
             + "--force-new-cluster) lets one survivor continue, but loses the writes that only the others had.",
             isStopped
-                ? ShellCommand.Service(report, "start", down.FirstOrDefault(responding[0]))
-                : "etcdnet recover --help")];
+                ? ShellCommand.Service(report, "start", down.FirstOrDefault(responding))
+                : "etcdnet recover --help");
     }
 
     /// <inheritdoc cref="Quorum"/>

@@ -90,7 +90,8 @@ public sealed class ConnectionTests
         using var stranger = new TestCertificates("stranger");
         var brief = TimeSpan.FromSeconds(2);
         await RejectsAsync("invalid user ID or password", static options => options.Password = "wrong");
-        await RejectsAsync("permission denied", static options => options.User = options.Password = null);
+        await RejectsAsync("permission denied. Check that the roles of the certificate's user",
+            static options => options.User = options.Password = null);
         await RejectsAsync("certificate chain",
             options => (options.TrustedCaFile, options.RequestTimeout) = (stranger.Authority, brief));
         await RejectsAsync("NameMismatch", options => (options.Endpoints, options.RequestTimeout) =

@@ -36,5 +36,25 @@ public sealed class JoinCheckTests
         Assert.DoesNotContain("member remove", Of(Up(1, Enabled), Up(2), Down(3)).Check("fault-tolerance").Fix);
     }
 
+    [Theory]
+    [InlineData(1, "", "Start m2, m3. After a restore")]
+    [InlineData(2, Enabled, "Start m3. After a restore")]
+    [InlineData(2, "", "can reach each other's peer URLs")]
+    [InlineData(3, Enabled, "can reach each other's peer URLs")]
+    public void A_partly_restored_cluster_is_not_told_to_recover(int running, string metrics, string fix)
+    {
+        MemberReport[] members =
+        [
+            .. Enumerable.Range(1, 3).Select(
+                number => number <= running ? Up(number, metrics, static status => status.Leader = 0) : Down(number)),
+        ];
+        Array.ForEach(members, static member => member.Member.ClientURLs.Clear());
+
+        string advice = Of(members).Check("quorum").Fix;
+
+        Assert.Contains(fix, advice);
+        Assert.DoesNotContain("recover", advice);
+    }
+
     private static MemberReport Waiting(int number) => Down(number) with { IsWaiting = true, Error = "why" };
 }
