@@ -78,7 +78,8 @@ internal sealed record PackageSettings(string? CertificateFile, string? KeyFile,
         message.EndsWith(CallErrors.UserEmpty, StringComparison.Ordinal) ? ". Set User and Password"
         : message.EndsWith(CallErrors.PermissionDenied, StringComparison.Ordinal)
             ? $". Check that the roles of {(Login is var (user, _) ? $"user {user}" : "the certificate's user")} cover "
-                + "all keys of the request. A lock or an election NAME needs readwrite on the prefix NAME/"
+                + "the request. A lock or an election NAME needs readwrite on the prefix NAME/, and administration "
+                + "needs the root role"
         : "";
 
     private string ConnectionAdvice(EtcdUrl endpoint) =>

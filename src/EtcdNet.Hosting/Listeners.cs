@@ -69,6 +69,7 @@ internal sealed class Listeners : IAsyncDisposable
         BackupListing backups, CollectorRegistry registry, ServerMetrics metrics, CallTracing? tracing,
         ServerLog serverLog)
     {
+        addresses.ListenForPeers();
         ILogger log = serverLog.Logger;
         LimitReporter limits = serverLog.Limits;
         limits.Bind(registry, member.Memory);
@@ -105,7 +106,6 @@ internal sealed class Listeners : IAsyncDisposable
                 options, member, _policy?.Clients, new V2HttpMetrics(registry.Factory()), TimeProvider.System, limits,
                 log, _stopping.Token)
             { DrainIfRedirecting = gate.DrainIfRedirecting });
-        addresses.ListenForPeers();
         _peers = new PeerNetwork(
             options, tls.ForPeer, member, http.PeerVersionJson, registry, _v2?.PeerObserver, reporter.ReportAsync, log);
         var slow = new SlowCalls(

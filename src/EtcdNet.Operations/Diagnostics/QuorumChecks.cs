@@ -54,11 +54,13 @@ internal static class QuorumChecks
         bool isMajorityUp = isListed && 2 * down.Length < voters.Length;
         // A member publishes its client URLs through the log, so without any, the cluster has never had a quorum.
         if (isListed && voters.All(static voter => voter.Member.ClientURLs.Count == 0)
+            && !down.Any(HasRejectedCertificate)
             && (!isMajorityUp || (down.Length > 0 && JoinCheck.IsEnabled(report))))
         {
             return Finding.Problem("no-quorum", Finding.Error, measured, NoQuorum,
                 $"The cluster has not begun yet. Start {Wording.Names(down)}. After a restore, first restore each "
-                + "member in the same way. With --etcdnet-join, the cluster needs all members to begin.", command: "");
+                + "member in the same way. With --etcdnet-join, the cluster needs all members to begin. If they are "
+                + "running, check that they can reach each other's peer URLs.", ShellCommand.Log(report, responding));
         }
         if (isMajorityUp)
         {

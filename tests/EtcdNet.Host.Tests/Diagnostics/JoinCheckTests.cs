@@ -39,8 +39,8 @@ public sealed class JoinCheckTests
     [Theory]
     [InlineData(1, "", "Start m2, m3. After a restore")]
     [InlineData(2, Enabled, "Start m3. After a restore")]
-    [InlineData(2, "", "can reach each other's peer URLs")]
-    [InlineData(3, Enabled, "can reach each other's peer URLs")]
+    [InlineData(2, "", "that their disks respond")]
+    [InlineData(3, Enabled, "that their disks respond")]
     public void A_partly_restored_cluster_is_not_told_to_recover(int running, string metrics, string fix)
     {
         MemberReport[] members =
