@@ -57,7 +57,7 @@ internal static class QuorumChecks
             && !down.Any(HasRejectedCertificate)
             && (!isMajorityUp || (down.Length > 0 && JoinCheck.IsEnabled(report))))
         {
-            return Finding.Problem("no-quorum", Finding.Error, measured, NoQuorum,
+            return Finding.Problem("cluster-not-begun", Finding.Error, measured, NoQuorum,
                 $"The cluster has not begun yet. Start {Wording.Names(down)}. After a restore, first restore each "
                 + "member in the same way. With --etcdnet-join, the cluster needs all members to begin. If they are "
                 + "running, check that they can reach each other's peer URLs.", ShellCommand.Log(report, responding));

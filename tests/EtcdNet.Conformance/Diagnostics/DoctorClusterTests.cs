@@ -112,6 +112,21 @@ public sealed class DoctorClusterTests
         });
     }
 
+    [Fact]
+    public async Task A_cluster_that_has_not_begun_is_reported_until_its_other_members_start()
+    {
+        ServerTarget.RequireEtcdNet();
+        await using ProcessCluster group = await ProcessCluster.CreateAsync(new());
+        await group.Members[0].LaunchAsync();
+
+        await DoctorClient.Of(group[0], "--command-timeout=2s").CureAsync("cluster-not-begun", async fix =>
+        {
+            Assert.DoesNotContain("recover", fix.Finding.Fix, StringComparison.Ordinal);
+            await fix.RunAsync();
+            await Task.WhenAll(group.Members[1].StartAsync(), group.Members[2].StartAsync());
+        });
+    }
+
     [Theory]
     [InlineData("")]
     [InlineData("--resolver-prefix=proxies --resolver-ttl=60")]

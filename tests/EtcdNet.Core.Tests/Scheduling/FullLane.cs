@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using EtcdNet.Runtime;
 
 namespace EtcdNet.Core.Tests.Scheduling;
@@ -24,20 +25,26 @@ internal sealed class FullLane : IDisposable
 {
     private readonly TaskCompletionSource _released = new();
 
-    public static async Task<FullLane> OfAsync(LongWork lane)
+    /// <summary>
+    /// The caller always continues in the pool. It may still be on a thread of another lane, where medium work would
+    /// run without queuing.
+    /// </summary>
+    public static ConfiguredTaskAwaitable<FullLane> OfAsync(LongWork lane) =>
+        FillAsync(lane).ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
+
+    public void Dispose() => _released.TrySetResult();
+
+    private static async Task<FullLane> FillAsync(LongWork lane)
     {
         var full = new FullLane();
         for (int i = 0; i < LongWork.ThreadsMax; i++)
         {
             var started = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
             _ = Task.Run(() => full.BlockAsync(lane, started));
-            // The caller may still be on a thread of another lane, where medium work would run without queuing.
             await started.Task.WaitAsync(Deadline.Limit).ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
         }
         return full;
     }
-
-    public void Dispose() => _released.TrySetResult();
 
     private async Task BlockAsync(LongWork lane, TaskCompletionSource started)
     {
