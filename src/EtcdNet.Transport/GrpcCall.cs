@@ -49,6 +49,9 @@ public sealed partial class GrpcCall : IServiceProvidersFeature, IServiceProvide
     /// <summary>The method called.</summary>
     public GrpcMethod Method { get; }
 
+    /// <summary>When the call started, in <see cref="Stopwatch"/> ticks.</summary>
+    public long StartedAt => _startedAt;
+
     /// <summary>The time until the deadline: zero or negative once it has passed, and null if there is none.</summary>
     public TimeSpan? TimeLeft => _timeout is { } timeout ? timeout - Stopwatch.GetElapsedTime(_startedAt) : null;
 

@@ -26,13 +26,15 @@ internal static class RequestTrace
     /// <param name="request">The request.</param>
     /// <param name="answer">The response, or null.</param>
     /// <param name="call">Holds the timestamps of the steps.</param>
+    /// <param name="start">When the call started, in <see cref="Stopwatch"/> ticks.</param>
     /// <param name="took">The total duration so far.</param>
     /// <param name="threshold">The slow-request threshold. Steps that are a small fraction of it are omitted.</param>
-    public static void Write(ILogger log, IMessage request, object? answer, CallContext call, TimeSpan took, TimeSpan threshold)
+    public static void Write(
+        ILogger log, IMessage request, object? answer, CallContext call, long start, TimeSpan took, TimeSpan threshold)
     {
         (string name, string detail) = Describe(request, answer);
         string id = $"trace[{Random.Shared.Next()}]";
-        List<(string Text, TimeSpan Took)> all = Steps(request, call, took);
+        List<(string Text, TimeSpan Took)> all = Steps(request, call, start, took);
         TimeSpan least = threshold / (all.Count + 1);
         string[] steps = [.. all.Where(step => step.Took > least).Select(step => $"{id} '{step.Text}'  (duration: {GoValue.FormatDuration(step.Took)})")];
         DateTimeOffset end = WallClock.Now();
@@ -62,7 +64,8 @@ internal static class RequestTrace
 
     private static string Fields(params string?[] fields) => "{" + string.Concat(fields.Where(static field => field is not null).Select(static field => field + "; ")) + "}";
 
-    private static List<(string Text, TimeSpan Took)> Steps(IMessage request, CallContext call, TimeSpan took)
+    private static List<(string Text, TimeSpan Took)> Steps(
+        IMessage request, CallContext call, long start, TimeSpan took)
     {
         var steps = new List<(string, TimeSpan)>();
         bool reads = request is RangeRequest || (request is TxnRequest txn && RequestChecks.IsReadOnly(txn));
@@ -70,7 +73,7 @@ internal static class RequestTrace
         {
             if (call.ApplyStartedAt == 0)
                 return [("process raft request", took)];
-            TimeSpan sinceApply = Stopwatch.GetElapsedTime(call.ApplyStartedAt);
+            TimeSpan sinceApply = took - Stopwatch.GetElapsedTime(start, call.ApplyStartedAt);
             steps.Add(("process raft request", took - sinceApply));
             steps.Add(("apply the request to the store", call.ApplyTook));
             steps.Add((request is CompactionRequest { Physical: true } ? "physically toApply compaction" : "publish the result and answer", sinceApply - call.ApplyTook));
@@ -79,7 +82,7 @@ internal static class RequestTrace
         TimeSpan rest = took;
         if (call.ReadConfirmedAt != 0)
         {
-            rest = Stopwatch.GetElapsedTime(call.ReadConfirmedAt);
+            rest -= Stopwatch.GetElapsedTime(start, call.ReadConfirmedAt);
             steps.Add(("agreement among raft nodes before linearized reading", took - rest));
         }
         steps.Add(("range keys from in-memory index tree", rest));

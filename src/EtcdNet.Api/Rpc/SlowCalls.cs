@@ -59,7 +59,7 @@ internal sealed class SlowCalls(TimeSpan read, TimeSpan unary, Counter slowReads
                 NoteRead(line, call, code, message, took, context!, readKind);
         }
         if (took >= read && RequestTrace.Covers(context?.Request) && Admit(_traceLines) is { } trace)
-            RequestTrace.Write(trace, context!.Request!, call.Answer, context, took, read);
+            RequestTrace.Write(trace, context!.Request!, call.Answer, context, call.StartedAt, took, read);
         if ((took >= unary || every) && Admit(_statsLines) is { } stats)
             NoteAny(stats, call, took, context);
         return IsSlow(call, took) && (readKind is null ? _listedOthers : _listedReads).TryAdmit(null, out _);
