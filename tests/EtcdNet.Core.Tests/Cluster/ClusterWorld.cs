@@ -110,6 +110,8 @@ internal sealed class ClusterWorld : IAsyncDisposable
         // A heartbeat that is being sent must arrive before the timeout.
         await Task.WhenAll(Running.Select(PassLoopAsync));
         await Task.WhenAll(members.Select(Elections.TimeOutAsync));
+        // A leader queues heartbeats while its timeout expires. They must be lost before the network heals.
+        await Task.WhenAll(members.Select(PassLoopAsync));
         await UntilAsync(() => members.All(static member => member.Status.Current.Leader == 0), "no leader");
     }
 
