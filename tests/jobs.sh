@@ -32,20 +32,20 @@ job protocol Protocol.Tests idle
 # Tests that start processes.
 job containers Containers.Tests 6 threads=1 hang=25m
 job faults Cluster.Tests 6 threads=1 Faults.
+job cluster Cluster.Tests 12 threads=2 hang=15m
+job conformance Conformance 12 threads=2
+job procedures Cluster.Tests 12 threads=2 hang=15m Procedures.
 job doctor Conformance 8 threads=2 Diagnostics.
 job clients Conformance 8 threads=2 EtcdCtl. Patroni. LanguageClients. Kubernetes.
-job commands Conformance 8 threads=2 Commands. Takeover. StoredData.
-job conformance Conformance 12 threads=2
-job cluster Cluster.Tests 12 threads=2 hang=15m
-job procedures Cluster.Tests 15 threads=2 hang=15m Procedures.
 job packages Conformance 8 threads=1 online hang=10m Packages. Documentation.
-job operations Conformance 8 threads=2 Maintenance. Startup. Telemetry. Observing. Inspection. V2.
+job commands Conformance 8 threads=2 Commands. Takeover. StoredData.
 job console Conformance 8 threads=1 WebConsole.
+job operations Conformance 8 threads=2 Maintenance. Startup. Telemetry. Observing. Inspection. V2.
 job embedded Embedded.Tests 8 online
 job windows Windows.Tests 6
 job overload Cluster.Tests alone Overload.
 
-# The release tier runs these after all jobs above have ended.
+# In the release tier, the jobs above also run the tests with the trait tier=release. These jobs follow them.
 [ "$tier" = release ] || return 0
 barrier
 extra_job long-seeds Simulation.Tests idle \
@@ -53,12 +53,9 @@ extra_job long-seeds Simulation.Tests idle \
   SeedTests. Joining.JoiningTests. CarelessOperator.CarelessOperatorTests.
 extra_job long-model Model.Tests idle ETCDNET_MODEL_OPERATIONS=1000000 ModelTests.
 extra_job long-matrix Cluster.Tests 6 hang=40m ETCDNET_MATRIX=leader,follower Faults.FaultMatrixTests.
-extra_job long-kubernetes Containers.Tests 6 hang=40m ETCDNET_KUBERNETES=full,moves,replicas KubernetesTests.
-extra_job release-containers Containers.Tests 6 hang=25m only=tier=release
-extra_job release-cluster Cluster.Tests 4 hang=15m only=tier=release
-extra_job release-conformance Conformance 8 only=tier=release
+extra_job long-kubernetes Containers.Tests 6 hang=40m ETCDNET_KUBERNETES=ipv6,full,moves,replicas KubernetesTests.
 extra_job long-frames Conformance 12 hang=20m ETCDNET_FRAME_SEEDS=2000 Protocol.Frames.
-extra_job long-aging Cluster.Tests 15 hang=40m ETCDNET_AGING_ROUNDS=200 Growth.Aging.
+extra_job long-aging Cluster.Tests 15 hang=40m only=tier=release ETCDNET_AGING_ROUNDS=200 Growth.Aging.
 extra_job long-client Cluster.Tests 12 hang=20m ETCDNET_CLIENT_ROUNDS=24 ClientLibrary.Faults.
 extra_job long-crashes Conformance 8 hang=20m ETCDNET_KILL_ROUNDS=200 Crash.KillRoundsTests.
 # These rows affect all members, and one saturates the processors. Other jobs could stall the leader long enough for an

@@ -60,7 +60,7 @@ filter_of() {
   if [[ ${job_options[$name]} =~ only=([^ ]+) ]]; then
     conditions+=("${BASH_REMATCH[1]}")
   elif [ -z "$filter" ]; then
-    conditions+=('tier!=release')
+    [[ $tier = release && -z ${job_is_extra[$name]:-} ]] || conditions+=('tier!=release')
     [ "$tier" != default ] || conditions+=('tier!=full')
   fi
   [ $fast = 0 ] || conditions+=('needs!=tools')

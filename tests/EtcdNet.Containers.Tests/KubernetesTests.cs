@@ -35,7 +35,7 @@ public sealed class KubernetesTests(DockerEngine engine, ITestOutputHelper outpu
     };
 
     public static TheoryData<string> Scenarios =>
-        [.. (Environment.GetEnvironmentVariable("ETCDNET_KUBERNETES") ?? "short,ipv6").Split(',')];
+        [.. (Environment.GetEnvironmentVariable("ETCDNET_KUBERNETES") ?? "short").Split(',')];
 
     [Theory]
     [MemberData(nameof(Scenarios))]

@@ -12,6 +12,7 @@ public sealed class ReadmeTests(DockerEngine engine, ITestOutputHelper output)
     private const string Greeting = "etcdctl get greeting --print-value-only";
 
     [Fact]
+    [Trait("tier", "release")]
     public async Task The_page_works_from_top_to_bottom()
     {
         (string Section, Func<Shell, Task> Check)[] steps =
@@ -39,6 +40,7 @@ public sealed class ReadmeTests(DockerEngine engine, ITestOutputHelper output)
     }
 
     [Fact]
+    [Trait("tier", "release")]
     public async Task A_cluster_without_automatic_joining_is_restored_and_recovered_while_Kubernetes_runs()
     {
         string witness = $"'{Witness.Require()}' ../../witness";

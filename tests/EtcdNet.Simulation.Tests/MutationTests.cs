@@ -9,7 +9,7 @@ public sealed class MutationTests
 
     [Theory]
     [MemberData(nameof(Names))]
-    [Trait("tier", "full")]
+    [Trait("tier", "release")]
     public void A_bug_is_noticed(string name) =>
         Assert.NotNull(MutationTable.FirstToNotice(MutationTable.Find(name), Runs.DefaultLength));
 

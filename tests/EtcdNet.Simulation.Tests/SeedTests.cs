@@ -14,7 +14,7 @@ public sealed class SeedTests
     {
         get
         {
-            int seeds = TestSeed.Setting("ETCDNET_SIMULATION_SEEDS", 2000);
+            int seeds = TestSeed.Setting("ETCDNET_SIMULATION_SEEDS", BatchSize);
             var batches = new TheoryData<int, int>();
             for (int done = 0; done < seeds; done += BatchSize)
                 batches.Add(done + 1, Math.Min(BatchSize, seeds - done));

@@ -20,6 +20,7 @@ public sealed class LiveMigrationTests(ITestOutputHelper output)
     private readonly LoadProgress _progress = new();
 
     [Fact]
+    [Trait("tier", "release")]
     public async Task A_secure_cluster_moves_to_EtcdNet_and_back_despite_failures()
     {
         int seed = TestSeed.Next();

@@ -36,6 +36,7 @@ public sealed partial class SingleMistakeTests(ITestOutputHelper output)
     private static IEnumerable<Row> Rows => Procedure.All.SelectMany(static procedure => procedure.Rows());
 
     [Fact]
+    [Trait("tier", "release")]
     public Task Every_mistake_is_harmless_or_named()
     {
         string[]? parts = Environment.GetEnvironmentVariable("ETCDNET_MISTAKES")?.Split(';');

@@ -11,29 +11,33 @@ public sealed partial class LinkTests
 {
     private static readonly string s_folder = Path.Combine(AppContext.BaseDirectory, "EtcdCtl", "Sessions");
 
-    public static TheoryData<bool, string, string> Sessions
+    public static TheoryData<string, string> Sessions
     {
         get
         {
-            var rows = new TheoryData<bool, string, string>();
-            foreach (bool isEtcd in (bool[])[true, false])
-            {
-                foreach (string file in (string[])["auth", "cluster", "keys", "leases", "Link/scripts"])
-                    rows.Add(isEtcd, file, "");
-                foreach (string format in (string[])["simple", "simple --hex", "json", "fields", "table", "protobuf"])
-                    rows.Add(isEtcd, "Link/formats", $"-w {format}");
-            }
-
+            var rows = new TheoryData<string, string>();
+            foreach (string file in (string[])["auth", "cluster", "keys", "leases", "Link/scripts"])
+                rows.Add(file, "");
+            foreach (string format in (string[])["simple", "simple --hex", "json", "fields", "table", "protobuf"])
+                rows.Add("Link/formats", $"-w {format}");
             return rows;
         }
     }
 
     [Theory]
     [MemberData(nameof(Sessions))]
-    public async Task The_link_does_what_etcdctl_does(bool isEtcd, string file, string format)
+    public Task The_link_does_what_etcdctl_does(string file, string format) =>
+        CompareAsync(ServerTarget.EtcdNet, file, format);
+
+    [Theory]
+    [Trait("tier", "release")]
+    [MemberData(nameof(Sessions))]
+    public Task The_same_holds_with_etcd_as_the_server(string file, string format) =>
+        CompareAsync(ServerTarget.Oracle, file, format);
+
+    private static async Task CompareAsync(ServerTarget target, string file, string format)
     {
         ServerTarget.RequireEtcdNet();
-        ServerTarget target = isEtcd ? ServerTarget.Oracle : ServerTarget.EtcdNet;
         await using ServerProcess first = await ServerProcess.StartAsync(target, null, "--bcrypt-cost=4");
         await using ServerProcess second = await ServerProcess.StartAsync(target, null, "--bcrypt-cost=4");
         using ToolShell real = new(usesEtcdNet: false, first.Endpoint), link = new(usesEtcdNet: true, second.Endpoint);

@@ -49,13 +49,9 @@ public sealed class ClientComparisonTests(ITestOutputHelper output)
         CompareAsync(scenario, route, hasLogin, hasKubernetes: !hasLogin);
 
     [Theory]
+    [Trait("tier", "release")]
     [InlineData("replacement-during-failure")]
     [InlineData("repeated-join")]
-    public Task A_running_majority_serves_as_on_etcd(string situation) =>
-        CompareAsync(server => Situations.RunAsync(situation, server));
-
-    [Theory]
-    [Trait("tier", "release")]
     [InlineData("late-third-member")]
     [InlineData("four-of-five")]
     [InlineData("ipv6")]

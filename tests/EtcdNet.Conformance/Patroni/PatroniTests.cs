@@ -18,6 +18,7 @@ public static class PatroniTests
     public sealed class Plain
     {
         [Fact]
+        [Trait("tier", "release")]
         public async Task It_elects_fails_over_switches_over_and_outlives_the_death_of_etcd()
         {
             await using var etcd = await ServerProcess.StartAsync();
@@ -43,6 +44,7 @@ public static class PatroniTests
     public sealed class Replica
     {
         [Fact]
+        [Trait("tier", "release")]
         public async Task It_needs_only_a_replica_and_outlives_the_leader_of_etcd()
         {
             ServerTarget.RequireEtcdNet();

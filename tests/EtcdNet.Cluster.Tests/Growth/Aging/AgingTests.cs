@@ -37,6 +37,7 @@ public sealed class AgingTests(ITestOutputHelper output)
     private string _phase = "setup";
 
     [Fact]
+    [Trait("tier", "release")]
     public async Task Sizes_and_memory_stay_level_and_the_members_agree()
     {
         ServerTarget.RequireEtcdNet();
