@@ -44,6 +44,8 @@ job operations Conformance 8 threads=2 Maintenance. Startup. Telemetry. Observin
 job embedded Embedded.Tests 8 online
 job windows Windows.Tests 6
 job overload Cluster.Tests alone Overload.
+# On a busy machine, a request can allocate up to a tenth more.
+job budgets Conformance alone Budgets.
 
 # In the release tier, the jobs above also run the tests with the trait tier=release. These jobs follow them.
 [ "$tier" = release ] || return 0

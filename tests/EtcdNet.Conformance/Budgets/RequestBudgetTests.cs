@@ -3,8 +3,8 @@ using EtcdNet.Testing.Processes;
 namespace EtcdNet.Conformance.Budgets;
 
 /// <summary>
-/// Limits the allocated bytes and thread wakeups per request. Unlike timings, these counts barely depend on machine
-/// load. Lower a budget whenever a change reduces the cost.
+/// Limits the allocated bytes and thread wakeups per request. These counts depend less on machine load than timings do,
+/// but they need an otherwise idle machine. Lower a budget whenever a change reduces the cost.
 /// </summary>
 public sealed class RequestBudgetTests(BudgetServer server, ITestOutputHelper output) : IClassFixture<BudgetServer>
 {
