@@ -50,7 +50,7 @@ internal sealed class Candidate(Session session, Bytes name, LockQueue queue)
         catch
         {
             // During an outage, the removal continues in the background.
-            await ReleaseAsync(joining, lost).WaitAsync(s_withdrawalWait, CancellationToken.None)
+            await ReleaseAsync(joining, lost).WaitAsync(s_withdrawalWait, session.Client.Time, CancellationToken.None)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             throw;
         }
@@ -84,8 +84,8 @@ internal sealed class Candidate(Session session, Bytes name, LockQueue queue)
     /// <summary>Removes the key whenever it appears between turns, until a late write has become improbable.</summary>
     private async Task SweepAsync()
     {
-        using var sweeping = CancellationTokenSource.CreateLinkedTokenSource(Ended);
-        sweeping.CancelAfter(s_sweepTime);
+        using var timeout = new CancellationTokenSource(s_sweepTime, session.Client.Time);
+        using var sweeping = CancellationTokenSource.CreateLinkedTokenSource(Ended, timeout.Token);
         await queue.FollowKeyAsync(queue.KeyOf(session.LeaseId), async found =>
         {
             if (found is null)

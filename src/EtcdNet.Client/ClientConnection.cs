@@ -26,7 +26,7 @@ internal sealed class ClientConnection : IDisposable
     private readonly PendingCalls _pending;
     private volatile Token _token = new([]);
     private volatile string? _closeReason;
-    private long _respondedAt = Environment.TickCount64;
+    private long _respondedAt;
     private Task _login = Task.CompletedTask;
     private Task _check = Task.CompletedTask;
 
@@ -36,6 +36,7 @@ internal sealed class ClientConnection : IDisposable
     public ClientConnection(EtcdUrl endpoint, ClientSettings options, SslClientAuthenticationOptions tls)
     {
         _options = options;
+        _respondedAt = options.Time.GetTimestamp();
         Endpoint = endpoint;
         TimeSpan? dialTimeout = options.DialTimeout > TimeSpan.Zero && options.DialTimeout < s_connectTimeoutMax
             ? options.DialTimeout
@@ -61,11 +62,14 @@ internal sealed class ClientConnection : IDisposable
             MaxReceiveMessageSize = options.ResponseBytesMax,
         });
         Calls = _channel.CreateCallInvoker();
-        _pending = new PendingCalls(() => CheckAsync(), Dispose);
+        _pending = new PendingCalls(options.Time, () => CheckAsync(), Dispose);
     }
 
     /// <summary>The endpoint of this connection.</summary>
     public EtcdUrl Endpoint { get; }
+
+    /// <inheritdoc cref="ClientSettings.Time"/>
+    public TimeProvider Time => _options.Time;
 
     /// <summary>The invoker for streaming calls.</summary>
     public CallInvoker Calls { get; }
@@ -78,7 +82,7 @@ internal sealed class ClientConnection : IDisposable
 
     public string? CloseReason => _closeReason;
 
-    private long QuietMilliseconds => Environment.TickCount64 - Volatile.Read(ref _respondedAt);
+    private double QuietMilliseconds => _options.Time.GetElapsedTime(Volatile.Read(ref _respondedAt)).TotalMilliseconds;
 
     /// <summary>
     /// Obtains an auth token. Calls carry no token if there is no user or authentication is disabled.
@@ -186,7 +190,7 @@ internal sealed class ClientConnection : IDisposable
             using AsyncUnaryCall<TResponse> call = Calls.AsyncUnaryCall(method, null, options, request);
             pending.Handle = call;
             TResponse response = await call.ResponseAsync.ConfigureAwait(false);
-            Volatile.Write(ref _respondedAt, Environment.TickCount64);
+            Volatile.Write(ref _respondedAt, _options.Time.GetTimestamp());
             return response;
         }
         catch (RpcException error) when (pending.IsOverdue && error.StatusCode == StatusCode.Cancelled)
@@ -195,7 +199,7 @@ internal sealed class ClientConnection : IDisposable
         }
         catch (RpcException error) when (!CallErrors.IsUnavailable(error))
         {
-            Volatile.Write(ref _respondedAt, Environment.TickCount64);
+            Volatile.Write(ref _respondedAt, _options.Time.GetTimestamp());
             throw;
         }
         finally

@@ -20,11 +20,12 @@ internal static class ClientDialer
         for (int i = 0; i < candidates.Length; i++)
         {
             EtcdUrl endpoint = candidates[i];
-            using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
+            using var timeout = new CancellationTokenSource(Timeout.InfiniteTimeSpan, options.Time);
+            using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation, timeout.Token);
             // An endpoint also gets the request timeout if no other one will be tried.
             bool isLast = options.ChecksMembers ? options.Endpoints.Count == 1 : i + 1 == candidates.Length;
             if (!isLast && options.DialTimeout > TimeSpan.Zero)
-                limit.CancelAfter(options.DialTimeout < s_limitMax ? options.DialTimeout : s_limitMax);
+                timeout.CancelAfter(options.DialTimeout < s_limitMax ? options.DialTimeout : s_limitMax);
             var connection = new ClientConnection(endpoint, options, tls);
             try
             {

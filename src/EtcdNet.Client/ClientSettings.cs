@@ -22,6 +22,9 @@ internal abstract record ClientSettings
 
     public required TimeSpan PingTimeout { get; init; }
 
+    /// <summary>The clock of all timeouts, pauses and renewals above the HTTP/2 connection.</summary>
+    public TimeProvider Time { get; init; } = TimeProvider.System;
+
     /// <summary>The size above which a response fails its call; null for no limit.</summary>
     public int? ResponseBytesMax { get; init; }
 

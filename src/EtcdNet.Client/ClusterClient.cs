@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using System.Net.Security;
 using Google.Protobuf;
 using Grpc.Core;
@@ -211,18 +210,18 @@ internal sealed class ClusterClient(ClientSettings options) : IDisposable
         Func<ClientConnection, Task<T>> operation, IMethod? write, TimeSpan? waitForMembers,
         CancellationToken cancellation)
     {
-        long start = Stopwatch.GetTimestamp();
+        long start = options.Time.GetTimestamp();
         for (int pause = 20; ; pause = Math.Min(2 * pause, PauseMillisecondsMax))
         {
             try
             {
                 return await TryEndpointsAsync(operation, write, start, cancellation).ConfigureAwait(false);
             }
-            catch (ClientCallException error) when (Stopwatch.GetElapsedTime(start) is var waited
+            catch (ClientCallException error) when (options.Time.GetElapsedTime(start) is var waited
                 && ((CallErrors.IsThrottled(error) && waited < WaitForLimits)
                     || (error.IsTransient && waited < (waitForMembers ?? WaitForMembers))))
             {
-                await Task.Delay(pause, cancellation).ConfigureAwait(false);
+                await Task.Delay(TimeSpan.FromMilliseconds(pause), options.Time, cancellation).ConfigureAwait(false);
             }
         }
     }
@@ -282,7 +281,7 @@ internal sealed class ClusterClient(ClientSettings options) : IDisposable
                 untried = untried.Contains(member.Endpoint) ? [.. untried.Except([member.Endpoint])] : untried[1..];
                 bool mayRepeat = isRedirected || (isUnavailable && !isUnknown);
                 if (untried.Length > 0 && mayRepeat
-                    && !(options.ChecksMembers && Stopwatch.GetElapsedTime(start) > options.RequestTimeout))
+                    && !(options.ChecksMembers && options.Time.GetElapsedTime(start) > options.RequestTimeout))
                     continue;
                 throw new ClientCallException(
                     error.StatusCode, options.Describe(error, member.Endpoint) + Advice(detail, isUnknown))

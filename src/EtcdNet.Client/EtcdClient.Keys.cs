@@ -81,7 +81,8 @@ public sealed partial class EtcdClient
             if (conflicts < 2)
                 continue;
             // Without a pause, N writers of one key would need N * N transactions.
-            await Task.Delay(Random.Shared.Next(1 << Math.Min(conflicts, 8)), cancellationToken).ConfigureAwait(false);
+            var pause = TimeSpan.FromMilliseconds(Random.Shared.Next(1 << Math.Min(conflicts, 8)));
+            await Task.Delay(pause, Time, cancellationToken).ConfigureAwait(false);
             old = await GetAsync(key, cancellationToken).ConfigureAwait(false);
         }
     }

@@ -153,7 +153,7 @@ public sealed partial class EtcdClient
             {
                 Warn($"Cannot list {prefix} yet: {error.Message}");
                 entries.Clear();
-                await Task.Delay(s_relistDelay, cancellation).ConfigureAwait(false);
+                await Task.Delay(s_relistDelay, Time, cancellation).ConfigureAwait(false);
             }
         }
     }

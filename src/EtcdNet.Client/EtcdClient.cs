@@ -44,6 +44,8 @@ public sealed partial class EtcdClient : IDisposable, IAsyncDisposable
 
     internal ClusterClient Cluster { get; }
 
+    internal TimeProvider Time => Cluster.Options.Time;
+
     /// <summary>Creates a client with <see cref="EtcdClientOptions.FromEnvironment"/>.</summary>
     public static EtcdClient FromEnvironment() => new(EtcdClientOptions.FromEnvironment());
 

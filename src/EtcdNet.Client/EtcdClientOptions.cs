@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using EtcdNet.Protocol;
 
 namespace EtcdNet.Client;
@@ -34,6 +35,12 @@ public sealed class EtcdClientOptions
     /// How long a call waits for a member to accept it, and then how long for the response. The default is 10 s.
     /// </summary>
     public TimeSpan RequestTimeout { get; set; } = TimeSpan.FromSeconds(10);
+
+    /// <summary>
+    /// The clock of the client's timeouts, pauses and lease renewals, which a test can replace. Connection attempts,
+    /// HTTP/2 pings and the deadlines of <see cref="EtcdClient.Calls"/> always use the system's clock.
+    /// </summary>
+    public TimeProvider TimeProvider { get; set; } = TimeProvider.System;
 
     /// <summary>
     /// Reads <c>ETCDCTL_ENDPOINTS</c> (by default <c>127.0.0.1:2379</c>), <c>ETCDCTL_CACERT</c>, <c>ETCDCTL_CERT</c>,
@@ -75,6 +82,7 @@ public sealed class EtcdClientOptions
             "CertificateFile and KeyFile must be set together");
         Require(Array.TrueForAll([DialTimeout, RequestTimeout], static time => time.Ticks > 0 && time <= s_timeoutMax),
             "DialTimeout and RequestTimeout must be positive, and at most one day");
+        Require(TimeProvider is not null, "TimeProvider must not be null");
         if (EtcdUrl.FindUser(Endpoints) is { } error)
             throw new ArgumentException($"Endpoints: {error}");
         return new(CertificateFile, KeyFile, TrustedCaFile)
@@ -82,6 +90,7 @@ public sealed class EtcdClientOptions
             Endpoints = [.. Endpoints.Select(Parse).Distinct()],
             DialTimeout = DialTimeout,
             RequestTimeout = RequestTimeout,
+            Time = TimeProvider,
             // Members close a connection that pings more than once in 5 s.
             PingDelay = TimeSpan.FromSeconds(6),
             PingTimeout = DialTimeout.TotalSeconds > 1 ? DialTimeout : TimeSpan.FromSeconds(1),
@@ -90,7 +99,7 @@ public sealed class EtcdClientOptions
         };
     }
 
-    private static void Require(bool condition, string message)
+    private static void Require([DoesNotReturnIf(false)] bool condition, string message)
     {
         if (!condition)
             throw new ArgumentException(message);

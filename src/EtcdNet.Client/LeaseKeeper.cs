@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using EtcdNet.Protocol.Etcdserverpb;
 
 namespace EtcdNet.Client;
@@ -13,7 +12,8 @@ internal sealed class LeaseKeeper(ClusterClient client, long id)
     private static readonly TimeSpan s_retryDelay = TimeSpan.FromMilliseconds(500);
     private static readonly TimeSpan s_reconnectTime = TimeSpan.FromSeconds(2);
 
-    private volatile Confirmation _last = new(0, Stopwatch.GetTimestamp());
+    private readonly TimeProvider _time = client.Options.Time;
+    private volatile Confirmation _last = new(0, client.Options.Time.GetTimestamp());
 
     /// <summary>Whether the holder needs time to stop its work before the lease can expire.</summary>
     public bool NeedsNotice { get; init; }
@@ -22,7 +22,7 @@ internal sealed class LeaseKeeper(ClusterClient client, long id)
     public TimeSpan Notice => NeedsNotice ? Interval : TimeSpan.Zero;
 
     /// <summary>How long the lease lasts at least, unless it is revoked. Any thread can read this.</summary>
-    public TimeSpan Remaining => _last.Remaining;
+    public TimeSpan Remaining => _last.RemainingOn(_time);
 
     /// <summary>The time between renewals.</summary>
     public TimeSpan Interval =>
@@ -56,24 +56,26 @@ internal sealed class LeaseKeeper(ClusterClient client, long id)
                     return lease.TTL <= 0;
                 client.WaitForMembers = TimeSpan.Zero;
                 // A slow response has already used a part of the interval.
-                TimeSpan pause = Interval - Stopwatch.GetElapsedTime(_last.SentAt);
-                await Task.Delay(pause > TimeSpan.Zero ? pause : TimeSpan.Zero, cancellation).ConfigureAwait(false);
+                TimeSpan pause = Interval - _time.GetElapsedTime(_last.SentAt);
+                await Task.Delay(pause > TimeSpan.Zero ? pause : TimeSpan.Zero, _time, cancellation)
+                    .ConfigureAwait(false);
             }
             catch (ClientCallException error) when (failed(error))
             {
-                await Task.Delay(s_retryDelay, cancellation).ConfigureAwait(false);
+                await Task.Delay(s_retryDelay, _time, cancellation).ConfigureAwait(false);
             }
         }
     }
 
     private async Task<LeaseKeepAliveResponse> RenewAsync(ClientConnection member, CancellationToken cancellation)
     {
-        using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
+        using var timeout = new CancellationTokenSource(Timeout.InfiniteTimeSpan, _time);
+        using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation, timeout.Token);
         // A member that stops responding must leave time to try another one. A single endpoint may be a load
         // balancer, so it gets one new connection if the lease leaves enough time for that.
         if (client.Options.Endpoints.Count > 1 ? _last.Ttl > 0 : Remaining - Notice > Interval + s_reconnectTime)
-            limit.CancelAfter(Interval);
-        long sentAt = Stopwatch.GetTimestamp();
+            timeout.CancelAfter(Interval);
+        long sentAt = _time.GetTimestamp();
         LeaseKeepAliveResponse lease = await member
             .CallAsync(EtcdMethods.LeaseKeepAliveOnce, new() { ID = id }, limit.Token).ConfigureAwait(false);
         Confirm(lease.TTL, sentAt);
@@ -82,6 +84,6 @@ internal sealed class LeaseKeeper(ClusterClient client, long id)
 
     private sealed record Confirmation(long Ttl, long SentAt)
     {
-        public TimeSpan Remaining => TimeSpan.FromSeconds(Ttl) - Stopwatch.GetElapsedTime(SentAt);
+        public TimeSpan RemainingOn(TimeProvider time) => TimeSpan.FromSeconds(Ttl) - time.GetElapsedTime(SentAt);
     }
 }

@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using EtcdNet.Protocol.Etcdserverpb;
 using Grpc.Core;
 
@@ -53,7 +52,7 @@ internal sealed class LeaseSession : IAsyncDisposable
         CancellationToken cancellation) =>
         client.RunAsync(async member =>
         {
-            long sentAt = Stopwatch.GetTimestamp();
+            long sentAt = client.Options.Time.GetTimestamp();
             LeaseGrantResponse lease =
                 await member.CallAsync(EtcdMethods.LeaseGrant, new() { TTL = ttl }, cancellation).ConfigureAwait(false);
             return new LeaseSession(client, lease, sentAt, needsNotice, warn, renewals);
@@ -63,7 +62,7 @@ internal sealed class LeaseSession : IAsyncDisposable
     public async Task ConfirmAsync(CancellationToken cancellation)
     {
         while (Remaining - Notice <= _keeper.Interval)
-            await Task.Delay(s_pollInterval, cancellation).ConfigureAwait(false);
+            await Task.Delay(s_pollInterval, _client.Options.Time, cancellation).ConfigureAwait(false);
         cancellation.ThrowIfCancellationRequested();
     }
 
@@ -72,7 +71,7 @@ internal sealed class LeaseSession : IAsyncDisposable
     {
         while (!task.IsCompleted && !Ended.IsCancellationRequested && Remaining - Notice is { Ticks: > 0 } remaining)
         {
-            await task.WaitAsync(remaining < s_delayMax ? remaining : s_delayMax, Ended)
+            await task.WaitAsync(remaining < s_delayMax ? remaining : s_delayMax, _client.Options.Time, Ended)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
         return task.IsCompleted;

@@ -52,7 +52,7 @@ internal sealed class LockQueue(ClusterClient client, ByteString name, Action<st
                 MayJoinLate |= error.IsOutcomeUnknown;
                 if (!error.IsTransient && !(error.IsOutcomeUnknown && CallErrors.IsUnavailable(error.Cause!)))
                     throw;
-                await Task.Delay(s_rejoinDelay, cancellation).ConfigureAwait(false);
+                await Task.Delay(s_rejoinDelay, client.Options.Time, cancellation).ConfigureAwait(false);
             }
         }
         KeyValue own = added.Responses[^1].ResponseRange.Kvs[0];
@@ -111,7 +111,7 @@ internal sealed class LockQueue(ClusterClient client, ByteString name, Action<st
             catch (ClientCallException)
             {
                 // A rejected request, such as a watch beyond a limit, does not show that the lock is lost.
-                await Task.Delay(s_retryDelay, cancellation).ConfigureAwait(false);
+                await Task.Delay(s_retryDelay, client.Options.Time, cancellation).ConfigureAwait(false);
             }
         }
     }
@@ -132,7 +132,7 @@ internal sealed class LockQueue(ClusterClient client, ByteString name, Action<st
             {
                 if (isFirst)
                     interrupted($"cannot release {own.Key.ToStringUtf8()} yet: {error.Message}");
-                await Task.Delay(s_retryDelay, cancellation).ConfigureAwait(false);
+                await Task.Delay(s_retryDelay, client.Options.Time, cancellation).ConfigureAwait(false);
             }
         }
     }

@@ -53,7 +53,7 @@ public sealed class Ownership : IAsyncDisposable
     public async ValueTask DisposeAsync()
     {
         Release();
-        await _released.WaitAsync(_client.Cluster.Options.RequestTimeout)
+        await _released.WaitAsync(_client.Cluster.Options.RequestTimeout, _client.Time)
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 

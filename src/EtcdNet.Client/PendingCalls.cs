@@ -8,33 +8,41 @@ namespace EtcdNet.Client;
 /// </summary>
 internal sealed class PendingCalls : IDisposable
 {
-    private const int TickMilliseconds = 100;
     private const int StallMilliseconds = 1000;
+
+    private static readonly TimeSpan s_tick = TimeSpan.FromMilliseconds(100);
 
     private readonly Lock _gate = new();
     private readonly HashSet<Call> _calls = [];
-    private readonly Timer _timer;
+    private readonly TimeProvider _time;
+    private readonly ITimer _timer;
     private readonly Action _stalled;
     private readonly Action _drained;
     private Status? _closure;
     private bool _isTicking;
 
+    /// <param name="time">The clock.</param>
     /// <param name="stalled">Is called repeatedly while a call has been waiting for over a second.</param>
     /// <param name="drained">Is called when the last call has ended after <see cref="Close"/>.</param>
-    public PendingCalls(Action stalled, Action drained) =>
-        (_stalled, _drained, _timer) = (stalled, drained, new Timer(_ => Tick()));
+    public PendingCalls(TimeProvider time, Action stalled, Action drained)
+    {
+        _time = time;
+        _stalled = stalled;
+        _drained = drained;
+        _timer = time.CreateTimer(_ => Tick(), null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
+    }
 
     /// <summary>Registers a call before it starts.</summary>
     /// <exception cref="UnsentException">No more calls are accepted.</exception>
     public Call Add(TimeSpan timeout, bool isWrite)
     {
-        var call = new Call(isWrite) { Timeout = timeout };
+        var call = new Call(_time, isWrite) { Timeout = timeout };
         lock (_gate)
         {
             if (_closure is { } status)
                 throw new UnsentException(status);
             _calls.Add(call);
-            _isTicking = _isTicking || _timer.Change(TickMilliseconds, Timeout.Infinite);
+            _isTicking = _isTicking || _timer.Change(s_tick, Timeout.InfiniteTimeSpan);
         }
         return call;
     }
@@ -77,7 +85,7 @@ internal sealed class PendingCalls : IDisposable
             overdue = [.. _calls.Where(static call => call.Age >= call.Timeout)];
             isStalled = _closure is null && _calls.Any(static call => call.Age.TotalMilliseconds > StallMilliseconds);
             isDrained = _closure is not null && _calls.Count == 0;
-            _isTicking = _calls.Count > 0 && _timer.Change(TickMilliseconds, Timeout.Infinite);
+            _isTicking = _calls.Count > 0 && _timer.Change(s_tick, Timeout.InfiniteTimeSpan);
         }
         foreach (Call call in overdue)
         {
@@ -90,13 +98,13 @@ internal sealed class PendingCalls : IDisposable
             _drained();
     }
 
-    internal sealed class Call(bool isWrite)
+    internal sealed class Call(TimeProvider time, bool isWrite)
     {
-        private readonly long _startedAt = Environment.TickCount64;
+        private readonly long _startedAt = time.GetTimestamp();
 
         public bool IsWrite => isWrite;
 
-        public TimeSpan Age => TimeSpan.FromMilliseconds(Environment.TickCount64 - _startedAt);
+        public TimeSpan Age => time.GetElapsedTime(_startedAt);
 
         public TimeSpan Timeout { get; set; }
 

@@ -191,6 +191,6 @@ internal sealed class ResumingWatch(
     {
         Dispose();
         interrupted($"{reason}. Resuming from revision {NextRevision}");
-        return Task.Delay(s_pause, cancellation);
+        return Task.Delay(s_pause, client.Options.Time, cancellation);
     }
 }

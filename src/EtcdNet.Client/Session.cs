@@ -42,6 +42,8 @@ public sealed class Session : IAsyncDisposable
 
     internal Action<string> Warn { get; }
 
+    private double MillisecondsLeft => (Lease.Remaining - Lease.Notice).TotalMilliseconds;
+
     /// <summary>Puts a key that is deleted when the session ends. Returns the revision.</summary>
     /// <exception cref="OwnershipLostException">The session is lost, and nothing was written.</exception>
     /// <exception cref="UnknownOutcomeException">The key may have been written.</exception>
@@ -152,10 +154,15 @@ public sealed class Session : IAsyncDisposable
     {
         using (Client.Cluster.Closing.UnsafeRegister(_ => Lease.Stop(), null))
         {
-            while ((Lease.Remaining - Lease.Notice).TotalMilliseconds is > 0 and var left
-                && !Lease.Ended.WaitHandle.WaitOne((int)Math.Min(left + 1, int.MaxValue)))
+            // After each wait, a renewal may have moved the deadline.
+            while (!Lease.Ended.IsCancellationRequested && MillisecondsLeft is > 0 and var left)
             {
-                // A renewal may have moved the deadline.
+                var wait = TimeSpan.FromMilliseconds(Math.Min(Math.Ceiling(left), int.MaxValue));
+                // The timer follows a clock that a test advances. The timeout needs no thread of the pool.
+                using var due = new CancellationTokenSource(wait, Client.Time);
+                // If the clock has moved meanwhile, the timer would be late.
+                if (left - MillisecondsLeft < 1)
+                    WaitHandle.WaitAny([Lease.Ended.WaitHandle, due.Token.WaitHandle], wait);
             }
         }
         End(isUrgent: true);

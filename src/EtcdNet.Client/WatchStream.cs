@@ -130,7 +130,8 @@ internal sealed class WatchStream
     {
         do
         {
-            await _retired.Task.WaitAsync(s_progressInterval).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await _retired.Task.WaitAsync(s_progressInterval, Member.Time)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             if (_tracksProgress && _version is null && _feeds.Count > 0)
             {
                 Task<StatusResponse> status = Member.CallAsync(EtcdMethods.Status, new(), default);
@@ -142,7 +143,7 @@ internal sealed class WatchStream
                 RequestProgress();
         }
         while (!_retired.Task.IsCompleted);
-        await Task.Delay(s_lastProgressWait).ConfigureAwait(false);
+        await Task.Delay(s_lastProgressWait, Member.Time).ConfigureAwait(false);
         End(null);
     }
 
