@@ -14,6 +14,7 @@ using EtcdNet.Core.V2;
 using EtcdNet.Core.Wiring;
 using EtcdNet.Memory;
 using EtcdNet.Protocol.Raftpb;
+using EtcdNet.Runtime;
 using EtcdNet.StateMachine.Cluster;
 using EtcdNet.StateMachine.Errors;
 using EtcdNet.Storage.Disk;
@@ -135,6 +136,9 @@ public sealed class RunningMember : IAsyncDisposable
 
     /// <summary>The budget for connections and work in flight.</summary>
     public MemoryBudget Memory => Parts.Capacity.Memory;
+
+    /// <summary>The threads for the member's long work.</summary>
+    public WorkLanes Lanes => Parts.Context.Lanes;
 
     internal MemberComponents Parts { get; }
 

@@ -88,7 +88,7 @@ internal sealed class Listeners : IAsyncDisposable
             access, registry, metrics, new HealthProbe(member),
             () => ClusterVersions.Of(member.Machine.Members.ClusterVersion), log);
         if (options.EnableGrpcGateway)
-            http.Add(new JsonGateway(methods, log) { Limits = limits });
+            http.Add(new JsonGateway(methods, member.Lanes, log) { Limits = limits });
         var reporter = new LocalReporter(options, member, settings, registry);
         _inspection = new Lazy<InspectionService>(() => new InspectionService(
             options.Name, member,
@@ -96,7 +96,7 @@ internal sealed class Listeners : IAsyncDisposable
             settings, backups, clients, metrics.Disk, TimeProvider.System));
         methods = [.. methods, .. InspectionMethods.Of(gate, member, _inspection)];
         if (options.EnableConsole)
-            http.Add(new ConsoleEndpoint(methods, log));
+            http.Add(new ConsoleEndpoint(methods, member.Lanes, log));
         if (options.EnableGrpcReflection)
             methods = [.. methods, .. ReflectionMethods.Of(gate, methods)];
         http.Add(new DebugVars(() => member.Status.Current, settings.Arguments));
@@ -116,8 +116,8 @@ internal sealed class Listeners : IAsyncDisposable
         GrpcServerOptions client = ClientOptions(options, connections - (connections / 4), observer, serverLog);
 
         _clients.Add(new GrpcHost(
-            client with { Memory = member.Memory, OverBudgetStatus = gate.OverBudget }, addresses.Clients, methods,
-            http.HandleClientAsync));
+            client with { Memory = member.Memory, Lanes = member.Lanes, OverBudgetStatus = gate.OverBudget },
+            addresses.Clients, methods, http.HandleClientAsync));
         _peerListener = peerListener;
         if (addresses.Metrics.Count > 0)
         {

@@ -9,15 +9,15 @@ namespace EtcdNet.Runtime;
 /// </summary>
 /// <remarks>
 /// Each lane has its own threads and serves its queue in order, so work waits only for work of a similar length. Code
-/// on a lane may block on a disk, but never on other queued work. Like the pool, the lanes belong to the process and
-/// need no shutdown: their threads start on demand and end when they are idle.
+/// on a lane may block on a disk, but never on other queued work. A lane belongs to the <see cref="WorkLanes"/> of a
+/// member, and needs no shutdown: its threads start on demand and end when they are idle.
 /// </remarks>
 public sealed class LongWork
 {
     /// <summary>Work on this many keys or similar items takes about a millisecond, and needs no lane.</summary>
     public const int ShortItemsMax = 1000;
 
-    /// <summary>The most items for one turn in <see cref="Medium"/>.</summary>
+    /// <summary>The most items for one turn in <see cref="WorkLanes.Medium"/>.</summary>
     public const int MediumItemsMax = 20_000;
 
     /// <summary>Copying this many bytes counts as one item.</summary>
@@ -29,26 +29,19 @@ public sealed class LongWork
     private static LongWork? s_current;
 
     private readonly string _name;
+    private readonly bool _isForSteps;
     private readonly LinkedList<Waiter> _queue = []; // also the monitor
     private int _threads;
     private int _idleThreads;
 
-    private LongWork(string name) => _name = name;
+    internal LongWork(string name, bool isForSteps = false)
+    {
+        _name = name;
+        _isForSteps = isForSteps;
+    }
 
     /// <summary>The threads of each lane. They outnumber the processors, because some may wait for a disk.</summary>
     public static int ThreadsMax => Environment.ProcessorCount + 2;
-
-    /// <summary>For work of some milliseconds, including each step of longer work.</summary>
-    public static LongWork Medium { get; } = new("medium-work");
-
-    /// <summary>For requests that cannot be divided into such steps.</summary>
-    public static LongWork Heavy { get; } = new("heavy-work");
-
-    /// <summary>For maintenance that scans the whole store, and can take minutes.</summary>
-    public static LongWork Scans { get; } = new("scan-work");
-
-    /// <summary>For the hash that a compaction waits for, which the scans of clients must not delay.</summary>
-    public static LongWork Compactions { get; } = new("compaction-hash");
 
     /// <summary>The lane of the calling thread, or null.</summary>
     public static LongWork? Current => s_current;
@@ -63,16 +56,9 @@ public sealed class LongWork
         }
     }
 
-    /// <summary>Returns the lane for work on a number of items, or null if the work is short.</summary>
-    public static LongWork? For(long items) => items <= ShortItemsMax ? null : items <= MediumItemsMax ? Medium : Heavy;
-
-    /// <summary>Enters the lane for a number of items. Short work continues on the calling thread.</summary>
-    public static Turn EnterAsync(long items, CancellationToken cancellation) =>
-        For(items)?.EnterAsync(cancellation) ?? default;
-
     /// <summary>Continues in this lane. Medium work also stays in any other lane that it is in.</summary>
     public Turn EnterAsync(CancellationToken cancellation) =>
-        new(s_current == this || (this == Medium && s_current is not null) ? null : this, cancellation);
+        new(s_current == this || (_isForSteps && s_current is not null) ? null : this, cancellation);
 
     /// <summary>Continues in this lane after the work that waits for it now. Call it between steps.</summary>
     public Turn YieldAsync(CancellationToken cancellation) =>

@@ -2,6 +2,7 @@ using System.Buffers;
 using System.IO.Pipelines;
 using System.Runtime.CompilerServices;
 using EtcdNet.Memory;
+using EtcdNet.Runtime;
 using EtcdNet.Transport.Connections;
 using EtcdNet.Transport.Dispatch;
 using Google.Protobuf;
@@ -38,6 +39,8 @@ public sealed partial class GrpcCall
 
     /// <summary>The account of the call's connection.</summary>
     public MemoryAccount Account => Connection?.Account ?? MemoryBudget.Unlimited.Internal;
+
+    internal WorkLanes Lanes => _host.Options.Lanes;
 
     /// <summary>Whether the memory budget has rejected the call.</summary>
     public bool IsOverBudget { get; private set; }

@@ -1,4 +1,5 @@
 using EtcdNet.Memory;
+using EtcdNet.Runtime;
 using Grpc.Core;
 using Microsoft.Extensions.Logging;
 
@@ -83,6 +84,9 @@ public sealed record GrpcServerOptions
 
     /// <summary>The budget for connections, calls and their messages; null for no limit.</summary>
     public MemoryBudget? Memory { get; init; }
+
+    /// <summary>The threads that serialize large responses.</summary>
+    public WorkLanes Lanes { get; init; } = new();
 
     /// <summary>Returns the status of a call that <see cref="Memory"/> has no room for.</summary>
     public Func<GrpcCall, Status> OverBudgetStatus { get; init; } =

@@ -21,9 +21,10 @@ namespace EtcdNet.Api.Gateway;
 /// </remarks>
 /// <param name="exchange">The client.</param>
 /// <param name="memory">Counts the JSON buffer.</param>
+/// <param name="lanes">Runs long conversions.</param>
 /// <param name="log">Receives the cause of an abort, which an HTTP client cannot be given.</param>
 internal sealed class GatewayResponse(
-    GatewayExchange exchange, MemoryReservation memory, LogThrottle aborts, ILogger log)
+    GatewayExchange exchange, MemoryReservation memory, WorkLanes lanes, LogThrottle aborts, ILogger log)
 {
     /// <summary>How much JSON is buffered for each part of a message that is split.</summary>
     private const int PartBytes = 200 << 10;
@@ -129,7 +130,7 @@ internal sealed class GatewayResponse(
                 return true;
             // If neither the handler nor the client makes this loop wait, it would keep its thread.
             if (reads % ReadsPerTurn == 0)
-                await LongWork.Medium.YieldAsync(CancellationToken.None);
+                await lanes.Medium.YieldAsync(CancellationToken.None);
             if (json.Written.Length >= partBytes && !_isInsideMessage)
                 partBytes = await EnlargeAsync(json, size).ConfigureAwait(false) ?? partBytes;
             if (json.Written.Length < partBytes)

@@ -4,6 +4,7 @@ using EtcdNet.Core.Logging;
 using EtcdNet.Core.Metrics;
 using EtcdNet.Memory;
 using EtcdNet.Protocol;
+using EtcdNet.Runtime;
 using EtcdNet.StateMachine.Errors;
 using EtcdNet.Transport;
 using Google.Protobuf;
@@ -19,8 +20,9 @@ namespace EtcdNet.Api.Gateway;
 /// gRPC host, so the same authentication, limits and metrics apply.
 /// </summary>
 /// <param name="routes">The method for each path.</param>
+/// <param name="lanes">Runs long conversions.</param>
 /// <param name="log">The log of the process.</param>
-internal sealed class JsonGateway(FrozenDictionary<string, GrpcMethod> routes, ILogger log)
+internal sealed class JsonGateway(FrozenDictionary<string, GrpcMethod> routes, WorkLanes lanes, ILogger log)
 {
     private const string Root = "/v3/";
     private const string OldRoot = "/v3beta/";
@@ -33,8 +35,8 @@ internal sealed class JsonGateway(FrozenDictionary<string, GrpcMethod> routes, I
     private readonly LogThrottle _aborts = new(TimeProvider.System);
 
     /// <summary>Serves the methods at their <see cref="GrpcMethod.HttpPaths"/>.</summary>
-    public JsonGateway(IEnumerable<GrpcMethod> methods, ILogger log)
-        : this(RoutesOf(methods), log)
+    public JsonGateway(IEnumerable<GrpcMethod> methods, WorkLanes lanes, ILogger log)
+        : this(RoutesOf(methods), lanes, log)
     {
     }
 
@@ -79,7 +81,7 @@ internal sealed class JsonGateway(FrozenDictionary<string, GrpcMethod> routes, I
 
     private async Task RunAsync(HttpContext context, GatewayExchange exchange, string path, string verb)
     {
-        var response = new GatewayResponse(exchange, context.Memory(), _aborts, _log);
+        var response = new GatewayResponse(exchange, context.Memory(), lanes, _aborts, _log);
         try
         {
             if (await TryCallAsync(context, exchange, response, path, verb).ConfigureAwait(false) is var (code, text))

@@ -14,7 +14,8 @@ namespace EtcdNet.Api.V2;
 /// Writes events as lines of JSON. It first computes the length, and then formats directly into the response, in pieces
 /// that wait for the client. The buffers therefore stay small whatever the size of the event.
 /// </summary>
-internal sealed class EventWriter(HttpContext context, TimeProvider time, CancellationToken cancellation)
+internal sealed class EventWriter(
+    HttpContext context, WorkLanes lanes, TimeProvider time, CancellationToken cancellation)
 {
     /// <summary>An error with a longer cause needs <see cref="WriteErrorAsync"/>.</summary>
     public const int ShortCauseCharsMax = 8 << 10;
@@ -80,7 +81,7 @@ internal sealed class EventWriter(HttpContext context, TimeProvider time, Cancel
             if (left < turnEnd)
                 continue;
             turnEnd = left + BytesPerTurn;
-            await LongWork.Medium.YieldAsync(cancellation);
+            await lanes.Medium.YieldAsync(cancellation);
         }
         var deadline = new WriteDeadline(time);
         HttpResponse response = context.Response;

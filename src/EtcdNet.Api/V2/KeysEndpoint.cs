@@ -193,8 +193,8 @@ internal sealed class KeysEndpoint(
         if (causeChars > EventWriter.ShortCauseCharsMax)
         {
             await admission.ChargeErrorAsync(causeChars).ConfigureAwait(false);
-            await new EventWriter(context, time, context.RequestAborted).WriteErrorAsync(result.Error!, result.Index)
-                .ConfigureAwait(false);
+            await new EventWriter(context, service.Lanes, time, context.RequestAborted)
+                .WriteErrorAsync(result.Error!, result.Index).ConfigureAwait(false);
             return;
         }
         if (result.Error is { } error)
@@ -208,7 +208,7 @@ internal sealed class KeysEndpoint(
             context.Response.StatusCode = StatusCodes.Status201Created;
         if (omitsNodes && change.Action is "set" or "create" or "update" or "compareAndSwap")
             change = new V2Event { Action = change.Action };
-        var writer = new EventWriter(context, time, context.RequestAborted) { Admission = admission };
+        var writer = new EventWriter(context, service.Lanes, time, context.RequestAborted) { Admission = admission };
         await writer.WriteAsync(change).ConfigureAwait(false);
     }
 
@@ -237,7 +237,7 @@ internal sealed class KeysEndpoint(
             if (!await MayReceiveAsync(context, key, request, user, change).ConfigureAwait(false))
                 break;
             // One writer per event, so that an idle stream holds no buffer.
-            var writer = new EventWriter(context, time, ended.Token)
+            var writer = new EventWriter(context, service.Lanes, time, ended.Token)
             {
                 Admission = admission,
                 WritesChunk = writesChunks,

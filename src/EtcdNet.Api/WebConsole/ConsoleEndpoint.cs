@@ -1,6 +1,7 @@
 using EtcdNet.Api.Gateway;
 using EtcdNet.Api.Http;
 using EtcdNet.Protocol;
+using EtcdNet.Runtime;
 using EtcdNet.Transport;
 using Microsoft.AspNetCore.Http;
 using Serilog;
@@ -12,8 +13,9 @@ namespace EtcdNet.Api.WebConsole;
 /// and the API are set up on first use.
 /// </summary>
 /// <param name="methods">The methods of the client port.</param>
+/// <param name="lanes">Runs long conversions.</param>
 /// <param name="log">The log of the process.</param>
-internal sealed class ConsoleEndpoint(IReadOnlyList<GrpcMethod> methods, ILogger log)
+internal sealed class ConsoleEndpoint(IReadOnlyList<GrpcMethod> methods, WorkLanes lanes, ILogger log)
 {
     /// <summary>
     /// The header that every API request must carry. A page from another origin cannot send it without a CORS
@@ -75,7 +77,7 @@ internal sealed class ConsoleEndpoint(IReadOnlyList<GrpcMethod> methods, ILogger
         else if (headers[RequiredHeader] != "1")
             Forbid(context, $"the request has no {RequiredHeader}: 1 header");
         else
-            return (_api ??= new JsonGateway(ConsoleRoutes.For(methods), log)).HandleHttpAsync(context);
+            return (_api ??= new JsonGateway(ConsoleRoutes.For(methods), lanes, log)).HandleHttpAsync(context);
         return Task.CompletedTask;
     }
 

@@ -7,16 +7,19 @@ namespace EtcdNet.Core.Calls;
 /// Chooses the thread for a member's reads. A long read moves to a lane of <see cref="LongWork"/>. A short one stays on
 /// the calling thread, unless so many are in progress that they must be waiting for the disk. Thread-safe.
 /// </summary>
-internal sealed class ReadLanes
+internal sealed class ReadLanes(WorkLanes lanes)
 {
     /// <summary>The most reads that may block threads of the pool, which has about as many.</summary>
     public static readonly int InlineReadsMax = Math.Max(2, Environment.ProcessorCount);
 
     private int _inlineReads;
 
+    /// <inheritdoc cref="WorkLanes.Medium"/>
+    public LongWork Medium => lanes.Medium;
+
     /// <summary>Returns the lane for a read of a number of keys, or null for the calling thread.</summary>
     public LongWork? For(long keys) =>
-        LongWork.For(keys) ?? (keys > 0 && Volatile.Read(ref _inlineReads) >= InlineReadsMax ? LongWork.Medium : null);
+        lanes.For(keys) ?? (keys > 0 && Volatile.Read(ref _inlineReads) >= InlineReadsMax ? lanes.Medium : null);
 
     /// <summary>
     /// Moves to the lane for a read. Call it before reserving memory, so that a queued read holds none, and again after
@@ -30,9 +33,9 @@ internal sealed class ReadLanes
     /// </summary>
     public LongWork.Turn YieldAsync(long keys, CallContext call)
     {
-        LongWork? lane = For(keys) ?? (LongWork.Current is null ? null : LongWork.Medium);
+        LongWork? lane = For(keys) ?? (LongWork.Current is null ? null : lanes.Medium);
         // A long wait for a turn must not make the client look slow.
-        if (lane == LongWork.Heavy)
+        if (lane == lanes.Heavy)
             call.Memory.IsPacedByClient = false;
         return lane?.YieldAsync(call.Cancellation) ?? default;
     }

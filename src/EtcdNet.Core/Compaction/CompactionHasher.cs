@@ -15,7 +15,7 @@ namespace EtcdNet.Core.Compaction;
 /// <param name="wake">Notifies the applier, from any thread, that the compactor may continue.</param>
 /// <param name="log">The process log.</param>
 [SuppressMessage("Design", "CA1001", Justification = "A CancellationTokenSource without a timer holds nothing.")]
-internal sealed class CompactionHasher(MvccStore store, Action wake, ILogger log)
+internal sealed class CompactionHasher(MvccStore store, Action wake, WorkLanes lanes, ILogger log)
 {
     /// <summary>
     /// The most keys for which compactions are hashed. That many need about 30 MB for a second or two.
@@ -93,7 +93,7 @@ internal sealed class CompactionHasher(MvccStore store, Action wake, ILogger log
         await previous.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         try
         {
-            await LongWork.Compactions.EnterAsync(cancellation);
+            await lanes.Compactions.EnterAsync(cancellation);
             compaction.Hash(cancellation);
         }
         catch (OperationCanceledException)

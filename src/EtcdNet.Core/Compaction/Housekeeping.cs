@@ -6,6 +6,7 @@ using EtcdNet.Core.Consensus.Apply;
 using EtcdNet.Core.Consensus.Loop;
 using EtcdNet.Core.Options;
 using EtcdNet.Core.Persistence;
+using EtcdNet.Runtime;
 using EtcdNet.StateMachine.Errors;
 using EtcdNet.Storage.Faster;
 using Serilog;
@@ -52,7 +53,7 @@ internal sealed class Housekeeping : IHousekeeping
     private Defragmentation? _defragmentation;
     private long _puts;
     private long _writesAtSlice;
-    private readonly MaintenanceThrottle _pace = new();
+    private readonly MaintenanceThrottle _pace = new(TimeProvider.System);
     private ulong _appliedAtSlice;
     private int _pausesLeft;
     private bool _isShrinking;
@@ -64,10 +65,11 @@ internal sealed class Housekeeping : IHousekeeping
     /// <param name="core">Provides the applier, and the WAL writer that releases segments after a checkpoint.</param>
     /// <param name="usedQuota">Returns the used fraction of the fuller quota.</param>
     /// <param name="storeGrew">Called when keys have been put, whichever member proposed them.</param>
+    /// <param name="lanes">Runs the hashes of compactions.</param>
     /// <param name="log">The process log.</param>
     public Housekeeping(
         MemberStorage storage, MemberOptions options, MemberCore core, Func<double> usedQuota, Action storeGrew,
-        ILogger log)
+        WorkLanes lanes, ILogger log)
     {
         _storage = storage;
         _options = options;
@@ -78,7 +80,7 @@ internal sealed class Housekeeping : IHousekeeping
         _entries = new EntryTrimmer(
             storage.Entries, core.State, options.CatchUpEntries, options.SnapshotCount, options.CatchUpBytes);
         _log = log.ForContext<Housekeeping>();
-        _hasher = new CompactionHasher(storage.Machine.Store, () => core.Applier.Run(static () => { }), log);
+        _hasher = new CompactionHasher(storage.Machine.Store, () => core.Applier.Run(static () => { }), lanes, log);
         long quota = StoreQuota.Effective(options.QuotaBytes);
         long deadBytesMin = Math.Min(options.CollectDeadBytesMin, quota < 0 ? long.MaxValue : quota / QuotaShare);
         var policy = new CollectionPolicy(deadBytesMin, quota, () => MemorySizing.QuotaOf(options));

@@ -9,7 +9,7 @@ namespace EtcdNet.Core.Corruption;
 /// Hashes this member's keys for local checks and for peers. Hashing reads every record, so it runs in the background,
 /// one hash at a time.
 /// </summary>
-internal sealed class LocalKvHasher(StateMachine.StateMachine machine, ILogger log) : IDisposable
+internal sealed class LocalKvHasher(StateMachine.StateMachine machine, WorkLanes lanes, ILogger log) : IDisposable
 {
     private readonly ILogger _log = log.ForContext<LocalKvHasher>();
     private readonly SemaphoreSlim _turn = new(1);
@@ -24,7 +24,7 @@ internal sealed class LocalKvHasher(StateMachine.StateMachine machine, ILogger l
         await _turn.WaitAsync(cancellation).ConfigureAwait(false);
         try
         {
-            await LongWork.Scans.EnterAsync(cancellation);
+            await lanes.Scans.EnterAsync(cancellation);
             return machine.HashKv(revision, cancellation);
         }
         catch (BackendCorruptedException damage)

@@ -9,6 +9,7 @@ using EtcdNet.Memory;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.Raftpb;
 using EtcdNet.Raft;
+using EtcdNet.Runtime;
 using EtcdNet.Storage.Disk;
 using EtcdNet.Storage.WriteAhead;
 using Serilog;
@@ -50,6 +51,9 @@ public sealed class MemberView
     /// <summary>The account for the feature's buffers.</summary>
     public MemoryAccount Memory => _parts.Capacity.Memory.Internal;
 
+    /// <summary>The threads for the feature's long work.</summary>
+    public WorkLanes Lanes => _context.Lanes;
+
     /// <summary>The WAL. A feature that needs old segments must hold them before the member starts.</summary>
     public Wal Wal => _context.Storage.Log;
 
@@ -86,7 +90,7 @@ public sealed class MemberView
     internal DatabaseSnapshots CreateSnapshots()
     {
         MemberCore core = _context.Core;
-        return new DatabaseSnapshots(Machine, Run, Time, Log, core.Stopped)
+        return new DatabaseSnapshots(Machine, Run, Lanes, Time, Log, core.Stopped)
         {
             Sent = took => _parts.Snapshots.Sent(took),
         };

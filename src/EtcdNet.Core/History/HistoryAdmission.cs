@@ -92,8 +92,9 @@ internal static class HistoryAdmission
         (next.IsAdmitted, next.HistoryId, next.IsInherited) = (true, source.HistoryId, source.IsInherited);
         if (source.HasOrigin)
             next.Origin = source.Origin;
-        if (source.BeganEmptyAt != 0 && (next.BeganEmptyAt == 0 || source.BeganEmptyAt < next.BeganEmptyAt))
-            next.BeganEmptyAt = source.BeganEmptyAt;
+        EmptyBeginning began = EmptyBeginning.Of(source);
+        if (began.Seconds != 0 && (next.BeganEmptyAt == 0 || began.IsBefore(EmptyBeginning.Of(next))))
+            began.WriteTo(next);
         next.Participants.Add(source.Participants);
         foreach ((ulong member, ulong instance) in source.Participants)
             next.Instances[member] = instance;

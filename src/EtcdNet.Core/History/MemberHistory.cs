@@ -110,7 +110,7 @@ public sealed class MemberHistory
         if (!ReferenceEquals(record, stored) && state.Term <= HistoryRecords.BootstrapTerm && entries.LastIndex > 0
             && machine.Store.CurrentRevision <= 1)
         {
-            record.BeganEmptyAt = WallClock.Now(time).ToUnixTimeSeconds();
+            EmptyBeginning.At(WallClock.Now(time)).WriteTo(record);
             record.MayBeWiped = record.IsAdmitted && !isForced;
         }
         var agreement = new HistoryAgreement(
@@ -144,7 +144,8 @@ public sealed class MemberHistory
     {
         HistoryRecord next = HistoryRecords.Alone(new(Record.MemberId, Record.ClusterId), HistoryRecords.NewId);
         next.RivalUrls.Add(Record.RivalUrls);
-        (next.BeganEmptyAt, next.IsWiped) = (Record.BeganEmptyAt, Record.IsWiped);
+        next.IsWiped = Record.IsWiped;
+        EmptyBeginning.Of(Record).WriteTo(next);
         _agreement.Replace(next);
         _reporter.ReportIdentity(Record);
     }

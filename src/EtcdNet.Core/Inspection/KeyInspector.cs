@@ -26,15 +26,17 @@ public sealed class KeyInspector : IDisposable
     private readonly StateMachine.StateMachine _machine;
     private readonly MemberCore _core;
     private readonly AuthGuard _guard;
+    private readonly WorkLanes _lanes;
     private readonly SemaphoreSlim _scanner = new(1);
     private readonly CancellationTokenSource _closed = new();
     private int _scans;
 
-    internal KeyInspector(StateMachine.StateMachine machine, MemberCore core, AuthGuard guard)
+    internal KeyInspector(StateMachine.StateMachine machine, MemberCore core, AuthGuard guard, WorkLanes lanes)
     {
         _machine = machine;
         _core = core;
         _guard = guard;
+        _lanes = lanes;
     }
 
     /// <summary>Lists one level of the keys that the caller may read.</summary>
@@ -42,7 +44,7 @@ public sealed class KeyInspector : IDisposable
     public async ValueTask<BrowseResponse> BrowseAsync(BrowseRequest request, CallContext call) =>
         await ReadAsync(request.Prefix, call, async keys =>
         {
-            await LongWork.Medium.EnterAsync(call.Cancellation);
+            await _lanes.Medium.EnterAsync(call.Cancellation);
             return KeyBrowser.Browse(_machine.Store, keys, request);
         }).ConfigureAwait(false);
 
@@ -55,7 +57,7 @@ public sealed class KeyInspector : IDisposable
         await ConfirmAsync(call).ConfigureAwait(false);
         return await _guard.ReadAsync(new RangeRequest { Key = request.Key }, call, _machine, async (machine, _, _) =>
         {
-            await LongWork.Medium.EnterAsync(call.Cancellation);
+            await _lanes.Medium.EnterAsync(call.Cancellation);
             return KeyBrowser.History(machine.Store, request);
         }).ConfigureAwait(false);
     }
@@ -139,7 +141,7 @@ public sealed class KeyInspector : IDisposable
     {
         try
         {
-            await LongWork.Scans.EnterAsync(cancellation);
+            await _lanes.Scans.EnterAsync(cancellation);
             for (int attempt = 1; ; attempt++)
             {
                 try

@@ -17,12 +17,13 @@ namespace EtcdNet.Core.Leases;
 /// <param name="readIndex">Confirms leadership and waits until all acknowledged entries are applied.</param>
 /// <param name="status">Identifies the leader.</param>
 /// <param name="client">Returns the peer client. If it returns null, forwarding fails with NotLeader.</param>
+/// <param name="lanes">Runs long listings of keys.</param>
 /// <param name="time">Clock.</param>
 /// <param name="requestTimeout">How long a call waits for a leader.</param>
 /// <param name="electionTimeout">How long after a confirmation no other member can be elected.</param>
 public sealed class LeaseRouter(
     LeaseExpirer expirer, IReadIndexGate readIndex, IConsensusStatus status, Func<IPeerClient?> client,
-    TimeProvider time, TimeSpan requestTimeout, TimeSpan electionTimeout)
+    WorkLanes lanes, TimeProvider time, TimeSpan requestTimeout, TimeSpan electionTimeout)
 {
     internal static readonly TimeSpan LeaderPoll = TimeSpan.FromMilliseconds(50);
 
@@ -76,7 +77,7 @@ public sealed class LeaseRouter(
         if (answer is null || !request.Keys)
             return answer;
         long bytes = expirer.Store.ListBytesOf(request.ID, LongWork.BytesPerItem);
-        await LongWork.EnterAsync(bytes / LongWork.BytesPerItem, cancellation);
+        await lanes.EnterAsync(bytes / LongWork.BytesPerItem, cancellation);
         answer.Keys.AddRange(
             Array.ConvertAll(expirer.Store.KeysOf(request.ID), Google.Protobuf.UnsafeByteOperations.UnsafeWrap));
         // A lease that was revoked during the wait must not appear to be alive without keys.

@@ -13,7 +13,7 @@ internal sealed class OldPeerMonitor(
     ulong self, MembershipStore members, Func<IPeerClient?> client, TimeProvider time, ILogger log)
 {
     /// <summary>The previous release.</summary>
-    private const string OldestPeer = "0.4.0";
+    private const string OldestPeer = "0.5.0";
 
     private static readonly TimeSpan s_retry = TimeSpan.FromSeconds(4);
     private static readonly TimeSpan s_interval = TimeSpan.FromMinutes(1);

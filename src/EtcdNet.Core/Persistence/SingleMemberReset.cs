@@ -91,7 +91,8 @@ internal sealed class SingleMemberReset
         if (Entries.Count > 0 && history is not null)
         {
             var record = HistoryRecords.Alone(self, HistoryRecords.NewId);
-            record.BeganEmptyAt = history.Read(self)?.BeganEmptyAt ?? 0;
+            if (history.Read(self) is { } former)
+                EmptyBeginning.Of(former).WriteTo(record);
             history.Write(record);
         }
         write();

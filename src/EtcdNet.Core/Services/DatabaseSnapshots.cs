@@ -14,7 +14,7 @@ namespace EtcdNet.Core.Services;
 /// Streams this member's state as an etcd database file. The memory budget limits the concurrent snapshots.
 /// </summary>
 internal sealed class DatabaseSnapshots(
-    StateMachine.StateMachine machine, Func<Action, bool> runOnApplier, TimeProvider time, ILogger log,
+    StateMachine.StateMachine machine, Func<Action, bool> runOnApplier, WorkLanes lanes, TimeProvider time, ILogger log,
     CancellationToken stopped = default)
 {
     // The buffers grow to a few copies of the largest record, whose size is unknown.
@@ -58,7 +58,7 @@ internal sealed class DatabaseSnapshots(
         PinnedState state = await PinAsync(cancellation).ConfigureAwait(false);
         long started = time.GetTimestamp();
         bool isSmall = machine.Store.Footprint.Revisions + state.Leases.Count <= LongWork.ShortItemsMax;
-        using (var streamer = new SnapshotStreamer(state, open(state), time, _log) { IsSmall = isSmall })
+        using (var streamer = new SnapshotStreamer(state, open(state), lanes, time, _log) { IsSmall = isSmall })
         {
             await (authorize?.Invoke() ?? Task.CompletedTask).ConfigureAwait(false);
             try

@@ -147,7 +147,7 @@ public sealed partial class KvService
             for (int slice = 1; answer.MeasureNext(call.Memory); slice++)
             {
                 await (slice % SlicesPerTurn == 0 && range.NextStepCost == 1 && !range.IsAtEnd
-                    ? LongWork.Medium.YieldAsync(call.Cancellation)
+                    ? _lanes.Medium.YieldAsync(call.Cancellation)
                     : _lanes.EnterAsync(range.NextStepCost, call));
             }
             answer.Measured(call.Memory, reserved);

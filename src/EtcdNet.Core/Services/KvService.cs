@@ -35,14 +35,14 @@ public sealed partial class KvService
     private readonly QuotaGuard _quota;
     private readonly CompactionWaiters _compactions;
     private readonly KeyAudit _audit;
-    private readonly ReadLanes _lanes = new();
+    private readonly ReadLanes _lanes;
     private readonly int _txnOpsMax;
     private readonly TimeProvider _time;
 
     internal KvService(
         StateMachine.StateMachine machine, Proposer proposer, IReadIndexGate reads, AuthGuard guard,
         HeaderSource headers, QuotaGuard quota, CompactionWaiters compactions, KeyAudit audit, int txnOpsMax,
-        TimeProvider time)
+        WorkLanes lanes, TimeProvider time)
     {
         _store = machine.Store;
         _txns = machine.Txns;
@@ -55,6 +55,7 @@ public sealed partial class KvService
         _compactions = compactions;
         _audit = audit;
         _txnOpsMax = txnOpsMax;
+        _lanes = new ReadLanes(lanes);
         _time = time;
     }
 

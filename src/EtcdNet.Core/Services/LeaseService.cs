@@ -26,11 +26,12 @@ namespace EtcdNet.Core.Services;
 /// <param name="leader">Closes streams that require a leader when there is none.</param>
 /// <param name="guard">Checks permissions; null allows everything.</param>
 /// <param name="checkQuota">Called before a grant is proposed. Throws NoSpace if a quota is exhausted.</param>
+/// <param name="lanes">Runs long listings.</param>
 /// <param name="stopping">Cancelled when the server stops.</param>
 public sealed class LeaseService(
     IProposer proposer, IReadIndexGate readIndex, LeaseExpirer expirer, LeaseRouter router, IHistory history,
     IHeaderSource headers, LeaderMonitor leader, ILeaseGuard? guard, Func<CallContext, ValueTask> checkQuota,
-    CancellationToken stopping)
+    WorkLanes lanes, CancellationToken stopping)
 {
     private const int RedirectedWaitMs = 500;
     private const int BatchStep = 256;
@@ -190,7 +191,7 @@ public sealed class LeaseService(
         }
         LeaseTimeToLiveResponse? answer = await router.TimeToLiveAsync(request, context.Cancellation);
         if (answer?.Keys.Count > LongWork.ShortItemsMax)
-            await LongWork.EnterAsync(answer.Keys.Count, context.Cancellation);
+            await lanes.EnterAsync(answer.Keys.Count, context.Cancellation);
         if (answer is null)
             answer = new LeaseTimeToLiveResponse { ID = request.ID, TTL = -1 };
         else if (guard is not null && request.Keys)
@@ -207,7 +208,7 @@ public sealed class LeaseService(
         await readIndex.WaitAsync(context.Cancellation);
         await ResponseMemory.ReserveMessageAsync(context, expirer.Store.Count * ResponseMemory.ListItemBytes);
         // Even a few leases can have many keys to authorize.
-        await (LongWork.For(expirer.Store.Count) ?? LongWork.Medium).EnterAsync(context.Cancellation);
+        await (lanes.For(expirer.Store.Count) ?? lanes.Medium).EnterAsync(context.Cancellation);
         long[] ids = [.. expirer.IdsByExpiry()];
         if (guard is not null)
             await guard.CheckAsync(context, LeaseAccess.Read, ids.SelectMany(expirer.Store.EnumerateKeys));

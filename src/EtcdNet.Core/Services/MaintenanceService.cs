@@ -42,14 +42,16 @@ public sealed class MaintenanceService
     private readonly DowngradeJob _downgrade;
     private readonly DatabaseSnapshots _snapshots;
     private readonly AuditLog _audit;
+    private readonly WorkLanes _lanes;
     private readonly CancellationToken _stopped;
 
     internal MaintenanceService(
         StateMachine.StateMachine machine, ConsensusState state, IProposer proposer,
         IReadIndexGate reads, AuthGuard guard, HeaderSource headers, QuotaGuard quota, Func<Action, bool> runOnApplier,
         Func<Task> defragment, Leadership leadership, HealthService health, DatabaseSnapshots snapshots, AuditLog audit,
-        CancellationToken stopped)
+        WorkLanes lanes, CancellationToken stopped)
     {
+        _lanes = lanes;
         _stopped = stopped;
         _audit = audit;
         _leadership = leadership;
@@ -139,7 +141,7 @@ public sealed class MaintenanceService
         while (true)
         {
             using PinnedHash pinned = await PinHashAsync(call.Cancellation).ConfigureAwait(false);
-            await LongWork.Scans.EnterAsync(call.Cancellation);
+            await _lanes.Scans.EnterAsync(call.Cancellation);
             if (pinned.Compute(call.Cancellation) is { } hash)
                 return new HashResponse { Header = _headers.Header(pinned.Revision), Hash = hash };
         }
@@ -156,7 +158,7 @@ public sealed class MaintenanceService
         // The entries that were applied meanwhile may have enabled authentication.
         await _guard.RequireAdminAsync(call).ConfigureAwait(false);
         await ReserveForHashAsync(call).ConfigureAwait(false);
-        await LongWork.Scans.EnterAsync(call.Cancellation);
+        await _lanes.Scans.EnterAsync(call.Cancellation);
         KvHashResult hash = _machine.HashKv(request.Revision, call.Cancellation);
         return new HashKVResponse
         {

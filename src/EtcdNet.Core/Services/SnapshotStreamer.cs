@@ -16,7 +16,8 @@ namespace EtcdNet.Core.Services;
 /// </summary>
 /// <remarks>It takes ownership of <paramref name="state"/>.</remarks>
 internal sealed class SnapshotStreamer(
-    PinnedState state, IResponseStream<SnapshotResponse> responses, TimeProvider time, ILogger log) : IDisposable
+    PinnedState state, IResponseStream<SnapshotResponse> responses, WorkLanes lanes, TimeProvider time, ILogger log)
+    : IDisposable
 {
     /// <summary>The minimum transfer rate for which compactions wait: 2 Mbit/s.</summary>
     public const int BytesPerSecondMin = 256 << 10;
@@ -49,7 +50,7 @@ internal sealed class SnapshotStreamer(
     /// <exception cref="BackendCorruptedException">A record is corrupt.</exception>
     public async Task RunAsync(CancellationToken cancellation)
     {
-        await (IsSmall ? LongWork.Medium : LongWork.Scans).EnterAsync(cancellation);
+        await (IsSmall ? lanes.Medium : lanes.Scans).EnterAsync(cancellation);
         while (_file.MeasureNext(StepBytes))
             cancellation.ThrowIfCancellationRequested();
         string size = ByteSize.Text(_file.Size, MidpointRounding.AwayFromZero);
@@ -84,7 +85,7 @@ internal sealed class SnapshotStreamer(
         state.History.Rewind();
         while (_sent < _file.Size)
         {
-            LongWork lane = state.History.MayScanWithin(StepRecordsMax) ? LongWork.Scans : LongWork.Medium;
+            LongWork lane = state.History.MayScanWithin(StepRecordsMax) ? lanes.Scans : lanes.Medium;
             await lane.YieldAsync(cancellation);
             ReadOnlyMemory<byte> step = _file.WriteNext(StepBytes);
             cancellation.ThrowIfCancellationRequested();

@@ -22,8 +22,11 @@ public sealed class V2Service
     private readonly Func<long> _storeBytes;
     private long _reservedBytes;
 
-    internal V2Service(StateMachine.StateMachine machine, MemberCore core, MemberServing serving, Func<long> storeBytes)
+    internal V2Service(
+        StateMachine.StateMachine machine, MemberCore core, MemberServing serving, WorkLanes lanes,
+        Func<long> storeBytes)
     {
+        Lanes = lanes;
         (_machine, _core, Serving, _storeBytes) = (machine, core, serving, storeBytes);
         _readiness = new V2Readiness(
             core.State.MemberId, machine.V2, machine.Members, core.Proposer, core.Reads, () => core.Client);
@@ -31,6 +34,9 @@ public sealed class V2Service
 
     /// <summary>Tells callers whether the local users and roles are recent enough to authorize a write.</summary>
     public MemberServing Serving { get; }
+
+    /// <summary>The threads for long listings and their responses.</summary>
+    public WorkLanes Lanes { get; }
 
     /// <summary>The local store.</summary>
     public V2Store Store => _machine.V2.Store;
@@ -86,7 +92,7 @@ public sealed class V2Service
         if (request.Quorum || request.Method == "QGET")
             await _core.Reads.WaitAsync(cancellation).ConfigureAwait(false);
         if (Store.ListsMoreThan(request.Path, request.Recursive, LongWork.ShortItemsMax))
-            await LongWork.Heavy.EnterAsync(cancellation);
+            await Lanes.Heavy.EnterAsync(cancellation);
         V2Result result = Store.Get(request.Path, request.Recursive);
         // Check after the read, because a snapshot may have replaced the store with one that missed v2 writes.
         ThrowIfUnknown();

@@ -12,7 +12,8 @@ namespace EtcdNet.Core.Watch;
 /// are limited, each chunk is read by only one caller, and waiting holds no thread. Thread-safe.
 /// </summary>
 [SuppressMessage("Design", "CA1001", Justification = "A SemaphoreSlim whose wait handle is never asked for holds nothing.")]
-internal sealed class SharedHistoryCache(IHistory history, WatchOptions options, WatchMemory limits, TimeProvider time)
+internal sealed class SharedHistoryCache(
+    IHistory history, WatchOptions options, WatchMemory limits, WorkLanes lanes, TimeProvider time)
 {
     /// <summary>The number of idle cursors of full size that are kept for reuse.</summary>
     public const int LargeIdleCursorsMax = 4;
@@ -80,7 +81,7 @@ internal sealed class SharedHistoryCache(IHistory history, WatchOptions options,
                 await _readers.WaitAsync(cancellation);
                 try
                 {
-                    await LongWork.Medium.EnterAsync(cancellation);
+                    await lanes.Medium.EnterAsync(cancellation);
                     return TryGrow(memory, job.NeededBytes) ? Read(job, memory) : null;
                 }
                 finally

@@ -40,16 +40,17 @@ public sealed partial class WatchHub : IWatchSink
     /// Creates a hub at the history's current revision. The applier must report every later revision through OnEvents
     /// or OnSkipped.
     /// </summary>
-    public WatchHub(IHistory history, WatchOptions options, MemoryBudget budget, TimeProvider time)
+    public WatchHub(IHistory history, WatchOptions options, MemoryBudget budget, WorkLanes lanes, TimeProvider time)
     {
         _history = history;
         Options = options;
+        Lanes = new ReadLanes(lanes);
         Memory = new WatchMemory(budget, options, time);
         _recent = new RecentBatches(options.RecentRevisionsMax, Memory);
         _recentIdle = new IdleTimer(time, _gate, _recent.Clear);
         _revision = history.CurrentRevision;
         _inbox = new WatchInbox(_revision, options.InboxRevisionsMax, Memory);
-        var past = new SharedHistoryCache(history, options, Memory, time);
+        var past = new SharedHistoryCache(history, options, Memory, lanes, time);
         Dispatcher = new WatchDispatcher(this, history, past);
     }
 
@@ -109,7 +110,7 @@ public sealed partial class WatchHub : IWatchSink
     internal WatchDispatcher Dispatcher { get; }
 
     /// <summary>Chooses the threads that read the previous values of live events.</summary>
-    internal ReadLanes Lanes { get; } = new();
+    internal ReadLanes Lanes { get; }
 
     internal WatchMemory Memory { get; }
 

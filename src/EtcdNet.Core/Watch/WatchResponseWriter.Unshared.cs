@@ -1,7 +1,6 @@
 using EtcdNet.Memory;
 using EtcdNet.Protocol;
 using EtcdNet.Protocol.Wire;
-using EtcdNet.Runtime;
 using EtcdNet.StateMachine.Errors;
 using EtcdNet.StateMachine.Mvcc;
 
@@ -84,7 +83,7 @@ internal sealed partial class WatchResponseWriter
         HubWatcher watcher, EventSource source, long sourceBytes, MemoryReservation memory, MessagePlan plan,
         CancellationToken cancellation)
     {
-        await LongWork.Medium.EnterAsync(cancellation);
+        await hub.Lanes.Medium.EnterAsync(cancellation);
         plan.Clear();
         long sinceYield = 0, awaited = 0;
         foreach (WatchEvent one in EventsFor(watcher, source(TryReserve)))
@@ -96,7 +95,7 @@ internal sealed partial class WatchResponseWriter
             if ((sinceYield += size) < hub.Options.CatchUpBytesMax)
                 continue;
             sinceYield = 0;
-            await LongWork.Medium.YieldAsync(cancellation);
+            await hub.Lanes.Medium.YieldAsync(cancellation);
         }
         return awaited;
 

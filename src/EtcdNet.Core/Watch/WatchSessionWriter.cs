@@ -150,7 +150,7 @@ internal sealed class WatchSessionWriter(WatchHub hub, WatchStream stream, IHead
         stream.Memory.SetDelayed(true);
         for (int start = 0; fits && start < slice.Events.Length; start += LongWork.ShortItemsMax)
         {
-            await LongWork.Medium.YieldAsync(cancellation);
+            await hub.Lanes.Medium.YieldAsync(cancellation);
             fits = output.TryLoadPrevious(slice.Events.Skip(start).Take(LongWork.ShortItemsMax));
         }
         stream.Memory.SetDelayed(false);
@@ -230,7 +230,7 @@ internal sealed class WatchSessionWriter(WatchHub hub, WatchStream stream, IHead
             stream.Memory.SetDelayed(true);
             if (bytes > 0)
                 await hub.Memory.WaitAsync(stream.Memory, memory, bytes, cancellation);
-            await LongWork.Medium.YieldAsync(cancellation);
+            await hub.Lanes.Medium.YieldAsync(cancellation);
             (long next, bool wasAtEnd) = (job.Next, job.IsAtEnd);
             (CatchUpOutcome outcome, HistoryChunk? piece) = await hub.Dispatcher.StepAsync(job, memory, cancellation);
             ownsMemory = false;

@@ -20,8 +20,8 @@ internal sealed class MemberCapacity : IDisposable
     {
         (MemberOptions options, MemberStorage storage, MemberCore core, TimeProvider time, ILogger log, _) = context;
         StateMachine.StateMachine machine = context.Machine;
-        Housekeeping =
-            new Housekeeping(storage, options, core, () => Quota!.UsedFraction(0), () => CheckGrowth(0), log);
+        Housekeeping = new Housekeeping(
+            storage, options, core, () => Quota!.UsedFraction(0), () => CheckGrowth(0), context.Lanes, log);
         WalRetention = new WalRetentionGuard(storage.Log, core.Writer, storage.Space, time, log);
         // Queue the removal of WAL segments that were retained before the restart but that no checkpoint needs.
         // Segments stay if a feature, such as a log archive, places a hold on them before the threads start.

@@ -31,14 +31,14 @@ internal sealed class MemberComponents : IDisposable
         StateMachine.StateMachine machine = context.Machine;
         Headers = new HeaderSource(core.State);
         Capacity = new MemberCapacity(context);
-        WatchHub = new WatchHub(machine.Store, options.ForWatches(), Capacity.Memory, time);
+        WatchHub = new WatchHub(machine.Store, options.ForWatches(), Capacity.Memory, context.Lanes, time);
         machine.Store.WatchSink = WatchHub;
         WatchHub.SubscribeToAuthChanges(machine.Auth);
         Leader = new LeaderMonitor(core.State, time, options.ElectionTimeout);
         Serving = new MemberServing(
             core, storage.History, machine, options.Proposals.RequestTimeout, options.ElectionTimeout, time);
         Auth = new MemberAuth(context, Serving);
-        Keys = new KeyInspector(machine, core, Auth.Guard);
+        Keys = new KeyInspector(machine, core, Auth.Guard, context.Lanes);
         var etcdPeers = new EtcdPeers(() => core.Client);
         var auditLines = new AuditFormatter(options.Name, () => storage.History.Identity.Id, time);
         Audit = new KeyAudit(
@@ -52,7 +52,7 @@ internal sealed class MemberComponents : IDisposable
         Leases = new MemberLeases(context, etcdPeers, Audit);
         Cluster = new MemberCluster(context, Serving);
         Integrity = new MemberIntegrity(context, etcdPeers);
-        Snapshots = new DatabaseSnapshots(machine, core.Applier.Run, time, log, core.Stopped);
+        Snapshots = new DatabaseSnapshots(machine, core.Applier.Run, context.Lanes, time, log, core.Stopped);
 
         _serving = CancellationTokenSource.CreateLinkedTokenSource(context.Stopping, core.State.Divergence.Found);
         Services = MemberServices.Create(this, _serving.Token);
@@ -61,7 +61,7 @@ internal sealed class MemberComponents : IDisposable
         if (storage.History.Record.IsWiped)
             storage.History.Wiped();
         V2 = new V2Service(
-            machine, core, Serving, () => V2Sizing.StoreBytes(options, Capacity.Quota.Memory.V3Bytes));
+            machine, core, Serving, context.Lanes, () => V2Sizing.StoreBytes(options, Capacity.Quota.Memory.V3Bytes));
         Receiver = new PeerReceiver(
             core.Inbox, removed, Leases.Router, Services.Cluster.PromoteForwardedAsync, machine, Integrity.Hasher,
             core.Applier.Run, () => storage.Capture(core.Applier.Configuration), core.Stopped)

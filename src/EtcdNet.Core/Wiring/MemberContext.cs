@@ -1,6 +1,7 @@
 using EtcdNet.Core.Consensus;
 using EtcdNet.Core.Options;
 using EtcdNet.Core.Persistence;
+using EtcdNet.Runtime;
 using Serilog;
 
 namespace EtcdNet.Core.Wiring;
@@ -17,4 +18,6 @@ internal sealed record MemberContext(
     CancellationToken Stopping)
 {
     public StateMachine.StateMachine Machine => Storage.Machine;
+
+    public WorkLanes Lanes { get; } = new();
 }

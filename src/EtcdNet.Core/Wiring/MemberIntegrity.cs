@@ -19,7 +19,7 @@ internal sealed class MemberIntegrity : IDisposable
         StateMachine.StateMachine machine = context.Machine;
         _options = options;
         _diverged = core.State.Divergence.Found;
-        Hasher = new LocalKvHasher(machine, log);
+        Hasher = new LocalKvHasher(machine, context.Lanes, log);
         Corruption = new CorruptionCheck(
             machine, Hasher, core.State.MemberId, core.Reads, core.State, core.Proposer, () => core.Client, time, log);
         State = new StateCheck(core, machine, time, log);

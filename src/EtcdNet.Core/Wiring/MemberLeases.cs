@@ -28,7 +28,7 @@ internal sealed class MemberLeases
             Expirer, context.Machine.Members, context.Storage.MemberId, options.LeaseCheckpoints == true ? null : peers,
             proposer, time, log);
         Router = new LeaseRouter(
-            Expirer, core.Reads, core.State, () => core.Client, time, options.Proposals.RequestTimeout,
+            Expirer, core.Reads, core.State, () => core.Client, context.Lanes, time, options.Proposals.RequestTimeout,
             options.ElectionTimeout);
     }
 

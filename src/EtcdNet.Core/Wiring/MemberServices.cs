@@ -32,14 +32,14 @@ public sealed record MemberServices(
         var audit = new AuditLog(context.Log);
         var kv = new KvService(
             machine, core.Proposer, core.Reads, guard, headers, capacity.Quota, capacity.Housekeeping.Compactions,
-            parts.Audit, context.Options.TxnOpsMax, context.Time);
+            parts.Audit, context.Options.TxnOpsMax, context.Lanes, context.Time);
         var watch = new WatchService(parts.WatchHub, store, headers, parts.Leader, context.Time, guard, streamsEnd)
         {
             Diverged = core.State.Divergence.Found,
         };
         var lease = new LeaseService(
             core.Proposer, core.Reads, parts.Leases.Expirer, parts.Leases.Router, store, headers, parts.Leader, guard,
-            capacity.Quota.CheckLeaseGrantAsync, streamsEnd)
+            capacity.Quota.CheckLeaseGrantAsync, context.Lanes, streamsEnd)
         {
             TtlMin = context.Options.LeaseTtlMin,
             Audit = parts.Audit,
@@ -50,7 +50,7 @@ public sealed record MemberServices(
         var maintenance = new MaintenanceService(
             machine, core.State, core.Proposer, core.Reads, guard, headers, capacity.Quota,
             core.Applier.Run, capacity.Housekeeping.DefragmentAsync, parts.Cluster.Leadership, health, parts.Snapshots,
-            audit, core.Stopped)
+            audit, context.Lanes, core.Stopped)
         {
             FindStall = () => core.Progress.Stall,
         };

@@ -4,7 +4,6 @@ using EtcdNet.Core.Calls;
 using EtcdNet.Operations.Diagnostics;
 using EtcdNet.Protocol.Etcdnetpb;
 using EtcdNet.Protocol.Etcdserverpb;
-using EtcdNet.Runtime;
 using EtcdNet.Transport;
 using Google.Protobuf;
 
@@ -48,7 +47,7 @@ internal static class InspectionMethods
             return new DescribeResponse();
         await call.Memory.ReserveAsync(KubernetesValue.MemoryFor(value.Span), call.Cancellation).ConfigureAwait(false);
         if (value.Length > ShortValueBytesMax)
-            await LongWork.Medium.EnterAsync(call.Cancellation);
+            await member.Lanes.Medium.EnterAsync(call.Cancellation);
         return new DescribeResponse { Text = KubernetesValue.Describe(value.Span) ?? "" };
     }
 

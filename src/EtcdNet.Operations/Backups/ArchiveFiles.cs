@@ -23,7 +23,8 @@ internal static class ArchiveFiles
             await file.CompleteAsync(cancellation).ConfigureAwait(false);
         }
         ReadOnlyMemory<byte> checksum = bytes.AsMemory(^SHA256.HashSizeInBytes);
-        await BackupVerifier.VerifyAsync(target, name.ToString(), checksum, cancellation).ConfigureAwait(false);
+        await BackupVerifier.CheckAsync(target.ReadAsync($"{name}", cancellation), $"{name}", checksum)
+            .ConfigureAwait(false);
     }
 
     /// <summary>Reads a file. Returns null if it is damaged or does not have the entries that its name says.</summary>

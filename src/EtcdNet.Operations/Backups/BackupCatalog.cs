@@ -189,7 +189,7 @@ internal sealed class BackupCatalog(
             if (backup != LastSaved && IsUnknownToLog(backup))
                 throw new IOException($"the archived log cannot continue {backup}, which an earlier listing lacked");
             (long stored, long bytes) = await BackupVerifier
-                .VerifyAsync(target, backup.ToString(), default, cancellation).ConfigureAwait(false);
+                .VerifyAsync(target, backup, default, plan.Lanes, cancellation).ConfigureAwait(false);
             // A backup is a database, whose size is a multiple of 512 bytes, followed by a SHA-256. The size check
             // rejects other files that end in a valid checksum.
             if (bytes % 512 != SHA256.HashSizeInBytes)

@@ -1,3 +1,5 @@
+using EtcdNet.Runtime;
+
 namespace EtcdNet.Operations.Backups;
 
 /// <summary>Settings for a member's scheduled backups.</summary>
@@ -21,6 +23,9 @@ public sealed record BackupPlan(
 
     /// <summary>Returns the names of the cluster's members. If null, only the member's own backups expire.</summary>
     internal Func<IReadOnlyList<string>>? ClusterMembers { get; init; }
+
+    /// <summary>The threads that compress and decompress backups.</summary>
+    internal WorkLanes Lanes { get; init; } = new();
 
     /// <summary>How often the log is archived. Writes of this period can be lost if only the backups survive.</summary>
     internal TimeSpan LogInterval { get; init; } = TimeSpan.FromSeconds(10);

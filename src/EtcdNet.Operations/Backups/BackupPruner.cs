@@ -79,7 +79,7 @@ internal sealed class BackupPruner(
             return true;
         try
         {
-            await BackupVerifier.VerifyAsync(target, $"{survivor}", default, cancellation).ConfigureAwait(false);
+            await BackupVerifier.VerifyAsync(target, survivor, default, plan.Lanes, cancellation).ConfigureAwait(false);
             return true;
         }
         catch (Exception error) when (!cancellation.IsCancellationRequested)

@@ -211,7 +211,7 @@ internal sealed class BackupSchedule
             {
                 name = NewName(began, state.History.Revision, sequence);
                 Archive?.Begin(name, new Raft.EntryId(state.AppliedTerm, state.AppliedIndex));
-                return writer = new BackupWriter(Target, name);
+                return writer = new BackupWriter(Target, name, _plan.Lanes);
             }, cancellation).ConfigureAwait(false);
             if (Archive is not null)
                 await Archive.TryWriteFirstFileAsync(cancellation).ConfigureAwait(false);
@@ -253,7 +253,7 @@ internal sealed class BackupSchedule
         try
         {
             await writer.CompleteAsync(cancellation).ConfigureAwait(false);
-            await BackupVerifier.VerifyAsync(Target, name.ToString(), writer.Checksum, cancellation)
+            await BackupVerifier.VerifyAsync(Target, name, writer.Checksum, _plan.Lanes, cancellation)
                 .ConfigureAwait(false);
         }
         catch (Exception) when (!cancellation.IsCancellationRequested)

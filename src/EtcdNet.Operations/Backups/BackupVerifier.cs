@@ -13,15 +13,18 @@ internal static class BackupVerifier
 
     /// <summary>Reads a file, decompresses it if necessary, and compares it with its trailing checksum.</summary>
     /// <param name="target">The destination.</param>
-    /// <param name="name">The file.</param>
+    /// <param name="backup">The file.</param>
     /// <param name="written">The checksum that was written, or empty if another process wrote the file.</param>
+    /// <param name="lanes">Runs the decompression.</param>
     /// <param name="cancellation">Cancels the read.</param>
     /// <returns>The size of the file, and its size after decompression.</returns>
     /// <exception cref="IOException">The file is unreadable or damaged, or is not the one that was written.</exception>
     public static async Task<(long Stored, long Content)> VerifyAsync(
-        IBackupTarget target, string name, ReadOnlyMemory<byte> written, CancellationToken cancellation)
+        IBackupTarget target, BackupName backup, ReadOnlyMemory<byte> written, WorkLanes lanes,
+        CancellationToken cancellation)
     {
-        if (BackupName.Parse(name) is not { IsCompressed: true })
+        string name = backup.ToString();
+        if (!backup.IsCompressed)
         {
             long bytes = await CheckAsync(target.ReadAsync(name, cancellation), name, written).ConfigureAwait(false);
             return (bytes, bytes);
@@ -31,7 +34,8 @@ internal static class BackupVerifier
         {
             try
             {
-                long content = await CheckAsync(GunzipAsync(file, cancellation), name, written).ConfigureAwait(false);
+                long content =
+                    await CheckAsync(GunzipAsync(file, lanes, cancellation), name, written).ConfigureAwait(false);
                 // GZipStream accepts a file without its trailer, which ends with the size. Other tools do not.
                 return file.LastWord == unchecked((uint)content)
                     ? (file.Bytes, content)
@@ -45,18 +49,20 @@ internal static class BackupVerifier
     }
 
     private static async IAsyncEnumerable<ReadOnlyMemory<byte>> GunzipAsync(
-        ChunkStream file, [EnumeratorCancellation] CancellationToken cancellation)
+        ChunkStream file, WorkLanes lanes, [EnumeratorCancellation] CancellationToken cancellation)
     {
         using var gzip = new GZipStream(file, CompressionMode.Decompress, leaveOpen: true);
         byte[] slice = new byte[SliceBytes];
         while (await gzip.ReadAsync(slice, cancellation).ConfigureAwait(false) is > 0 and int read)
         {
             yield return slice.AsMemory(0, read);
-            await LongWork.Medium.YieldAsync(cancellation);
+            await lanes.Medium.YieldAsync(cancellation);
         }
     }
 
-    private static async Task<long> CheckAsync(
+    /// <summary>Compares uncompressed content with its trailing checksum, and returns its size.</summary>
+    /// <exception cref="IOException">The content is damaged, or is not the one that was written.</exception>
+    public static async Task<long> CheckAsync(
         IAsyncEnumerable<ReadOnlyMemory<byte>> content, string name, ReadOnlyMemory<byte> written)
     {
         using IncrementalHash hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);

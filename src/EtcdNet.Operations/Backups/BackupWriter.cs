@@ -8,7 +8,7 @@ namespace EtcdNet.Operations.Backups;
 /// Writes a snapshot stream to a backup file, in the format that a client would save: the database followed by its
 /// SHA-256. The file is compressed if its name says so.
 /// </summary>
-internal sealed class BackupWriter(IBackupTarget target, BackupName name)
+internal sealed class BackupWriter(IBackupTarget target, BackupName name, WorkLanes lanes)
     : IResponseStream<SnapshotResponse>, IAsyncDisposable
 {
     // The database's SHA-256, which is the last message.
@@ -60,7 +60,7 @@ internal sealed class BackupWriter(IBackupTarget target, BackupName name)
         _gzip ??= new GzipEncoder(isScheduledBackup: true);
         for (int offset = 0; offset < bytes.Length; offset += SliceBytes)
         {
-            await LongWork.Medium.YieldAsync(cancellation);
+            await lanes.Medium.YieldAsync(cancellation);
             int length = Math.Min(SliceBytes, bytes.Length - offset);
             ReadOnlyMemory<byte> output = _gzip.Compress(bytes.Span.Slice(offset, length));
             if (!output.IsEmpty)

@@ -30,6 +30,7 @@ public sealed class MemberBackups : IMemberFeature, IDisposable
         _plan = plan is null ? null : plan with
         {
             ClusterMembers = () => [.. member.Machine.Members.Members.Select(static each => each.Name)],
+            Lanes = member.Lanes,
         };
         var memory = new BackupMemory(new MemoryReservation(member.Memory));
         Schedules = _plan is null ? [] : [.. _plan.Targets.Select(target => Schedule(_plan, target, memory))];
@@ -129,7 +130,7 @@ public sealed class MemberBackups : IMemberFeature, IDisposable
 
     private async Task FinishAsync(BackupSchedule schedule, CancellationToken limit)
     {
-        var snapshots = new DatabaseSnapshots(_member.Machine, RunInline, _member.Time, _member.Log);
+        var snapshots = new DatabaseSnapshots(_member.Machine, RunInline, _member.Lanes, _member.Time, _member.Log);
         string reason = "";
         for (int attempt = 0; attempt < FinalAttempts && !limit.IsCancellationRequested; attempt++)
         {

@@ -61,7 +61,7 @@ public sealed class ClusterInfoClient : IDisposable
             new(response.RequiredClusterId(), MemberJson.ReadList(body), null, null)
             {
                 Url = url,
-                BeganEmptyAt = response.BeganEmptyAt(),
+                BeganEmptyAt = response.Beginning()?.Seconds,
             }).ConfigureAwait(false);
         if (members is null)
             return null;

@@ -25,6 +25,9 @@ internal static class PeerHeaders
     /// <summary>In a response to <c>/members</c>: when the history began without keys, in Unix seconds, or 0.</summary>
     public const string BeganEmptyAt = "X-Etcdnet-Began-Empty-At";
 
+    /// <summary><see cref="BeganEmptyAt"/> in Unix milliseconds. Release 0.5.0 omits it.</summary>
+    public const string BeganEmptyAtMs = "X-Etcdnet-Began-Empty-At-Ms";
+
     /// <summary>The sender's history ID, or 0 if it has none yet. etcd omits it.</summary>
     public const string History = "X-Etcdnet-History";
 

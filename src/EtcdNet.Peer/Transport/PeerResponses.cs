@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Text.Json;
+using EtcdNet.Core.History;
 
 namespace EtcdNet.Peer.Transport;
 
@@ -18,9 +19,16 @@ internal static class PeerResponses
     public static ulong RequiredClusterId(this HttpResponseMessage response) =>
         response.ClusterId() ?? throw new JsonException($"the response has no {PeerHeaders.ClusterId}");
 
-    /// <summary>Returns the value of <see cref="PeerHeaders.BeganEmptyAt"/>, or null.</summary>
-    public static long? BeganEmptyAt(this HttpResponseMessage response) =>
-        long.TryParse(response.Header(PeerHeaders.BeganEmptyAt), CultureInfo.InvariantCulture, out long at) ? at : null;
+    /// <summary>Returns when the peer's history began without keys, or null if it does not say.</summary>
+    public static EmptyBeginning? Beginning(this HttpResponseMessage response)
+    {
+        return Read(PeerHeaders.BeganEmptyAt) is { } seconds
+            ? new EmptyBeginning(seconds, Read(PeerHeaders.BeganEmptyAtMs) ?? 0)
+            : null;
+
+        long? Read(string name) =>
+            long.TryParse(response.Header(name), CultureInfo.InvariantCulture, out long number) ? number : null;
+    }
 
     /// <summary>Whether an exception means that a JSON body is invalid or has an unexpected shape.</summary>
     public static bool IsMalformed(Exception error) =>

@@ -35,7 +35,7 @@ internal sealed class LargeResponse : IBufferWriter<byte>
         while (writer._sectionEnd < size)
         {
             if (size > LongWork.ShortItemsMax * LongWork.BytesPerItem)
-                await LongWork.Medium.EnterAsync(call.Cancellation);
+                await call.Lanes.Medium.EnterAsync(call.Cancellation);
             writer.SerializeNext(message, section);
             while (writer._chunks.TryDequeue(out ArraySegment<byte> chunk))
             {

@@ -1,3 +1,4 @@
+using EtcdNet.Core.History;
 using EtcdNet.Peer.Transport;
 using EtcdNet.StateMachine.Cluster;
 
@@ -6,8 +7,8 @@ namespace EtcdNet.Peer.Endpoints.Access;
 /// <summary>The response of a member of this cluster to <c>GET /members</c>.</summary>
 /// <param name="Key">The <see cref="PeerCertificate.Key"/> with which it calls; null if it does not say.</param>
 /// <param name="Members">Its member list; empty if it withholds the list.</param>
-/// <param name="BeganEmptyAt">When its history began without keys, in Unix seconds; 0 if it does not say.</param>
-internal sealed record SurveyResponse(string? Key, IReadOnlyList<Member> Members, long BeganEmptyAt = 0);
+/// <param name="Beginning">When its history began without keys; the default value if it does not say.</param>
+internal sealed record SurveyResponse(string? Key, IReadOnlyList<Member> Members, EmptyBeginning Beginning = default);
 
 /// <summary>
 /// Asks peer URLs for their member list and their key. Any client can cause these requests, so callers share the
@@ -48,7 +49,7 @@ internal sealed class MemberSurvey(PeerTransport transport)
             if (response.ClusterId() != _options.ClusterId)
                 return null;
             Member[] members = response.IsSuccessStatusCode ? MemberJson.ReadList(body) : [];
-            return new SurveyResponse(response.Header(PeerHeaders.Key), members, response.BeganEmptyAt() ?? 0);
+            return new SurveyResponse(response.Header(PeerHeaders.Key), members, response.Beginning() ?? default);
         }
         catch (Exception error) when (error is HttpRequestException or IOException or OperationCanceledException
             || PeerResponses.IsMalformed(error))

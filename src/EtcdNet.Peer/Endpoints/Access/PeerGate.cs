@@ -70,8 +70,10 @@ internal sealed class PeerGate(PeerTransport transport, IPeerAccess access)
     private void Describe(IHeaderDictionary headers)
     {
         headers[PeerHeaders.Key] = access.Own?.Key ?? "none";
-        headers[PeerHeaders.BeganEmptyAt] =
-            transport.Options.History?.Record.BeganEmptyAt.ToString(CultureInfo.InvariantCulture);
+        if (transport.Options.History?.Record is not { } record)
+            return;
+        headers[PeerHeaders.BeganEmptyAt] = record.BeganEmptyAt.ToString(CultureInfo.InvariantCulture);
+        headers[PeerHeaders.BeganEmptyAtMs] = record.BeganEmptyAtMs.ToString(CultureInfo.InvariantCulture);
     }
 
     private PeerCaller CallerOf(HttpContext context, X509Certificate2 certificate) => new(

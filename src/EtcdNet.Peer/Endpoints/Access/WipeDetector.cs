@@ -60,7 +60,7 @@ internal sealed class WipeDetector(PeerTransport transport, IPeerAccess access, 
         try
         {
             // A cluster that calls this early is the older one, whatever the hosts' clocks say.
-            long began = history.HasJustBegun ? long.MaxValue : history.Record.BeganEmptyAt;
+            EmptyBeginning began = history.HasJustBegun ? EmptyBeginning.Latest : EmptyBeginning.Of(history.Record);
             if (await _evidence.IsProvenAsync(caller, called, urls, began).ConfigureAwait(false))
                 await history.MarkWipedAsync().ConfigureAwait(false);
         }

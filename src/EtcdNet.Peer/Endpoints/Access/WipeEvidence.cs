@@ -1,3 +1,4 @@
+using EtcdNet.Core.History;
 using EtcdNet.Peer.Transport;
 using EtcdNet.StateMachine.Cluster;
 
@@ -31,8 +32,8 @@ internal sealed class WipeEvidence(
     /// <param name="caller">The ID that the caller claims.</param>
     /// <param name="called">The ID that it calls, which differs from this member's after a replacement.</param>
     /// <param name="urls">The peer URLs that it claims.</param>
-    /// <param name="beganEmptyAt">When this member began, in Unix seconds.</param>
-    public async Task<bool> IsProvenAsync(ulong caller, ulong called, IEnumerable<string> urls, long beganEmptyAt)
+    /// <param name="began">When this member began.</param>
+    public async Task<bool> IsProvenAsync(ulong caller, ulong called, IEnumerable<string> urls, EmptyBeginning began)
     {
         SurveyResponse? claim = null;
         await foreach (Task<SurveyResponse?> next in Task.WhenEach(AskAll(urls)).ConfigureAwait(false))
@@ -41,7 +42,7 @@ internal sealed class WipeEvidence(
                 break;
         }
         // A cluster that began with or after this member has grown from a copy of it, or from an empty stand-in.
-        if (claim is null || !claim.Members.Any(IsThis) || !Lists(claim, caller) || claim.BeganEmptyAt >= beganEmptyAt)
+        if (claim is null || !claim.Members.Any(IsThis) || !Lists(claim, caller) || !claim.Beginning.IsBefore(began))
             return false;
         // The caller may have missed this member's removal.
         Task<SurveyResponse?>[] others = AskAll(claim.Members
