@@ -1,6 +1,5 @@
 # shellcheck shell=bash
 # The part of tests/run that installs tools. A failure is not fatal: the tests that need a missing tool are skipped.
-source tests/progress.sh
 source tests/sid.sh
 
 # The reference etcd. Later minor versions lack the v2 API, and patch releases change responses that tests compare.
@@ -10,46 +9,53 @@ etcd_version=3.5.30
 newest_kubernetes=1.34
 oldest_kubernetes=1.23
 
-# The release that the upgrade tests start. The tests name the same commit.
-previous_release=80d1ca7d
+# The release that the upgrade tests start. ServerTarget.cs names the same commit.
+previous_release=5998b6a7
 
 as_root() { if [ "$(id -u)" = 0 ]; then "$@"; else sudo "$@"; fi; }
 
-# Installs the clients and the reference etcd with apt.
+# Installs what the selected parts need.
+install_tools() {
+  if runs conformance containers; then background install_kubernetes; fi
+  install_packages
+  if runs unit cluster conformance containers; then unpack_etcd; fi
+  # The cluster tests validate the Compose files with the same download.
+  if runs cluster containers; then
+    tests/EtcdNet.Containers.Tests/engine install || echo "could not install the Docker engine"
+  fi
+  if runs conformance; then install_npm_client; fi
+}
+
+# Installs the clients and Debian's etcd with apt.
 install_packages() {
-  [ $fast = 0 ] || return 0
   local missing=()
   need() { command -v "$1" >/dev/null || missing+=("$2"); }
   [ -e /etc/ssl/certs/ca-certificates.crt ] || missing+=(ca-certificates)
-  if asks_etcd; then
+  need jq jq
+  need ip iproute2
+  if runs unit cluster conformance containers; then
+    need mkfs.ext4 e2fsprogs
     need /usr/bin/etcd etcd-server
     need /usr/bin/etcdctl etcd-client
     need man man-db
     need openssl openssl
   fi
-  if starts_servers || runs Storage.Tests; then need mkfs.ext4 e2fsprogs; fi
-  if starts_servers; then
+  if runs windows; then need /usr/lib/wine/wine64 wine64; fi
+  if runs cluster conformance containers; then
     need /bin/kill procps
-    need ip iproute2
-    need prometheus prometheus
-  fi
-  if runs Windows.Tests; then need /usr/lib/wine/wine64 wine64; fi
-  if starts_servers && [ "$tier" != default ]; then
     need h2load nghttp2-client
     need /usr/sbin/haproxy haproxy
     need promtool prometheus
     need curl curl
     need nft nftables
-  fi
-  if starts_servers && [[ $tier != default || $native = 1 ]]; then
     need gcc gcc
     [ -e /usr/include/stdlib.h ] || missing+=(libc6-dev)
   fi
-  if runs Containers.Tests; then
+  if runs containers; then
     need iptables iptables
     need /usr/bin/python3 python3
   fi
-  if runs Conformance; then
+  if runs conformance; then
     need buildah buildah
     need lintian lintian
     need systemd-analyze systemd
@@ -78,7 +84,7 @@ apt_install() (
     echo "nothing was installed, because that needs apt-get and root"
     exit 0
   fi
-  with_progress "updating the package lists" as_root apt-get -qq update || true
+  as_root apt-get -qq update || true
   # A temporary policy-rc.d keeps apt from starting the daemons (etcd, prometheus, haproxy, patroni).
   # A temporary setting also keeps the PostgreSQL package from creating a cluster.
   policy=/usr/sbin/policy-rc.d cluster=/etc/postgresql-common/createcluster.d/etcdnet-tests.conf
@@ -94,19 +100,12 @@ apt_install() (
   install() {
     as_root env DEBIAN_FRONTEND=noninteractive apt-get -qq install -y --no-install-recommends "$@" >/dev/null
   }
-  if with_progress "installing the packages" install "$@"; then exit 0; fi
+  if install "$@"; then exit 0; fi
   # One unavailable package makes apt reject all of them.
   for package in "$@"; do
-    with_progress "installing $package" install -o Acquire::Retries=0 "$package" 2>/dev/null ||
-      echo "could not install $package"
+    install -o Acquire::Retries=0 "$package" 2>/dev/null || echo "could not install $package"
   done
 )
-
-# Succeeds if Debian's packages for the cluster scenarios of the default tier are installed, or could have been.
-expects_scenarios() {
-  { [ -x /usr/bin/etcd ] && [ -x /usr/bin/etcdctl ] && command -v prometheus; } >/dev/null ||
-    { command -v apt-get && { [ "$(id -u)" = 0 ] || sudo -n true; }; } >/dev/null 2>&1
-}
 
 has_pinned_etcd() { [[ $("$1/usr/bin/etcd" --version 2>/dev/null) == "etcd Version: $etcd_version"$'\n'* ]]; }
 
@@ -133,7 +132,7 @@ install_kubernetes() {
   if ! has_api_server $new $newest_kubernetes || [ ! -x $new/bin/kubectl ] || [ ! -x $new/bin/helm ]; then
     conda_install $new kubernetes-{server,client}=$newest_kubernetes kubernetes-helm
   fi
-  if runs Conformance && ! has_api_server $old $oldest_kubernetes; then
+  if runs conformance && ! has_api_server $old $oldest_kubernetes; then
     # The program is linked statically.
     conda_install $old --no-deps kubernetes-server=$oldest_kubernetes
   fi

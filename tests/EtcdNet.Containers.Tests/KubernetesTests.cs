@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using EtcdNet.Testing;
 using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Containers.Tests;
@@ -34,8 +35,7 @@ public sealed class KubernetesTests(DockerEngine engine, ITestOutputHelper outpu
         ],
     };
 
-    public static TheoryData<string> Scenarios =>
-        [.. (Environment.GetEnvironmentVariable("ETCDNET_KUBERNETES") ?? "short").Split(',')];
+    public static TheoryData<string> Scenarios => [.. Soak.Rows(["short", "ipv6"], s_scenarios.Keys)];
 
     [Theory]
     [MemberData(nameof(Scenarios))]

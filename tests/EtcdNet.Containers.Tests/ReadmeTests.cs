@@ -1,3 +1,4 @@
+using EtcdNet.Testing;
 using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Containers.Tests;
@@ -12,7 +13,6 @@ public sealed class ReadmeTests(DockerEngine engine, ITestOutputHelper output)
     private const string Greeting = "etcdctl get greeting --print-value-only";
 
     [Fact]
-    [Trait("tier", "release")]
     public async Task The_page_works_from_top_to_bottom()
     {
         (string Section, Func<Shell, Task> Check)[] steps =
@@ -40,7 +40,6 @@ public sealed class ReadmeTests(DockerEngine engine, ITestOutputHelper output)
     }
 
     [Fact]
-    [Trait("tier", "release")]
     public async Task A_cluster_without_automatic_joining_is_restored_and_recovered_while_Kubernetes_runs()
     {
         string witness = $"'{Witness.Require()}' ../../witness";
@@ -70,19 +69,11 @@ public sealed class ReadmeTests(DockerEngine engine, ITestOutputHelper output)
     }
 
     [Fact]
-    [Trait("tier", "release")]
-    public async Task Five_cold_builds_in_a_row_succeed()
-    {
-        await using Shell shell = await Shell.OpenAsync(engine);
-        for (int build = 0; build < 5; build++)
-            await BuildColdAsync(shell);
-    }
-
-    [Fact]
     public async Task A_cold_build_starts_with_TLS_and_a_password()
     {
         await using Shell shell = await Shell.OpenAsync(engine);
-        await BuildColdAsync(shell);
+        for (int builds = Soak.Size("ETCDNET_COLD_BUILDS", 1, soak: 5); builds > 0; builds--)
+            await BuildColdAsync(shell);
         await shell.RunAsync("""
             sh certificates.sh
             ETCD_TLS_DIR=./tls/members ETCD_ROOT_PASSWORD=secret docker compose up -d --wait

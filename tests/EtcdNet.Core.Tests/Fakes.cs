@@ -4,30 +4,6 @@ using EtcdNet.Protocol.Etcdserverpb;
 
 namespace EtcdNet.Core.Tests;
 
-/// <summary>Timeouts for waiting on other threads. Do not use them to wait for time to pass.</summary>
-internal static class Deadline
-{
-    public static readonly TimeSpan Limit = TimeSpan.FromSeconds(30);
-
-    private const int YieldsMax = 100;
-
-    /// <summary>Waits until another thread makes a condition true.</summary>
-    public static async Task UntilAsync(Func<bool> condition, string what, TimeSpan? limit = null)
-    {
-        long end = Environment.TickCount64 + (long)(limit ?? Limit).TotalMilliseconds;
-        using var polls = new PeriodicTimer(TimeSpan.FromMilliseconds(2));
-        for (int checks = 0; !condition(); checks++)
-        {
-            Assert.True(Environment.TickCount64 < end, $"waited too long for: {what}");
-            // Most waits are short. A long one must leave the processor to the threads that it waits for.
-            if (checks < YieldsMax)
-                await Task.Yield();
-            else
-                await polls.WaitForNextTickAsync();
-        }
-    }
-}
-
 internal sealed class FakeHeaders : IHeaderSource
 {
     public ulong Term { get; set; } = 2;

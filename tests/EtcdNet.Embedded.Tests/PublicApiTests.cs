@@ -15,7 +15,7 @@ public sealed class PublicApiTests
         string recorded = $"tests/EtcdNet.Embedded.Tests/PublicApi/{assembly}.txt";
         string found = Assembly.Load(assembly).GeneratePublicApi(
             new ApiGeneratorOptions { IncludeAssemblyAttributes = false, DenyNamespacePrefixes = [] });
-        string path = Path.Combine(PackageFeed.Root, recorded);
+        string path = Path.Combine(AppContext.BaseDirectory, "PublicApi", $"{assembly}.txt");
         string proposal = Path.Combine(AppContext.BaseDirectory, $"{assembly}.txt");
         File.WriteAllText(proposal, found);
         string[] removed = [.. Lines(File.ReadAllText(path)).Except(Lines(found))];

@@ -1,16 +1,12 @@
-using System.Collections.Concurrent;
 using System.Net;
 using System.Net.Http.Headers;
 using EtcdNet.Core;
 using EtcdNet.Core.Calls;
 using EtcdNet.Hosting;
-using EtcdNet.Observability;
 using EtcdNet.Platform;
 using EtcdNet.Protocol.Etcdserverpb;
-using EtcdNet.Testing;
 using EtcdNet.Testing.Processes;
 using Google.Protobuf;
-using Serilog.Events;
 
 namespace EtcdNet.Host.Tests;
 
@@ -27,21 +23,21 @@ public sealed class DaemonTests : IDisposable
     [Fact]
     public async Task A_restarted_member_is_ready_when_it_has_rejoined_or_after_a_minute()
     {
-        await using (Run first = Start(0, members: 2), second = Start(1, members: 2))
+        await using (DaemonRun first = Start(0, members: 2), second = Start(1, members: 2))
             await Task.WhenAll(first.UntilReadyAsync(), second.UntilReadyAsync());
 
-        Run stopped = await RestartAloneAsync();
+        DaemonRun stopped = await RestartAloneAsync();
         await stopped.DisposeAsync();
         Assert.DoesNotContain(ServiceStates.Ready, stopped.States);
 
-        await using (Run alone = await RestartAloneAsync())
+        await using (DaemonRun alone = await RestartAloneAsync())
         {
             alone.Clock.Advance(TimeSpan.FromSeconds(1));
             await alone.UntilReadyAsync();
         }
 
-        await using Run waiting = await RestartAloneAsync();
-        await using Run peer = Start(1, members: 2);
+        await using DaemonRun waiting = await RestartAloneAsync();
+        await using DaemonRun peer = Start(1, members: 2);
         await waiting.UntilReadyAsync();
         Assert.Equal([ServiceStates.NoStatus, ServiceStates.Ready], waiting.States.TakeLast(2));
     }
@@ -50,7 +46,7 @@ public sealed class DaemonTests : IDisposable
     public async Task A_shutdown_lets_finite_streams_finish_and_ends_the_others()
     {
         const int Keys = 10, ValueBytes = 100_000;
-        await using Run run = Start(0, members: 1);
+        await using DaemonRun run = Start(0, members: 1);
         await run.UntilReadyAsync();
         RunningMember member = await run.Member.Task;
         ByteString value = ByteString.CopyFrom(new byte[ValueBytes]);
@@ -76,23 +72,23 @@ public sealed class DaemonTests : IDisposable
     }
 
     /// <summary>Restarts the first of two members, and advances its clock to one second before the minute.</summary>
-    private async Task<Run> RestartAloneAsync()
+    private async Task<DaemonRun> RestartAloneAsync()
     {
-        Run run = Start(0, members: 2);
-        await UntilAsync(() => run.Clock.ActiveTimers == 1);
+        DaemonRun run = Start(0, members: 2);
+        await Deadline.UntilAsync(() => run.Clock.ActiveTimers == 1);
         run.Clock.Advance(TimeSpan.FromSeconds(5));
         await run.Member.Task.WaitAsync(s_limit);
-        await UntilAsync(() => run.Clock.ActiveTimers == 1);
+        await Deadline.UntilAsync(() => run.Clock.ActiveTimers == 1);
         run.Clock.Advance(TimeSpan.FromSeconds(54));
         Assert.Equal(1, run.Clock.ActiveTimers);
         Assert.Equal([ServiceStates.StillStarting, ServiceStates.Rejoining], run.States.Distinct());
         return run;
     }
 
-    private Run Start(int number, int members, params string[] flags)
+    private DaemonRun Start(int number, int members, params string[] flags)
     {
         string cluster = string.Join(',', Enumerable.Range(0, members).Select(i => $"m{i}={Url(2 + i)}"));
-        return new Run(
+        return new DaemonRun(
         [
             $"--name=m{number}", $"--data-dir={_directory.At($"m{number}")}", $"--initial-cluster={cluster}",
             $"--listen-client-urls={Url(number)}", $"--advertise-client-urls={Url(number)}",
@@ -119,52 +115,5 @@ public sealed class DaemonTests : IDisposable
     {
         byte[] body = await response.Content.ReadAsByteArrayAsync().WaitAsync(s_limit);
         return (body.Length, Assert.Single(response.TrailingHeaders.GetValues("grpc-status")));
-    }
-
-    private static Task UntilAsync(Func<bool> condition) =>
-        Deadline.UntilAsync(() => Task.FromResult(condition()), s_limit);
-
-    /// <summary>A member in this process, which records what it would tell systemd.</summary>
-    private sealed class Run : IMemberHost, IAsyncDisposable
-    {
-        private readonly StringWriter _lines = new();
-        private readonly ServerLog _log;
-        private readonly Task<int> _exitCode;
-
-        public Run(string[] flags)
-        {
-            _log = ServerLog.ToWriter(_lines, LogEventLevel.Fatal);
-            var daemon = new Daemon(Starter.Run(flags).Options, _log) { Time = Clock };
-            _exitCode = Task.Run(() => daemon.RunAsync(this));
-        }
-
-        public ManualTimeProvider Clock { get; } = new();
-
-        public CancellationTokenSource Stop { get; } = new();
-
-        public ConcurrentQueue<string> States { get; } = new();
-
-        public TaskCompletionSource<RunningMember> Member { get; } =
-            new(TaskCreationOptions.RunContinuationsAsynchronously);
-
-        public CancellationToken Token => Stop.Token;
-
-        public string? Received => "stop";
-
-        public bool OutlivesMember => true;
-
-        public void Notify(string state) => States.Enqueue(state);
-
-        public void Serving(RunningMember member) => Member.TrySetResult(member);
-
-        public Task UntilReadyAsync() => UntilAsync(() => States.Contains(ServiceStates.Ready));
-
-        public async ValueTask DisposeAsync()
-        {
-            await Stop.CancelAsync();
-            Assert.True(await _exitCode.WaitAsync(s_limit) == 0, _lines.ToString());
-            _log.Dispose();
-            await _lines.DisposeAsync();
-        }
     }
 }

@@ -29,7 +29,6 @@ public sealed class MistakeTests(ITestOutputHelper output)
 
     [Theory]
     [MemberData(nameof(Mistakes))]
-    [Trait("tier", "full")]
     public void A_mistake_is_found_and_shrunk(string mistake, Func<long, NaiveStore>? naive, Func<IReplica, IReplica>? alter)
     {
         Failure? Run(IReadOnlyList<Step> script) => Session.Run(script, naive, alter);

@@ -13,7 +13,7 @@ public sealed class ModelTests(ITestOutputHelper output)
     [Fact]
     public void Every_answer_is_that_of_a_list_of_all_versions()
     {
-        int operations = TestSeed.Setting("ETCDNET_MODEL_OPERATIONS", 200_000);
+        int operations = Soak.Size("ETCDNET_MODEL_OPERATIONS", 200_000, soak: 1_000_000);
         int seed = TestSeed.Next();
         output.WriteLine($"seed {seed}, {operations} operations");
         var run = new ModelRun(seed, operations);

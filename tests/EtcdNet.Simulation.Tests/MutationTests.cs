@@ -9,7 +9,6 @@ public sealed class MutationTests
 
     [Theory]
     [MemberData(nameof(Names))]
-    [Trait("tier", "release")]
     public void A_bug_is_noticed(string name) =>
         Assert.NotNull(MutationTable.FirstToNotice(MutationTable.Find(name), Runs.DefaultLength));
 
@@ -18,7 +17,6 @@ public sealed class MutationTests
     [InlineData("replica-keeps-leader", 1, "still follows")]
     [InlineData("arbiter-never-campaigns", 2, "only the arbiter has the newest entry")]
     [InlineData("arbiter-keeps-leading", 2, "take over from the arbiter")]
-    [Trait("tier", "full")]
     public void A_bug_in_a_role_fails_the_check_that_concerns_it(string name, int firstSeed, string symptom) =>
         Assert.Contains(
             Enumerable.Range(0, 50).Select(i =>

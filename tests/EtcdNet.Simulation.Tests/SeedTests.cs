@@ -3,8 +3,8 @@ using EtcdNet.Testing;
 namespace EtcdNet.Simulation.Tests;
 
 /// <summary>
-/// Runs the simulation with fixed seeds, so that results are reproducible. <c>ETCDNET_SIMULATION_SEEDS</c> sets their
-/// number.
+/// Runs the simulation with the seeds from 1, or from <c>ETCDNET_SEED</c> if it is set.
+/// <c>ETCDNET_SIMULATION_SEEDS</c> sets their number.
 /// </summary>
 public sealed class SeedTests
 {
@@ -14,10 +14,11 @@ public sealed class SeedTests
     {
         get
         {
-            int seeds = TestSeed.Setting("ETCDNET_SIMULATION_SEEDS", BatchSize);
+            int seeds = Soak.Size("ETCDNET_SIMULATION_SEEDS", 2000, soak: 10_000);
+            int first = TestSeed.IsOwn ? 1 : TestSeed.Next() / 2;
             var batches = new TheoryData<int, int>();
             for (int done = 0; done < seeds; done += BatchSize)
-                batches.Add(done + 1, Math.Min(BatchSize, seeds - done));
+                batches.Add(first + done, Math.Min(BatchSize, seeds - done));
             return batches;
         }
     }
@@ -32,7 +33,6 @@ public sealed class SeedTests
     }
 
     [Fact]
-    [Trait("tier", "full")]
     public void A_long_run_keeps_its_promises() => Assert.Null(Runs.Run(4711, 10 * Runs.DefaultLength));
 
     [Theory]
@@ -61,7 +61,6 @@ public sealed class SeedTests
     }
 
     [Fact]
-    [Trait("tier", "full")]
     public void Everything_that_can_happen_does_happen()
     {
         string stories = string.Concat(Enumerable.Range(1, 60).Select(Tell));

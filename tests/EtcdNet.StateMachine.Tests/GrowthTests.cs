@@ -35,15 +35,9 @@ public sealed partial class GrowthTests(ITestOutputHelper output)
     private const string ForLock = "for a lock";
 
     [Theory]
+    [InlineData("random")]
     [InlineData("ascending")]
     [InlineData("descending")]
-    [Trait("tier", "release")]
-    public void The_same_holds_for_keys_that_are_written_in_order(string writeOrder) =>
-        Work_grows_no_faster_than_n_log_n(writeOrder);
-
-    [Theory]
-    [InlineData("random")]
-    [Trait("tier", "full")]
     public void Work_grows_no_faster_than_n_log_n(string writeOrder)
     {
         Dictionary<string, long> small = new Run(SmallKeys, writeOrder).Measure();

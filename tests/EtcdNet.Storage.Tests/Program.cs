@@ -1,6 +1,6 @@
 using EtcdNet.Storage.Tests.Durability;
 using EtcdNet.Storage.Tests.Support;
-using Xunit.Runner.InProc.SystemConsole;
+using Xunit.MicrosoftTestingPlatform;
 
 namespace EtcdNet.Storage.Tests;
 
@@ -16,7 +16,8 @@ internal static class Program
     private static async Task<int> Main(string[] args)
     {
         if (args is not [Writer, .. string[] rest])
-            return await ConsoleRunner.Run(args);
+            return await TestPlatformTestFramework.RunAsync(
+                args, SelfRegisteredExtensions.AddSelfRegisteredExtensions);
         await (rest[2] == nameof(Life) ? Task.Run(() => WriteKeys(rest)) : WriteEntriesAsync(rest));
         return 0;
     }

@@ -26,8 +26,4 @@ internal static class TestSeed
     /// Whether the default fixed seeds are in use. Only with those can a test rely on reaching specific cases.
     /// </summary>
     public static bool IsOwn => string.IsNullOrEmpty(Environment.GetEnvironmentVariable("ETCDNET_SEED"));
-
-    /// <summary>Reads an integer setting, such as an iteration count, from the environment.</summary>
-    public static int Setting(string name, int usual) =>
-        Environment.GetEnvironmentVariable(name) is { Length: > 0 } text ? int.Parse(text, CultureInfo.InvariantCulture) : usual;
 }

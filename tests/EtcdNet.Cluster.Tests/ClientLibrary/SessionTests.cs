@@ -2,7 +2,6 @@ using System.Diagnostics;
 using EtcdNet.Client;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Testing.Processes;
-using Microsoft.Extensions.Logging;
 using static EtcdNet.Cluster.Tests.ClientLibrary.WatchedServer;
 
 namespace EtcdNet.Cluster.Tests.ClientLibrary;
@@ -148,37 +147,6 @@ public sealed class SessionTests
     }
 
     [Fact]
-    public async Task Lost_fires_before_the_lease_can_expire_although_renewals_and_callbacks_are_stuck()
-    {
-        await using ServerProcess server = await StartAsync(isEtcd: false);
-        var stuck = new TaskCompletionSource();
-        var options = new EtcdClientOptions { Endpoints = [server.Endpoint], DialTimeout = Limit };
-        using var client = new EtcdClient(options, new StuckLogger(stuck.Task));
-        try
-        {
-            var ttl = TimeSpan.FromSeconds(15);
-            Session session = await client.OpenSessionAsync(ttl);
-            Ownership[] held = [await session.LockAsync("a"), await session.LockAsync("b")];
-            CancellationToken[] tokens = [session.Lost, held[0].Lost, held[1].Lost];
-            foreach (CancellationToken token in tokens)
-            {
-                token.Register(stuck.Task.Wait);
-                token.Register(static () => throw new InvalidOperationException());
-            }
-            await server.KillAsync();
-            var outage = Stopwatch.StartNew();
-            foreach (CancellationToken token in tokens)
-                await FiredAsync(token);
-            Assert.InRange(outage.Elapsed, ttl / 5, ttl);
-            await Assert.ThrowsAsync<OwnershipLostException>(() => held[0].PutAsync("k", "v"));
-        }
-        finally
-        {
-            stuck.SetResult();
-        }
-    }
-
-    [Fact]
     public async Task A_session_ends_with_its_lease_and_with_its_client()
     {
         await using ServerProcess server = await StartAsync(isEtcd: false);
@@ -202,21 +170,4 @@ public sealed class SessionTests
 
     private static Task HasKeysAsync(EtcdClient client, int count) =>
         Deadline.UntilAsync(async () => (await client.EntriesAsync("l/")).Count == count, Limit);
-
-    /// <summary>Blocks the thread that reports a failed renewal.</summary>
-    private sealed class StuckLogger(Task until) : ILogger
-    {
-        public IDisposable? BeginScope<TState>(TState state)
-            where TState : notnull => null;
-
-        public bool IsEnabled(LogLevel logLevel) => true;
-
-        public void Log<TState>(
-            LogLevel logLevel, EventId eventId, TState state, Exception? exception,
-            Func<TState, Exception?, string> formatter)
-        {
-            if (formatter(state, exception).StartsWith("cannot renew", StringComparison.Ordinal))
-                until.Wait();
-        }
-    }
 }

@@ -1,10 +1,12 @@
 using EtcdNet.Client;
+using EtcdNet.Testing;
 using EtcdNet.Testing.Certificates;
 using EtcdNet.Testing.Clusters;
 using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Cluster.Tests.ClientLibrary;
 
+[DependsOnTime]
 public sealed class SingleEndpointTests
 {
     private static readonly TimeSpan s_limit = ProcessCluster.Limit;

@@ -1,4 +1,5 @@
 using System.Text.Json;
+using EtcdNet.Testing;
 using EtcdNet.Testing.Clients;
 using EtcdNet.Testing.Clusters;
 using EtcdNet.Testing.Processes;
@@ -9,7 +10,7 @@ namespace EtcdNet.Cluster.Tests.Deployment;
 /// Runs <c>compose.cluster.yaml</c> as plain processes: three members, HAProxy and Prometheus. Uses the files in
 /// <c>docker/</c> with only ports and names replaced.
 /// </summary>
-[Collection(nameof(RunsAlone))]
+[DependsOnTime]
 public sealed class ClusterTests
 {
     private static readonly TimeSpan _limit = TimeSpan.FromSeconds(60);

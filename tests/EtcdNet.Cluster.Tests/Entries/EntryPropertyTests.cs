@@ -30,7 +30,8 @@ public sealed class EntryPropertyTests(ITestOutputHelper output)
     [Fact]
     public async Task What_is_accepted_is_applied_by_every_member()
     {
-        int seed = TestSeed.Next(), rounds = TestSeed.Setting("ETCDNET_ENTRY_ROUNDS", 3);
+        int seed = TestSeed.Next();
+        int rounds = Soak.Size("ETCDNET_ENTRY_ROUNDS", 3, soak: 30);
         output.WriteLine($"seed {seed}");
         var random = new Random(seed);
         var requests = new EdgeRequests(random);

@@ -14,9 +14,6 @@ public sealed class AccessRestartTests
 {
     private const string Rejected = "etcdserver: user name is empty";
 
-    /// <summary>It stores its commit index only with entries, and ignores a root password if it has keys.</summary>
-    private static ServerTarget Release040 => ServerTarget.ReleasedAt("80d1ca7d");
-
     [Fact]
     public async Task A_member_that_starts_alone_after_a_crash_enforces_authentication()
     {
@@ -31,15 +28,16 @@ public sealed class AccessRestartTests
         Assert.Equal(Rejected, reply!.Message);
     }
 
+    /// <summary>etcd stores its commit index only with entries.</summary>
     [Fact]
     public async Task A_member_with_a_stale_commit_index_waits_for_a_leader()
     {
-        await using ProcessCluster cluster = await ProcessCluster.StartAsync(new() { Target = Release040 });
+        await using ProcessCluster cluster = await ProcessCluster.StartAsync(new() { Target = ServerTarget.Oracle });
         await EnableAndCrashAsync(cluster);
         ClusterMember member = cluster.Members[2];
         member.Target = ServerTarget.EtcdNet;
         await member.LaunchAsync();
-        // The commit index is current only if the old release happened to write another entry.
+        // The commit index is current only if etcd happened to write another entry.
         await Deadline.UntilAsync(
             () => Task.FromResult(member.Server.LogSinceStart.Contains("serving clients", StringComparison.Ordinal)),
             ProcessCluster.Limit);
@@ -53,9 +51,9 @@ public sealed class AccessRestartTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task A_root_password_that_was_ignored_is_announced_and_then_enforced(bool looksDisabled)
+    public async Task A_root_password_for_an_open_store_is_announced_and_then_enforced(bool looksDisabled)
     {
-        await using ProcessCluster cluster = await ProcessCluster.StartAsync(new() { Target = Release040 });
+        await using ProcessCluster cluster = await ProcessCluster.StartAsync(new());
         ClusterMember member = cluster.Members[0];
         await member.CallAsync<PutResponse>("KV/Put", new PutRequest { Key = ByteString.CopyFromUtf8("k") });
         if (looksDisabled)
@@ -66,14 +64,13 @@ public sealed class AccessRestartTests
             await member.CallAsync<AuthUserChangePasswordResponse>(
                 "Auth/UserChangePassword", new AuthUserChangePasswordRequest { Name = "root", Password = "other" });
             await member.Server.TerminateAsync();
+            await member.StartAsync();
         }
         var password = new Dictionary<string, string> { ["ETCD_ROOT_PASSWORD"] = "secret" };
-        member.Place = member.Place with { Environment = password };
-        await member.StartAsync();
         Assert.Equal(GrpcStatus.OK, (await ReadAsync(member)).Status);
         Assert.True(await CheckWarnsAsync());
 
-        member.Target = ServerTarget.EtcdNet;
+        member.Place = member.Place with { Environment = password };
         await member.StartAsync();
         Assert.Equal(Rejected, (await ReadAsync(member)).Message);
         await AllRejectAsync(cluster);

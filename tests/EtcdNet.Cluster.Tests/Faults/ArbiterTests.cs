@@ -1,4 +1,5 @@
 using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Testing;
 using EtcdNet.Testing.Clusters;
 using EtcdNet.Testing.Processes;
 using Google.Protobuf;
@@ -6,6 +7,7 @@ using Google.Protobuf;
 namespace EtcdNet.Cluster.Tests.Faults;
 
 /// <summary>Checks two servers and an arbiter.</summary>
+[DependsOnTime]
 public sealed class ArbiterTests
 {
     [Fact]

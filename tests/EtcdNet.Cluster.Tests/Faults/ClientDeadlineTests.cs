@@ -3,6 +3,7 @@ using System.Net;
 using System.Text;
 using System.Text.RegularExpressions;
 using EtcdNet.Protocol;
+using EtcdNet.Testing;
 using EtcdNet.Testing.Clients;
 using EtcdNet.Testing.Clusters;
 using EtcdNet.Testing.Processes;
@@ -14,7 +15,7 @@ namespace EtcdNet.Cluster.Tests.Faults;
 /// <summary>
 /// Checks that a member without a quorum fails each call at the client's deadline, not at its own 7 s request timeout.
 /// </summary>
-[Collection(nameof(RunsAlone))]
+[DependsOnTime]
 public sealed partial class ClientDeadlineTests
 {
     private static readonly TimeSpan s_deadline = TimeSpan.FromSeconds(1);

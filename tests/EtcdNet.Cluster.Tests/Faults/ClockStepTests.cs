@@ -1,9 +1,11 @@
 using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Testing;
 using EtcdNet.Testing.Clusters;
 using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Cluster.Tests.Faults;
 
+[DependsOnTime]
 public sealed class ClockStepTests
 {
     private const int Members = 2;

@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using System.Globalization;
 using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Testing;
 using EtcdNet.Testing.Clients;
 using EtcdNet.Testing.Clusters;
 using EtcdNet.Testing.Load;
@@ -9,6 +10,7 @@ using EtcdNet.Testing.Processes;
 namespace EtcdNet.Cluster.Tests.Faults;
 
 /// <summary>Kills the leader repeatedly. The <c>failover</c> benchmark measures how long writes pause.</summary>
+[DependsOnTime]
 public sealed class FailoverTests
 {
     private const int Rounds = 4;
@@ -42,7 +44,6 @@ public sealed class FailoverTests
     }
 
     [Fact]
-    [Trait("tier", "default")]
     public async Task Etcdctl_keeps_its_data_and_its_watch_when_the_leader_dies()
     {
         string etcdctl = Require.Program("/usr/bin/etcdctl");

@@ -5,10 +5,10 @@ using EtcdNet.Testing.Processes;
 namespace EtcdNet.Cluster.Tests.Faults;
 
 /// <summary>
-/// Runs a selection of the fault matrix, which the benchmark <c>faults</c> shares. ETCDNET_MATRIX selects other rows:
-/// <c>all</c>, or parts of their names, separated by commas.
+/// Runs a selection of the fault matrix, which the benchmark <c>faults</c> shares. The soak runs all rows.
+/// ETCDNET_MATRIX selects other rows by parts of their names, separated by commas.
 /// </summary>
-[Collection(nameof(RunsAlone))]
+[DependsOnTime]
 public sealed class FaultMatrixTests(ITestOutputHelper output)
 {
     /// <summary>Outlasts the time after which a member counts as stalled.</summary>
@@ -27,7 +27,7 @@ public sealed class FaultMatrixTests(ITestOutputHelper output)
         ServerTarget.RequireEtcdNet();
         int seed = TestSeed.Next();
         string wanted = Environment.GetEnvironmentVariable("ETCDNET_MATRIX") ?? "";
-        string[] words = wanted switch { "" => selection.Split(','), "all" => [], _ => wanted.Split(',') };
+        string[] words = wanted.Length > 0 ? wanted.Split(',') : Soak.IsOn ? [] : selection.Split(',');
         await using var matrix = new FaultMatrix(ServerTarget.UnderTest, seed)
         {
             DuringFault = (run, elapsed) => DuringFaultAsync(run, elapsed, redirectsEarly),

@@ -10,10 +10,10 @@ namespace EtcdNet.Cluster.Tests.Faults;
 /// <summary>
 /// Injects faults one at a time into three members with their own network namespaces and disks, under load from six
 /// clients, two watchers and three leases. Each fault runs once, then in random order until ETCDNET_FAULT_MINUTES
-/// (default 0) have passed; tests/cluster-faults runs longer. ETCDNET_FAULT_ONLY selects faults by substring. etcd also
-/// passes (ETCDNET_TEST_TARGET=etcd).
+/// (0, or 30 in the soak) have passed. ETCDNET_FAULT_ONLY selects faults by substring. etcd also passes
+/// (ETCDNET_TEST_TARGET=etcd).
 /// </summary>
-[Collection(nameof(RunsAlone))]
+[DependsOnTime]
 public sealed class FaultTests(ITestOutputHelper output)
 {
     private const int Members = 3;
@@ -22,7 +22,7 @@ public sealed class FaultTests(ITestOutputHelper output)
     public async Task Nothing_is_lost_stale_doubled_or_out_of_order_whatever_breaks()
     {
         int seed = TestSeed.Next();
-        int minutes = TestSeed.Setting("ETCDNET_FAULT_MINUTES", 0);
+        int minutes = Soak.Size("ETCDNET_FAULT_MINUTES", 0, soak: 30);
         string only = Environment.GetEnvironmentVariable("ETCDNET_FAULT_ONLY") ?? "";
         Tell($"seed {seed}, {minutes} minutes, each fault at least once");
         var random = new Random(seed);

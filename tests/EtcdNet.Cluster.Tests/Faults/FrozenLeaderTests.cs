@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using EtcdNet.Protocol;
 using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Testing;
 using EtcdNet.Testing.Clients;
 using EtcdNet.Testing.Clusters;
 using Google.Protobuf;
@@ -12,7 +13,7 @@ namespace EtcdNet.Cluster.Tests.Faults;
 /// Freezes the leader with SIGSTOP, so its connections stay open and accept data. Requests forwarded to it must be
 /// retried on the next leader, and it must do no harm when it resumes.
 /// </summary>
-[Collection(nameof(RunsAlone))]
+[DependsOnTime]
 public sealed class FrozenLeaderTests
 {
     private const long Lease = 77;

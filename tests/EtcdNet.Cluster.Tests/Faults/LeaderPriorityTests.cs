@@ -1,9 +1,11 @@
+using EtcdNet.Testing;
 using EtcdNet.Testing.Clusters;
 using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Cluster.Tests.Faults;
 
 /// <summary>Checks the priority flag, and what etcd's own client sees once the other members are gone.</summary>
+[DependsOnTime]
 public sealed class LeaderPriorityTests
 {
     private static readonly TimeSpan s_limit = TimeSpan.FromSeconds(120);

@@ -1,5 +1,6 @@
 using EtcdNet.Protocol;
 using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Testing;
 using EtcdNet.Testing.Clients;
 using EtcdNet.Testing.Clusters;
 using EtcdNet.Testing.Processes;
@@ -10,7 +11,7 @@ namespace EtcdNet.Cluster.Tests.Faults;
 /// <summary>
 /// Checks that a member with an unrecoverable store fetches a peer's snapshot at startup and keeps its identity.
 /// </summary>
-[Collection(nameof(RunsAlone))]
+[DependsOnTime]
 public sealed class LostStoreTests
 {
     private const int LargeValue = 1_400_000;

@@ -1,4 +1,5 @@
 using System.Globalization;
+using EtcdNet.Testing;
 using EtcdNet.Testing.Clusters;
 using EtcdNet.Testing.Processes;
 using Xunit.Sdk;
@@ -6,8 +7,7 @@ using Xunit.Sdk;
 namespace EtcdNet.Cluster.Tests.Faults;
 
 /// <summary>Tests graceful restarts with Go clients that use password authentication.</summary>
-[Collection(nameof(RunsAlone))]
-[Trait("tier", "default")]
+[DependsOnTime]
 public sealed class RollingRestartTests
 {
     private static readonly TimeSpan s_limit = TimeSpan.FromSeconds(60);

@@ -14,9 +14,6 @@ namespace EtcdNet.Cluster.Tests.Histories;
 /// <summary>Rolling upgrades from etcd and from the previous release, and rollbacks.</summary>
 public sealed class UpgradeTests
 {
-    /// <summary>The same commit as <c>previous_release</c> in tests/tools.sh.</summary>
-    internal const string PreviousRelease = "80d1ca7d";
-
     /// <summary>More than the entries that members keep, so that a member that was down needs a snapshot.</summary>
     private const int WritesPerDowntime = 40;
 
@@ -44,7 +41,7 @@ public sealed class UpgradeTests
     [Fact]
     public async Task A_rolling_upgrade_from_the_previous_release_and_back_loses_nothing()
     {
-        ServerTarget released = ServerTarget.ReleasedAt(PreviousRelease);
+        ServerTarget released = ServerTarget.PreviousRelease;
         await using ProcessCluster cluster = await ProcessCluster.StartAsync(new()
         {
             Target = released, HasTls = true, HasAuthentication = true, MemoryMebibytes = 512,
@@ -67,7 +64,7 @@ public sealed class UpgradeTests
     [Fact]
     public async Task Clients_keep_their_writes_leases_and_watches_during_an_upgrade_and_a_rollback()
     {
-        ServerTarget released = ServerTarget.ReleasedAt(PreviousRelease);
+        ServerTarget released = ServerTarget.PreviousRelease;
         await using ProcessCluster cluster = await ProcessCluster.StartAsync(new()
         {
             Target = released, HasTls = true, HasAuthentication = true, MemoryMebibytes = 512, Flags = ["--enable-v2"],
@@ -87,29 +84,6 @@ public sealed class UpgradeTests
         await clients.VerifyAsync(CancellationToken.None);
     }
 
-    /// <summary>0.4.0 had a second HTTP/2 server. As Upgrading says, the members lose its argument.</summary>
-    [Fact]
-    public async Task Members_that_ran_on_epoll_are_upgraded_under_load()
-    {
-        const string Epoll = "--etcdnet-transport=epoll";
-        await using ProcessCluster cluster = await ProcessCluster.StartAsync(new()
-        {
-            Target = ServerTarget.ReleasedAt(PreviousRelease), HasTls = true, HasAuthentication = true,
-            HeapMebibytes = 384, Flags = ["--enable-v2", Epoll],
-        });
-        Assert.All(cluster.Members, static member => Assert.Contains("\"etcdnet-transport\":\"epoll\"", member.Log));
-        await GrantLeaseAsync(cluster);
-        var data = new LoadData();
-        await data.CreateAsync(cluster.RootEndpoints);
-        await using var clients = new SteadyClients(cluster.RootEndpoints, new CallLog());
-        await clients.StartAsync(data);
-
-        Assert.All(cluster.Members, static member => Assert.True(member.Flags.Remove(Epoll)));
-        await SwitchToAsync(cluster, ServerTarget.EtcdNet, isPlanned: true);
-        await clients.CheckAsync();
-        await clients.VerifyAsync(CancellationToken.None);
-    }
-
     [Theory]
     [InlineData(nameof(InstallerSetups.Kubeadm))]
     [InlineData(nameof(InstallerSetups.Pigsty))]
@@ -117,7 +91,7 @@ public sealed class UpgradeTests
     [InlineData(nameof(InstallerSetups.Separate))]
     public async Task An_installers_cluster_is_upgraded_under_load_without_a_changed_setting(string installer)
     {
-        ServerTarget released = ServerTarget.ReleasedAt(PreviousRelease);
+        ServerTarget released = ServerTarget.PreviousRelease;
         await using ProcessCluster cluster =
             await ProcessCluster.CreateAsync(new() { Target = released, HasTls = true, MemoryMebibytes = 512 });
         await InstallerSetups.StartAsync(cluster, installer);

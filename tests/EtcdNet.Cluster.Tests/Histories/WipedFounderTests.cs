@@ -67,7 +67,7 @@ public sealed class WipedFounderTests
         ServerTarget old = callers switch
         {
             "this" => ServerTarget.EtcdNet,
-            "released" => ServerTarget.ReleasedAt("80d1ca7d"),
+            "released" => ServerTarget.PreviousRelease,
             _ => ServerTarget.Oracle,
         };
         await using var cluster = await ProcessCluster.StartAsync(new() { Target = old, Size = 1 });

@@ -1,5 +1,6 @@
 using System.Net;
 using System.Net.Security;
+using System.Net.Sockets;
 using System.Security.Cryptography.X509Certificates;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.Leasepb;
@@ -123,6 +124,26 @@ public sealed class PeerPortTests
         await old[2].LaunchAsync();
         await Deadline.UntilAsync(() => Task.FromResult(!old[2].IsRunning), ProcessCluster.Limit, "its exit");
         Assert.Contains("permanently removed", old[2].Server.Log);
+    }
+
+    /// <summary>A peer that does not know the member's certificate yet calls back before it responds.</summary>
+    [Fact]
+    public async Task A_restarted_member_listens_before_it_dials()
+    {
+        await using ProcessCluster cluster = await ProcessCluster.StartAsync(new() { Size = 2 });
+        foreach (ClusterMember member in cluster.Members)
+            await member.StopAsync();
+        using var peer = new TcpListener(IPAddress.Loopback, new Uri(cluster.Members[1].Place.PeerUrl).Port);
+        peer.Start();
+        using var limit = new CancellationTokenSource(ProcessCluster.Limit);
+        Task<Socket> dialled = peer.AcceptSocketAsync(limit.Token).AsTask();
+
+        await cluster.Members[0].LaunchAsync();
+
+        using Socket incoming = await dialled;
+        using var callback = new TcpClient();
+        await callback.ConnectAsync(IPAddress.Loopback, new Uri(cluster.Members[0].Place.PeerUrl).Port, limit.Token);
+        Assert.True(callback.Connected);
     }
 
     [Fact]

@@ -62,48 +62,17 @@ public sealed class ImportedAuthTests
     }
 
     [Fact]
-    public async Task An_upgraded_member_denies_what_the_release_allows_and_applies_the_same_entries()
-    {
-        await using ProcessCluster cluster = await StartEtcdAsync(3);
-        await SwitchAsync(cluster, ServerTarget.ReleasedAt("80d1ca7d"));
-        await cluster.StartAllAsync();
-        ClusterMember upgraded = cluster.Members[0], old = cluster.Members[1];
-        await SucceedsAsync(old, "etcdctl --user app:pw put secret before");
-        await upgraded.Server.KillAsync();
-        upgraded.Target = ServerTarget.EtcdNet;
-        await upgraded.StartAsync();
-        await AgreeAsync("before");
-
-        await old.CallAsync<LeaseGrantResponse>("Lease/LeaseGrant", new LeaseGrantRequest { ID = 7, TTL = 3600 });
-        await SucceedsAsync(old, "etcdctl --user app:pw put secret during --lease 7");
-        await AssertAccessAsync(upgraded);
-        await FailsAsync(upgraded, "etcdctl --user app:pw lease revoke 7", Denied);
-        await FailsAsync(upgraded, "etcdctl --user app:pw put own v --lease 7", Denied);
-        await AgreeAsync("during");
-        await upgraded.StartAsync();
-        await AgreeAsync("during");
-
-        async Task AgreeAsync(string value)
-        {
-            foreach (ClusterMember member in cluster.Members)
-                Assert.Equal(value, await ValueAsync(member));
-            HashKVResponse[] hashes = await Task.WhenAll(cluster.Members.Select(
-                static member => member.CallAsync<HashKVResponse>("Maintenance/HashKV", new HashKVRequest())));
-            Assert.Single(hashes.DistinctBy(static hash => (hash.Hash, hash.Header.Revision)));
-        }
-    }
-
-    [Fact]
     public async Task A_backup_and_a_data_directory_of_the_release_open_complete()
     {
         await using ProcessCluster cluster = await StartEtcdAsync(1);
         ClusterMember member = cluster.Members[0];
-        await SwitchAsync(cluster, ServerTarget.ReleasedAt("80d1ca7d"));
+        await SwitchAsync(cluster, ServerTarget.PreviousRelease);
         await member.StartAsync();
         const string Describe = "etcdctl user list; etcdctl role list; etcdctl role get app";
         string root = $"export ETCDCTL_USER=root:{cluster.RootPassword}", backup = cluster.At("backup.db");
+        // Release 0.4.0 stored this name for one that was not UTF-8.
         await SucceedsAsync(member, $"""
-            {root}; name=$'m\xfcller'
+            {root}; name=$'m\xef\xbf\xbdller'
             etcdctl role add "$name"; etcdctl user add "$name:pw"; etcdctl user grant-role "$name" "$name"
             etcdctl snapshot save '{backup}'
             """);

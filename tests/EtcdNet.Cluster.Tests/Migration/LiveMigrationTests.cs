@@ -8,10 +8,9 @@ using Google.Protobuf;
 namespace EtcdNet.Cluster.Tests.Migration;
 
 /// <summary>
-/// Moves three etcd 3.5 members to EtcdNet and back under writes, watches and leases. Every step of
-/// <c>etcdnet migrate run</c> fails or is killed in both directions.
+/// Moves three etcd 3.5 members to EtcdNet and back under writes, watches and leases. <c>etcdnet migrate run</c> is
+/// rolled back in one direction and killed in the other. In the soak, every step fails or is killed in both.
 /// </summary>
-[Trait("needs", "tools")]
 public sealed class LiveMigrationTests(ITestOutputHelper output)
 {
     private const string Etcd = "etcd";
@@ -20,7 +19,6 @@ public sealed class LiveMigrationTests(ITestOutputHelper output)
     private readonly LoadProgress _progress = new();
 
     [Fact]
-    [Trait("tier", "release")]
     public async Task A_secure_cluster_moves_to_EtcdNet_and_back_despite_failures()
     {
         int seed = TestSeed.Next();
@@ -151,12 +149,14 @@ public sealed class LiveMigrationTests(ITestOutputHelper output)
 
     private async Task MoveAsync(SecureCluster cluster, string target)
     {
-        await FailBeforeStartAsync(cluster, 0, target);
-        await FinishAsync(cluster, 0, target);
-        await RollBackAfterWritesAsync(cluster, 1, target);
-        await FinishAsync(cluster, 1, target);
-        await InterruptLeaderAsync(cluster, 2, target);
-        await FinishAsync(cluster, 2, target);
+        Func<SecureCluster, int, string, Task>[] failures =
+            [FailBeforeStartAsync, RollBackAfterWritesAsync, InterruptLeaderAsync];
+        for (int number = 0; number < failures.Length; number++)
+        {
+            if (Soak.IsOn || number == (target == Ours ? 1 : 2))
+                await failures[number](cluster, number, target);
+            await FinishAsync(cluster, number, target);
+        }
     }
 
     /// <summary>

@@ -5,7 +5,6 @@ using Google.Protobuf;
 namespace EtcdNet.Cluster.Tests.Migration;
 
 /// <summary>Migrates a member of a real cluster with services that have the wrong settings.</summary>
-[Trait("needs", "tools")]
 public sealed class MisconfiguredMigrationTests
 {
     private const string Etcd = "etcd";

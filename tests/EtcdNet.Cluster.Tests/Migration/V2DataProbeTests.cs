@@ -3,7 +3,6 @@ using EtcdNet.Testing.Processes;
 namespace EtcdNet.Cluster.Tests.Migration;
 
 /// <summary>Tests that <c>etcdnet migrate plan</c> finds the v2 keys of a real server.</summary>
-[Trait("needs", "tools")]
 public sealed class V2DataProbeTests
 {
     private const string Blocker = "the cluster has v2 data";

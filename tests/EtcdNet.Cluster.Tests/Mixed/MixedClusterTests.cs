@@ -10,9 +10,10 @@ namespace EtcdNet.Cluster.Tests.Mixed;
 
 /// <summary>
 /// Bootstraps a mixed etcd and EtcdNet cluster, then changes leaders, kills members and changes membership under load.
-/// After each step, all members must have the same history and hash. ETCDNET_MIXED_MINUTES (default 0) adds random
-/// steps for that long.
+/// After each step, all members must have the same history and hash. ETCDNET_MIXED_MINUTES (0, or 10 in the soak)
+/// adds random steps for that long.
 /// </summary>
+[DependsOnTime]
 public sealed class MixedClusterTests(ITestOutputHelper output)
 {
     private static ServerTarget Etcd => ServerTarget.Oracle with { Name = "the other kind" };
@@ -21,7 +22,7 @@ public sealed class MixedClusterTests(ITestOutputHelper output)
     public async Task Etcd_and_EtcdNet_are_members_of_one_cluster_in_every_role()
     {
         int seed = TestSeed.Next();
-        int minutes = TestSeed.Setting("ETCDNET_MIXED_MINUTES", 0);
+        int minutes = Soak.Size("ETCDNET_MIXED_MINUTES", 0, soak: 10);
         Tell($"seed {seed}, {minutes} minutes, with {Etcd.Binary}");
         // Keep the logs short, so that joining and restarted members usually need a snapshot.
         await using ProcessCluster cluster = await ProcessCluster.StartAsync(new()

@@ -11,7 +11,6 @@ namespace EtcdNet.Cluster.Tests.Observing;
 /// returns data. Covers the EtcdNet dashboard, etcd's "etcd by Prometheus", Pigsty's "etcd overview" and the alerts of
 /// etcd's mixin.
 /// </summary>
-[Trait("tier", "default")]
 public sealed class DashboardTests
 {
     private static readonly TimeSpan s_limit = TimeSpan.FromSeconds(120);

@@ -57,15 +57,10 @@ public sealed class KnownMetricsTests
             await ProcessCluster.StartAsync(new() { Flags = ["--metrics", "extensive"] });
         string text = "";
         using var http = new HttpClient { BaseAddress = cluster.Members[0].Server.ClientUrl };
-        // A member measures peer round-trip times shortly after it connects. As in etcd, it has a cluster version only
-        // after the leader has proposed one.
-        string[] late = ["\netcd_network_peer_round_trip_time_seconds_count{", "\netcd_cluster_version{"];
+        // A member measures peer round-trip times shortly after it connects.
         await Deadline.UntilAsync(
-            async () =>
-            {
-                text = await http.GetStringAsync("/metrics");
-                return late.All(text.Contains);
-            },
+            async () => (text = await http.GetStringAsync("/metrics"))
+                .Contains("\netcd_network_peer_round_trip_time_seconds_count{", StringComparison.Ordinal),
             s_limit);
         string[] lines = text.Split('\n');
         foreach ((string name, string type, string labels) in s_known.Select(static row => row.Data))

@@ -1,6 +1,7 @@
 using System.Text.RegularExpressions;
 using EtcdNet.Cluster.Tests.Deployment;
 using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Testing;
 using EtcdNet.Testing.Clients;
 using EtcdNet.Testing.Clusters;
 using EtcdNet.Testing.Processes;
@@ -12,7 +13,7 @@ namespace EtcdNet.Cluster.Tests.Overload;
 /// The default memory limits hold the clients that they held in 0.4.0: for the chart, the maximum of its budget, and
 /// for Compose, where the memory of the process decides, the documented figures.
 /// </summary>
-[Collection(nameof(RunsAlone))]
+[RunsAlone]
 public sealed partial class DefaultLimitTests
 {
     private static readonly ByteString s_key = ByteString.CopyFromUtf8("key");

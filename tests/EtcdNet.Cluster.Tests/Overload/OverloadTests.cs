@@ -8,14 +8,14 @@ using EtcdNet.Testing.Processes;
 namespace EtcdNet.Cluster.Tests.Overload;
 
 /// <summary>Overloads members that have real memory limits. docs/internals/testing.md lists the settings.</summary>
-[Collection(nameof(RunsAlone))]
+[RunsAlone]
 public sealed class OverloadTests(ITestOutputHelper output)
 {
     private const int UsualClients = 2000;
     private const int UsualSeconds = 20;
 
-    private readonly int _clients = TestSeed.Setting("ETCDNET_OVERLOAD_CLIENTS", UsualClients);
-    private readonly int _seconds = TestSeed.Setting("ETCDNET_OVERLOAD_SECONDS", UsualSeconds);
+    private readonly int _clients = Soak.Size("ETCDNET_OVERLOAD_CLIENTS", UsualClients, soak: UsualClients);
+    private readonly int _seconds = Soak.Size("ETCDNET_OVERLOAD_SECONDS", UsualSeconds, soak: 1200);
     private readonly string[] _kinds = (Environment.GetEnvironmentVariable("ETCDNET_OVERLOAD_KINDS") ?? "")
         .Split(',', StringSplitOptions.RemoveEmptyEntries);
 

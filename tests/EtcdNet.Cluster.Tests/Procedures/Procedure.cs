@@ -21,9 +21,6 @@ internal sealed record Step(string Name, string Script, int Host = 0)
 /// <param name="FirstAffected">The index of the first step that the mistake can affect; null without a mistake.</param>
 internal sealed record Row(Procedure Procedure, string Mistake, Step[] Steps, int? FirstAffected)
 {
-    /// <summary>Whether a later row makes the same mistake for another host.</summary>
-    public bool IsRepetition { get; init; }
-
     public override string ToString() => $"{Procedure.Name}: {Mistake}";
 }
 
@@ -111,10 +108,7 @@ internal sealed record Procedure(string Name, Step[] Steps)
         foreach ((int i, Step step) in Steps.Index())
         {
             Step[] before = Steps[..i], after = Steps[(i + 1)..];
-            var skipped = new Row(this, $"{step}, skipped", [.. before, .. after], i)
-            {
-                IsRepetition = after.Any(later => later.Name == step.Name),
-            };
+            var skipped = new Row(this, $"{step}, skipped", [.. before, .. after], i);
             yield return skipped;
             if (step.Host != 0)
             {

@@ -4,6 +4,7 @@ using System.Text.Json;
 using System.Text.RegularExpressions;
 using EtcdNet.Protocol;
 using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Testing;
 using EtcdNet.Testing.Clients;
 using EtcdNet.Testing.Processes;
 using Google.Protobuf;
@@ -31,30 +32,31 @@ public sealed partial class SingleMistakeTests(ITestOutputHelper output)
     private static readonly string[] s_unrelated =
         ["cpu", "fsync-latency", "peer-latency", "clock-offset", "leader-changes", "quota"];
 
+    /// <summary>The rows of an ordinary run: one mistake in each procedure, and one correct run.</summary>
+    private static readonly string[] s_usual =
+    [
+        "rotate: copy trust to 3, skipped", "move: member update 3, skipped",
+        "restore the latest state: copy the backups to 3, skipped",
+        "restore a snapshot: set the data aside on 3, skipped", "renew: copy the files to 3, outdated",
+        "revoke: copy the files to 3, skipped", "revoke: no mistake",
+    ];
+
     private static readonly TimeSpan s_patience = TimeSpan.FromSeconds(10);
 
     private static IEnumerable<Row> Rows => Procedure.All.SelectMany(static procedure => procedure.Rows());
 
     [Fact]
-    [Trait("tier", "release")]
     public Task Every_mistake_is_harmless_or_named()
     {
         string[]? parts = Environment.GetEnvironmentVariable("ETCDNET_MISTAKES")?.Split(';');
-        return RunAsync([.. Rows.Where(row => parts?.Any(row.ToString().Contains) ?? !row.IsRepetition)], Sites);
+        Row[] rows =
+            [.. Rows.Where(row => parts?.Any(row.ToString().Contains) ?? (Soak.IsOn || s_usual.Contains($"{row}")))];
+        Assert.InRange(rows.Length, parts is null ? s_usual.Length : 1, int.MaxValue);
+        return RunAsync(rows, Soak.IsOn ? Sites : 1);
     }
-
-    [Fact]
-    [Trait("tier", "release")]
-    public Task The_same_holds_for_the_other_hosts() =>
-        RunAsync([.. Rows.Where(static row => row.IsRepetition)], Sites);
-
-    [Fact]
-    public Task A_member_that_misses_a_revocation_is_named() => RunAsync(
-        [.. Rows.Where(static row => $"{row}" is "revoke: no mistake" or "revoke: copy the files to 3, skipped")], 1);
 
     private async Task RunAsync(Row[] rows, int sites)
     {
-        Assert.NotEmpty(rows);
         ConcurrentQueue<Row> waiting = new(rows);
         ConcurrentQueue<string> failures = [];
         await Task.WhenAll(Enumerable.Range(0, Math.Min(sites, rows.Length)).Select(async _ =>

@@ -30,7 +30,7 @@ public sealed class MixedReplicaTests
     [Fact]
     public async Task Older_members_apply_a_new_learner_and_a_second_is_refused_beside_etcd()
     {
-        ServerTarget previous = ServerTarget.ReleasedAt(UpgradeTests.PreviousRelease);
+        ServerTarget previous = ServerTarget.PreviousRelease;
         await using ProcessCluster cluster = await ProcessCluster.StartAsync(new()
         {
             Targets = [ServerTarget.EtcdNet, ServerTarget.Oracle, previous], Flags = [AddsAtOnce], Configure = Raise,

@@ -10,17 +10,14 @@ namespace EtcdNet.Cluster.Tests.Replicas;
 /// Verifies the histories of clients that know only two replicas, while those and the three voters are killed and cut
 /// off. All connections use mutual TLS, and authentication is enabled.
 /// </summary>
-[Collection(nameof(RunsAlone))]
+[DependsOnTime]
 public sealed class ReplicaHistoryTests(ITestOutputHelper output)
 {
     private const int SomeWrites = 40;
 
     [Fact]
-    public Task Histories_on_replicas_are_linearizable_under_kills_and_partitions() => RunAsync(rounds: 1);
-
-    [Fact]
-    [Trait("tier", "release")]
-    public Task Histories_on_replicas_stay_linearizable_for_many_rounds() => RunAsync(rounds: 6);
+    public Task Histories_on_replicas_are_linearizable_under_kills_and_partitions() =>
+        RunAsync(Soak.Size("ETCDNET_REPLICA_ROUNDS", 1, soak: 6));
 
     private static async Task KillAsync(ClusterMember member, LoadProgress progress)
     {

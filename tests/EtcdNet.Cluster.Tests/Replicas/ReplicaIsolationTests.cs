@@ -1,6 +1,7 @@
 using EtcdNet.Cluster.Tests.Histories;
 using EtcdNet.Protocol;
 using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Testing;
 using EtcdNet.Testing.Clusters;
 using EtcdNet.Testing.Load;
 using EtcdNet.Testing.Processes;
@@ -10,7 +11,7 @@ using static EtcdNet.Cluster.Tests.Replicas.ReplicaSteps;
 namespace EtcdNet.Cluster.Tests.Replicas;
 
 /// <summary>Harms a replica in one way after another, while clients write and read on each of three voters.</summary>
-[Collection(nameof(RunsAlone))]
+[DependsOnTime]
 public sealed class ReplicaIsolationTests(ITestOutputHelper output)
 {
     /// <summary>Together, the values of one fault exceed the socket buffers of a replica that does not read.</summary>

@@ -19,7 +19,8 @@ public sealed class PermissionTests(ITestOutputHelper output)
     [Fact]
     public async Task Everybody_may_do_what_the_rules_say_and_nothing_else()
     {
-        int seed = TestSeed.Next(), count = TestSeed.Setting("ETCDNET_PERMISSION_CHECKS", 1_000);
+        int seed = TestSeed.Next();
+        int count = Soak.Size("ETCDNET_PERMISSION_CHECKS", 1_000, soak: 20_000);
         await using var server = await ServerProcess.StartAsync(null, null, "--bcrypt-cost", "4");
         output.WriteLine($"seed {seed}, {server.Target.Name}");
         using var asked = new ServerUnderQuestion(server);

@@ -8,7 +8,6 @@ using EtcdNet.Testing.Processes;
 namespace EtcdNet.Conformance.Commands;
 
 /// <summary>Causes real connection failures and checks that the error names the cause and the flag.</summary>
-[Trait("needs", "tools")]
 public sealed class ClientErrorTests
 {
     [Theory]

@@ -10,7 +10,6 @@ using EtcdNet.Testing.Processes;
 namespace EtcdNet.Conformance.Commands;
 
 /// <summary>Compares <c>put</c>, <c>get</c>, <c>del</c> and <c>watch</c> with etcdctl, on EtcdNet and etcd.</summary>
-[Trait("needs", "tools")]
 public sealed class KeyCommandTests
 {
     private static readonly TimeSpan s_limit = TimeSpan.FromSeconds(60);

@@ -87,7 +87,6 @@ public sealed class LocalClusterFailoverTests : IDisposable
     }
 
     [Fact]
-    [Trait("needs", "tools")]
     public async Task A_background_job_keeps_running_and_takes_commands_in_the_foreground()
     {
         ServerTarget.RequireEtcdNet();

@@ -5,7 +5,6 @@ using EtcdNet.Testing.Processes;
 namespace EtcdNet.Conformance.Commands;
 
 /// <summary>Tests the progress output of long operations, through a pty and through pipes.</summary>
-[Trait("needs", "tools")]
 public sealed class ProgressTests : IDisposable
 {
     private static readonly TimeSpan s_limit = TimeSpan.FromSeconds(60);

@@ -4,7 +4,6 @@ using EtcdNet.Testing.Processes;
 namespace EtcdNet.Conformance.Commands;
 
 /// <summary>Tests what the executable prints on a pty and in a pipe.</summary>
-[Trait("needs", "tools")]
 public sealed class TerminalTests
 {
     private static readonly TimeSpan s_limit = TimeSpan.FromSeconds(60);

@@ -24,7 +24,7 @@ public sealed class ConfigurationTests(ITestOutputHelper output)
         ConfigurationCase[] cases =
         [
             .. installed, .. UrlCases.All, .. KnownDifferences.All.SelectMany(static known => known.Examples),
-            .. Enumerable.Range(1, TestSeed.Setting("ETCDNET_CONFIGURATIONS", Usual)).Select(generator.Next),
+            .. Enumerable.Range(1, Soak.Size("ETCDNET_CONFIGURATIONS", Usual, soak: 10 * Usual)).Select(generator.Next),
         ];
         var refused = new ConcurrentBag<ConfigurationCase>();
         Difference[] differences = await CompareAsync(cases, refused.Add);

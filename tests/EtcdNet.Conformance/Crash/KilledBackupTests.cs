@@ -30,7 +30,7 @@ public sealed class KilledBackupTests(ITestOutputHelper output) : IDisposable
         await ServerContents.FoundAsync(client, random, 20_000);
         (long compacted, long last) = await ServerContents.FillAsync(client, random, 20_000, txns: 40);
         string expected = await ServerContents.ReportAsync(client, compacted + 1, last);
-        int rounds = TestSeed.Setting("ETCDNET_KILL_ROUNDS", 3);
+        int rounds = Soak.Size("ETCDNET_KILL_ROUNDS", 3, soak: 20);
         for (int round = 0; round < rounds; round++)
         {
             // The second half of the file is written too quickly to observe.

@@ -9,7 +9,6 @@ using Google.Protobuf;
 namespace EtcdNet.Conformance.Diagnostics;
 
 /// <summary>The doctor with members that differ in their versions or their data.</summary>
-[Trait("needs", "tools")]
 public sealed class DoctorAgreementTests
 {
     private const string NoStateCheck = "--etcdnet-state-check-interval=0";

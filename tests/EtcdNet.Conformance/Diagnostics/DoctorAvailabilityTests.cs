@@ -7,7 +7,6 @@ using EtcdNet.Testing.Processes;
 namespace EtcdNet.Conformance.Diagnostics;
 
 /// <summary>The doctor with members that run, but are stalled, cut off or out of its reach.</summary>
-[Trait("needs", "tools")]
 public sealed class DoctorAvailabilityTests
 {
     [Theory]

@@ -8,7 +8,6 @@ using EtcdNet.Testing.Processes;
 namespace EtcdNet.Conformance.Diagnostics;
 
 /// <summary>Status and doctor in clusters that are healthy, grow, or lose members.</summary>
-[Trait("needs", "tools")]
 public sealed class DoctorClusterTests
 {
     private static readonly string[] s_checks =

@@ -5,7 +5,6 @@ using EtcdNet.Testing.Processes;
 namespace EtcdNet.Conformance.Diagnostics;
 
 /// <summary>Status and doctor on separate and diverged clusters.</summary>
-[Trait("needs", "tools")]
 public sealed class DoctorHistoryTests
 {
     [Theory]

@@ -4,7 +4,6 @@ using EtcdNet.Testing.Processes;
 namespace EtcdNet.Conformance.Diagnostics;
 
 /// <summary>Status, health and doctor on members with <c>--etcdnet-join</c>.</summary>
-[Trait("needs", "tools")]
 public sealed class DoctorJoinTests
 {
     [Fact]

@@ -5,7 +5,6 @@ using EtcdNet.Testing.Processes;
 namespace EtcdNet.Conformance.Diagnostics;
 
 /// <summary>The commands in clusters with replicas and arbiters.</summary>
-[Trait("needs", "tools")]
 public sealed class DoctorRoleTests
 {
     [Fact]

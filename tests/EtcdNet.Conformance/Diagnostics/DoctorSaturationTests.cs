@@ -1,6 +1,7 @@
 using System.Text.RegularExpressions;
 using EtcdNet.Benchmarks.Http2;
 using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Testing;
 using EtcdNet.Testing.Clients;
 using EtcdNet.Testing.Processes;
 using Google.Protobuf;
@@ -8,9 +9,7 @@ using Google.Protobuf;
 namespace EtcdNet.Conformance.Diagnostics;
 
 /// <summary>A member that lacks CPU time. The load would disturb other tests, so these run alone.</summary>
-[CollectionDefinition(nameof(DoctorSaturationTests), DisableParallelization = true)]
-[Collection(nameof(DoctorSaturationTests))]
-[Trait("needs", "tools")]
+[RunsAlone]
 public sealed class DoctorSaturationTests
 {
     private const string Put = "/etcdserverpb.KV/Put";

@@ -6,7 +6,6 @@ using EtcdNet.Testing.Processes;
 namespace EtcdNet.Conformance.Diagnostics;
 
 /// <summary>Status and doctor with authentication and TLS.</summary>
-[Trait("needs", "tools")]
 public sealed class DoctorSecurityTests
 {
     [Theory]

@@ -7,7 +7,6 @@ namespace EtcdNet.Conformance.Diagnostics;
 /// The doctor with files that are broken, differ or are outdated. Three members with mutual TLS, authentication and a
 /// memory limit run from the files of <c>etcdnet init</c>, and hosts/NAME stands for a host's /etc/etcdnet.
 /// </summary>
-[Trait("needs", "tools")]
 public sealed class DoctorSettingsTests : IAsyncLifetime
 {
     private const string Shell = """

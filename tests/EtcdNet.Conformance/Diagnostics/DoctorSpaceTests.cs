@@ -8,7 +8,6 @@ using EtcdNet.Testing.Processes;
 namespace EtcdNet.Conformance.Diagnostics;
 
 /// <summary>The doctor names the cause of each NOSPACE alarm, and its fix makes writes work again.</summary>
-[Trait("needs", "tools")]
 public sealed class DoctorSpaceTests
 {
     private const long Quota = 8 << 20;

@@ -1,5 +1,6 @@
 using EtcdNet.Protocol;
 using EtcdNet.Protocol.Etcdnetpb;
+using EtcdNet.Testing;
 using EtcdNet.Testing.Clients;
 using EtcdNet.Testing.Clusters;
 using EtcdNet.Testing.Processes;
@@ -7,7 +8,7 @@ using EtcdNet.Testing.Processes;
 namespace EtcdNet.Conformance.Diagnostics;
 
 /// <summary>The doctor with a member whose Raft loop, replication or store has failed while it keeps running.</summary>
-[Trait("needs", "tools")]
+[DependsOnTime]
 public sealed class DoctorStallTests
 {
     private static readonly string s_large = new('v', 1_000_000);

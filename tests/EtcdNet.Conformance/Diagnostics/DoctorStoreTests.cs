@@ -8,7 +8,6 @@ using Google.Protobuf;
 namespace EtcdNet.Conformance.Diagnostics;
 
 /// <summary>The doctor with a full prefix, a long history, slow watchers and failing backups.</summary>
-[Trait("needs", "tools")]
 public sealed class DoctorStoreTests
 {
     private static readonly string s_largeValue = new('x', 32 << 10);

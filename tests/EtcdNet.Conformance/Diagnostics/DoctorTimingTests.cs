@@ -1,4 +1,5 @@
 using EtcdNet.Cluster.Tests.Faults;
+using EtcdNet.Testing;
 using EtcdNet.Testing.Clients;
 using EtcdNet.Testing.Clusters;
 using EtcdNet.Testing.Processes;
@@ -6,7 +7,7 @@ using EtcdNet.Testing.Processes;
 namespace EtcdNet.Conformance.Diagnostics;
 
 /// <summary>The doctor with slow links, slow disks and wrong clocks.</summary>
-[Trait("needs", "tools")]
+[DependsOnTime]
 public sealed class DoctorTimingTests
 {
     [Fact]

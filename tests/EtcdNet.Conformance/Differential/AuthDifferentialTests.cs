@@ -21,7 +21,7 @@ public sealed class AuthDifferentialTests(ITestOutputHelper output)
     [Fact]
     public async Task Users_may_do_what_etcd_lets_them_do()
     {
-        int count = TestSeed.Setting("ETCDNET_DIFFERENTIAL_REQUESTS", 20_000) / 4;
+        int count = Soak.Size("ETCDNET_DIFFERENTIAL_REQUESTS", 20_000, soak: 200_000) / 4;
         int seed = TestSeed.Next();
         // Use the minimum bcrypt cost, since this test is about permissions and not password strength.
         await using World world = await World.StartAsync(ServerTarget.UnderTest, seed, Clients, "--bcrypt-cost", "4", "--auth-token", "simple");

@@ -20,7 +20,7 @@ public sealed class DifferentialTests(ITestOutputHelper output)
     [Fact]
     public async Task Random_sessions_get_the_answers_of_etcd()
     {
-        int count = TestSeed.Setting("ETCDNET_DIFFERENTIAL_REQUESTS", Usual);
+        int count = Soak.Size("ETCDNET_DIFFERENTIAL_REQUESTS", Usual, soak: 200_000);
         int seed = TestSeed.Next();
         await using World world = await World.StartAsync(ServerTarget.UnderTest, seed, SessionRunner.Clients + 1);
         output.WriteLine($"seed {seed}, {count} requests, {world.Right.Server.Target.Name} against {world.Left.Server.Target.Name}");

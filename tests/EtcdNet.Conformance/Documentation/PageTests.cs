@@ -29,7 +29,7 @@ public sealed class PageTests
         new Mark("etcdnet watch") { Until = "PUT" },
         new Mark("src/packaging/package") { NotHere = "the tests of the packages have made them" },
         new Mark("docker") { NotHere = "there is no container engine; the image is started by its own test" },
-        new Mark("tests/run") { NotHere = "it is what runs this" },
+        new Mark("dotnet test") { NotHere = "tests/run has already run it" },
         new Mark("etcdnet local-cluster") { Until = "Ctrl+C" });
 
     [Fact]

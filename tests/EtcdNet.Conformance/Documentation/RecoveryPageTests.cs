@@ -1,12 +1,14 @@
 using EtcdNet.Conformance.Packages;
+using EtcdNet.Testing;
 using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Conformance.Documentation;
 
 /// <summary>Runs the manual's procedures as root on hosts that <c>etcdnet init</c> has set up.</summary>
-[Trait("needs", "tools")]
 public sealed class RecoveryPageTests
 {
+    public static TheoryData<string> Ways => [.. Soak.Rows(["recover"], "snapshot")];
+
     [Fact]
     public Task Each_procedure_keeps_the_keys_the_owner_of_the_files_and_authentication() => FollowAsync(
         "recover-hosts",
@@ -14,19 +16,15 @@ public sealed class RecoveryPageTests
         "operations/secure-maintenance");
 
     [Theory]
-    [Trait("tier", "release")]
-    [InlineData("snapshot")]
-    [InlineData("recover")]
+    [MemberData(nameof(Ways))]
     public Task An_arbiter_and_a_replica_are_set_up_and_the_replica_becomes_the_cluster(string way) =>
         FollowAsync($"topology-hosts {way}", "operations/topologies", "operations/secure-maintenance");
 
     [Fact]
-    [Trait("tier", "release")]
     public Task Kubernetes_lists_the_store_after_each_restore_with_automatic_joining() =>
         FollowAsync("joining-hosts", "operations/recovery");
 
     [Fact]
-    [Trait("tier", "release")]
     public Task Kubernetes_lists_lost_objects_after_a_restore_that_keeps_the_revisions() => FollowAsync("stale-hosts");
 
     private static async Task FollowAsync(string command, params string[] pages)

@@ -43,7 +43,6 @@ public sealed class SecureMaintenanceTests : IAsyncLifetime
     }
 
     [Fact]
-    [Trait("tier", "release")]
     public async Task The_cas_and_members_change_without_a_failed_write()
     {
         ServerTarget.RequireEtcdNet();

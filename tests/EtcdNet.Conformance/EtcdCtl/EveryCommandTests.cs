@@ -15,7 +15,7 @@ public sealed class EveryCommandTests
         ["elect"] = nameof(LeaseCommandTests.An_observer_sees_one_leader_after_the_other),
         ["make-mirror"] = nameof(ClusterCommandTests.A_mirror_leads_to_a_real_etcd_and_back),
         ["check datascale"] = nameof(ClusterCommandTests.Check_datascale_stores_what_it_wants_and_cleans_up),
-        ["check perf"] = nameof(CheckPerfTests.It_writes_for_a_minute_reports_and_cleans_up),
+        ["check perf"] = nameof(LinkCheckTests.A_whole_check_reports_and_cleans_up),
         ["snapshot save"] = nameof(Maintenance.SnapshotTests.A_real_etcd_goes_on_from_a_snapshot),
     };
 

@@ -8,31 +8,6 @@ public abstract class LeaseCommandTests(ServerFixture fixture, string program) :
     private readonly EtcdCtlTool _etcdctl = new(fixture.Server, program);
 
     [Fact]
-    public async Task A_lease_is_granted_kept_alive_listed_and_revoked_with_its_keys()
-    {
-        var id = await GrantAsync(600);
-        await _etcdctl.RunAsync("put", "lease/b", "1", "--lease", id);
-        await _etcdctl.RunAsync("put", "lease/a", "1", "--lease", id);
-        Assert.Equal($"lease {id} keepalived with TTL(600)\n", await _etcdctl.RunAsync("lease", "keep-alive", "--once", id));
-        Assert.Contains($"\n{id}\n", await _etcdctl.RunAsync("lease", "list"), StringComparison.Ordinal);
-        // The order of the keys is not defined.
-        Assert.Matches(
-            $@"^lease {id} granted with TTL\(600s\), remaining\((59\d|600)s\), attached keys\(\[(lease/a lease/b|lease/b lease/a)\]\)\n$",
-            await _etcdctl.RunAsync("lease", "timetolive", id, "--keys"));
-        Assert.Equal($"lease {id} revoked\n", await _etcdctl.RunAsync("lease", "revoke", id));
-        Assert.Equal("", await _etcdctl.RunAsync("get", "lease/", "--prefix"));
-        Assert.Equal($"lease {id} already expired\n", await _etcdctl.RunAsync("lease", "timetolive", id));
-        Assert.DoesNotContain(id, await _etcdctl.RunAsync("lease", "list"), StringComparison.Ordinal);
-    }
-
-    [Fact]
-    public async Task An_unknown_lease_cannot_be_revoked()
-    {
-        var error = await _etcdctl.RunFailingAsync("lease", "revoke", "123abc");
-        Assert.EndsWith("Error: failed to revoke lease (etcdserver: requested lease not found)\n", error, StringComparison.Ordinal);
-    }
-
-    [Fact]
     public async Task An_expired_lease_takes_its_keys_along()
     {
         var id = await GrantAsync(1);

@@ -41,7 +41,6 @@ public sealed partial class LinkCheckTests
         ServerTarget.EtcdNet, "stopped INT etcdctl check perf --auto-defrag; echo \"exit $?\"; left", 0);
 
     [Fact]
-    [Trait("tier", "release")]
     public Task A_whole_check_reports_and_cleans_up() =>
         CompareAsync(ServerTarget.EtcdNet, "etcdctl check perf --auto-defrag; echo \"exit $?\"; left", 0);
 

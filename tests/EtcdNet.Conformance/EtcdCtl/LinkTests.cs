@@ -1,4 +1,5 @@
 using System.Text.RegularExpressions;
+using EtcdNet.Testing;
 using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Conformance.EtcdCtl;
@@ -24,14 +25,16 @@ public sealed partial class LinkTests
         }
     }
 
+    public static TheoryData<string, string> SessionsOnEtcd =>
+        [.. Soak.Rows([("cluster", "")], Sessions.Select(static row => row.Data))];
+
     [Theory]
     [MemberData(nameof(Sessions))]
     public Task The_link_does_what_etcdctl_does(string file, string format) =>
         CompareAsync(ServerTarget.EtcdNet, file, format);
 
     [Theory]
-    [Trait("tier", "release")]
-    [MemberData(nameof(Sessions))]
+    [MemberData(nameof(SessionsOnEtcd))]
     public Task The_same_holds_with_etcd_as_the_server(string file, string format) =>
         CompareAsync(ServerTarget.Oracle, file, format);
 

@@ -1,5 +1,6 @@
 using System.Globalization;
 using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Testing;
 using EtcdNet.Testing.Clusters;
 using EtcdNet.Testing.Load;
 using EtcdNet.Testing.Processes;
@@ -7,8 +8,8 @@ using Google.Protobuf;
 
 namespace EtcdNet.Conformance.Faults;
 
-/// <summary>Runs the same scenario on etcd and on this build, and fails if a real client does worse here.</summary>
-[Trait("needs", "tools")]
+/// <summary>Runs real clients through faults, and fails if one does worse on this build than on etcd.</summary>
+[DependsOnTime]
 public sealed class ClientComparisonTests(ITestOutputHelper output)
 {
     private const string Pause = "pause-";
@@ -20,45 +21,30 @@ public sealed class ClientComparisonTests(ITestOutputHelper output)
         Cancellations,
     ];
 
-    /// <summary>Every scenario on every route. Clients log in on half of the rows.</summary>
-    public static TheoryData<string, Route, bool> AllRows()
-    {
-        TheoryData<string, Route, bool> rows = [];
-        foreach ((int index, string scenario) in s_scenarios.Index())
-        {
-            foreach (Route route in Enum.GetValues<Route>())
-                rows.Add(scenario, route, (index + (int)route) % 2 == 1);
-        }
-        return rows;
-    }
+    /// <summary>The soak has every scenario on every route. Clients log in on half of those rows.</summary>
+    public static TheoryData<string, Route, bool> Rows =>
+    [
+        .. Soak.Rows(
+            [("pause-13", Route.One, true), (Cancellations, Route.One, false)],
+            from scenario in s_scenarios.Index()
+            from route in Enum.GetValues<Route>()
+            select (scenario.Item, route, (scenario.Index + (int)route) % 2 == 1)),
+    ];
+
+    public static TheoryData<string> SituationRows =>
+    [
+        .. Soak.Rows(
+            ["replacement-during-failure"], "repeated-join", "late-third-member", "four-of-five", "ipv6", "dead-ipv6",
+            "swapped-addresses", "nat", "distance"),
+    ];
 
     [Theory]
-    [InlineData("pause-4", Route.One, false)]
-    [InlineData("pause-13", Route.One, false)]
+    [MemberData(nameof(Rows))]
     public Task No_client_does_worse_than_on_etcd(string scenario, Route route, bool hasLogin) =>
-        CompareAsync(scenario, route, hasLogin, hasKubernetes: false);
-
-    [Fact]
-    public Task Cancellations_and_short_deadlines_end_only_their_own_calls() =>
-        CompareAsync(Cancellations, Route.One, hasLogin: false, hasKubernetes: true);
-
-    [Theory]
-    [Trait("tier", "release")]
-    [MemberData(nameof(AllRows))]
-    public Task No_client_does_worse_in_any_scenario(string scenario, Route route, bool hasLogin) =>
         CompareAsync(scenario, route, hasLogin, hasKubernetes: !hasLogin);
 
     [Theory]
-    [Trait("tier", "release")]
-    [InlineData("replacement-during-failure")]
-    [InlineData("repeated-join")]
-    [InlineData("late-third-member")]
-    [InlineData("four-of-five")]
-    [InlineData("ipv6")]
-    [InlineData("dead-ipv6")]
-    [InlineData("swapped-addresses")]
-    [InlineData("nat")]
-    [InlineData("distance")]
+    [MemberData(nameof(SituationRows))]
     public Task A_running_majority_serves_in_every_situation(string situation) =>
         CompareAsync(server => Situations.RunAsync(situation, server));
 
@@ -133,9 +119,10 @@ public sealed class ClientComparisonTests(ITestOutputHelper output)
     private async Task CompareAsync(Func<ServerTarget, Task<List<string>>> run)
     {
         ServerTarget.RequireEtcdNet();
-        ServerTarget[] servers = [ServerTarget.Oracle, ServerTarget.UnderTest];
+        // No client fails on etcd in the rows of an ordinary run, so only the soak needs to ask it.
+        Task<List<string>> onEtcd = Soak.IsOn ? run(ServerTarget.Oracle) : Task.FromResult<List<string>>([]);
 
-        List<string>[] failures = await Task.WhenAll(servers.Select(run));
+        List<string>[] failures = await Task.WhenAll(onEtcd, run(ServerTarget.UnderTest));
 
         output.WriteLine($"etcd: {string.Join(", ", failures[0])}\nEtcdNet: {string.Join(", ", failures[1])}");
         Assert.Empty(failures[1].Except(failures[0]));

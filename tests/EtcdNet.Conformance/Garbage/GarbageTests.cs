@@ -29,7 +29,7 @@ public sealed class GarbageTests(ITestOutputHelper output)
     [Fact]
     public async Task An_honest_client_is_served_while_others_send_garbage()
     {
-        var seconds = int.Parse(Environment.GetEnvironmentVariable("ETCDNET_GARBAGE_SECONDS") ?? "15", CultureInfo.InvariantCulture);
+        int seconds = Soak.Size("ETCDNET_GARBAGE_SECONDS", 15, soak: 120);
         output.WriteLine($"seed {_seed}");
         await using var server = await ServerProcess.StartAsync(ServerTarget.EtcdNet);
         using var end = new CancellationTokenSource(TimeSpan.FromSeconds(seconds));

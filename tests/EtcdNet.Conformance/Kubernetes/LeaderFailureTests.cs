@@ -1,5 +1,6 @@
 using System.Net;
 using System.Text.Json;
+using EtcdNet.Testing;
 using EtcdNet.Testing.Clusters;
 using EtcdNet.Testing.Processes;
 
@@ -9,6 +10,7 @@ namespace EtcdNet.Conformance.Kubernetes;
 /// Runs an old and a new API server on three members with mutual TLS, and one on a replica alone. All have default
 /// settings.
 /// </summary>
+[DependsOnTime]
 public sealed class LeaderFailureTests
 {
     private const string Path = "/api/v1/namespaces/kube-system/secrets";

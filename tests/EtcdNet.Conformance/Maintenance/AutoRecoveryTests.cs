@@ -78,7 +78,6 @@ public sealed class AutoRecoveryTests
     }
 
     [Fact]
-    [Trait("needs", "tools")]
     public async Task An_etcd_learner_is_promoted_and_etcd_members_block_the_disarm()
     {
         await using ProcessCluster group = await ProcessCluster.StartAsync(new()

@@ -6,7 +6,6 @@ namespace EtcdNet.Conformance.Packages;
 public sealed class ReleaseTests
 {
     [Fact]
-    [Trait("tier", "release")]
     public async Task A_release_has_every_package_with_checksums_and_dependencies()
     {
         ServerTarget.RequireNative();

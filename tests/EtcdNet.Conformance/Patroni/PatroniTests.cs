@@ -1,6 +1,7 @@
 using System.Runtime.Versioning;
 using EtcdNet.Conformance.EtcdCtl;
 using EtcdNet.Conformance.Tls;
+using EtcdNet.Testing;
 using EtcdNet.Testing.Certificates;
 using EtcdNet.Testing.Clusters;
 using EtcdNet.Testing.Processes;
@@ -14,29 +15,29 @@ namespace EtcdNet.Conformance.Patroni;
 [SupportedOSPlatform("linux")]
 public static class PatroniTests
 {
-    /// <summary>Without TLS or authentication. Each case has its own class so that both run concurrently.</summary>
-    public sealed class Plain
+    /// <summary>Each case has its own class so that both run concurrently.</summary>
+    public sealed class SoleMember
     {
-        [Fact]
-        [Trait("tier", "release")]
-        public async Task It_elects_fails_over_switches_over_and_outlives_the_death_of_etcd()
-        {
-            await using var etcd = await ServerProcess.StartAsync();
-            await RunAsync(etcd, new PatroniCluster(etcd.Endpoint, null, null));
-        }
-    }
+        public static TheoryData<bool> Rows => [.. Soak.Rows([true], false)];
 
-    /// <summary>Both members lose their tokens when etcd is killed, and must authenticate again.</summary>
-    public sealed class Secure
-    {
-        [Fact]
-        public async Task Failover_also_works_with_certificates_and_a_password()
+        /// <summary>With a password, both nodes lose their tokens when etcd is killed, and must log in again.</summary>
+        [Theory]
+        [MemberData(nameof(Rows))]
+        public async Task It_elects_fails_over_switches_over_and_outlives_the_death_of_etcd(bool isSecure)
         {
-            using var authority = new TestCertificates();
-            await using var etcd = await SecureServer.StartAsync(
-                ServerTarget.UnderTest, authority, "--trusted-ca-file", authority.Authority, "--client-cert-auth");
-            await EnableAuthAsync(new EtcdCtlTool(etcd.Process, EtcdCtlPrograms.Debian), "secret");
-            await RunAsync(etcd.Process, new PatroniCluster(new Uri(etcd.Url).Authority, "secret", authority));
+            if (isSecure)
+            {
+                using var authority = new TestCertificates();
+                await using var etcd = await SecureServer.StartAsync(
+                    ServerTarget.UnderTest, authority, "--trusted-ca-file", authority.Authority, "--client-cert-auth");
+                await EnableAuthAsync(new EtcdCtlTool(etcd.Process, EtcdCtlPrograms.Debian), "secret");
+                await RunAsync(etcd.Process, new PatroniCluster(new Uri(etcd.Url).Authority, "secret", authority));
+            }
+            else
+            {
+                await using var etcd = await ServerProcess.StartAsync();
+                await RunAsync(etcd, new PatroniCluster(etcd.Endpoint, null, null));
+            }
         }
     }
 
@@ -44,7 +45,6 @@ public static class PatroniTests
     public sealed class Replica
     {
         [Fact]
-        [Trait("tier", "release")]
         public async Task It_needs_only_a_replica_and_outlives_the_leader_of_etcd()
         {
             ServerTarget.RequireEtcdNet();

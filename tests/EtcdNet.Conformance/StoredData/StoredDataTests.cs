@@ -196,6 +196,7 @@ public sealed class StoredDataTests
     [InlineData("b3b6301")]
     [InlineData("0351769")]
     [InlineData("80d1ca7")]
+    [InlineData("5998b6a")]
     public async Task The_v2_store_and_the_backups_of_every_release_are_complete(string commit)
     {
         ServerTarget.RequireEtcdNet();

@@ -34,7 +34,7 @@ public sealed class KilledTakeoverTests(ITestOutputHelper output) : IDisposable
         string expected = await ServerContents.ReportAsync(client, compacted + 1, last);
         await etcd.TerminateAsync();
         int kills = 0;
-        for (int round = TestSeed.Setting("ETCDNET_KILL_ROUNDS", 3); round > 0; round--)
+        for (int round = Soak.Size("ETCDNET_KILL_ROUNDS", 3, soak: 20); round > 0; round--)
         {
             string directory = await _etcd.CopyAsync(etcd, $"round{round}");
             await using ServerProcess member = _etcd.Create(ServerTarget.UnderTest, directory);

@@ -89,7 +89,6 @@ public sealed partial class V2AuthTests
         """;
 
     [Fact]
-    [Trait("needs", "tools")]
     public async Task Responses_match_etcd_except_for_its_authorization_bugs()
     {
         ServerTarget.RequireEtcdNet();

@@ -21,7 +21,7 @@ public sealed class V2DifferentialTests(ITestOutputHelper output)
     [Fact]
     public async Task Random_sessions_get_the_same_responses_as_from_etcd()
     {
-        var requests = TestSeed.Setting("ETCDNET_V2_REQUESTS", DefaultRequests);
+        var requests = Soak.Size("ETCDNET_V2_REQUESTS", DefaultRequests, soak: 10 * DefaultRequests);
         var seed = TestSeed.Next();
         var target = ServerTarget.Oracle;
         output.WriteLine($"seed {seed}, {requests} requests");

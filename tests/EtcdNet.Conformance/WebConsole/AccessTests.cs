@@ -7,7 +7,6 @@ namespace EtcdNet.Conformance.WebConsole;
 
 /// <summary>Changes users and roles. That would invalidate the shared tokens, so each test has a member.</summary>
 [Collection(ConsoleFixture.Name)]
-[Trait("needs", "tools")]
 public sealed class AccessTests(ConsoleFixture console)
 {
     private const string Role = ConsoleScenario.Markup;

@@ -5,7 +5,6 @@ namespace EtcdNet.Conformance.WebConsole;
 
 /// <summary>Checks that the editor keeps what the user typed, and stores only what the user reviewed.</summary>
 [Collection(ConsoleFixture.Name)]
-[Trait("needs", "tools")]
 public sealed class DraftTests(ConsoleFixture console)
 {
     private ConsoleScenario Cluster => console.Open;

@@ -8,7 +8,6 @@ namespace EtcdNet.Conformance.WebConsole;
 
 /// <summary>Keeps the console open while members fail.</summary>
 [Collection(ConsoleFixture.Name)]
-[Trait("needs", "tools")]
 public sealed class FailoverTests(ConsoleFixture console) : IAsyncLifetime
 {
     private ConsoleScenario Cluster => console.Open;

@@ -9,7 +9,6 @@ namespace EtcdNet.Conformance.WebConsole;
 
 /// <summary>Reads and writes keys in the console's Keys view.</summary>
 [Collection(ConsoleFixture.Name)]
-[Trait("needs", "tools")]
 public sealed class KeyTests(ConsoleFixture console)
 {
     private ConsoleScenario Cluster => console.Open;

@@ -8,7 +8,6 @@ namespace EtcdNet.Conformance.WebConsole;
 
 /// <summary>Shows the values that a real kube-apiserver has stored.</summary>
 [Collection(ConsoleFixture.Name)]
-[Trait("needs", "tools")]
 public sealed class KubernetesValueTests(ConsoleFixture console)
 {
     [Fact]

@@ -7,7 +7,6 @@ namespace EtcdNet.Conformance.WebConsole;
 
 /// <summary>Checks that searches, sums and long lists are complete.</summary>
 [Collection(ConsoleFixture.Name)]
-[Trait("needs", "tools")]
 public sealed class ListTests(ConsoleFixture console)
 {
     private ConsoleScenario Cluster => console.Open;

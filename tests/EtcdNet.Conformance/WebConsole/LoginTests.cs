@@ -5,7 +5,6 @@ namespace EtcdNet.Conformance.WebConsole;
 
 /// <summary>Uses the console on a cluster with authentication.</summary>
 [Collection(ConsoleFixture.Name)]
-[Trait("needs", "tools")]
 public sealed class LoginTests(ConsoleFixture console)
 {
     private ConsoleScenario Cluster => console.Secured;

@@ -8,7 +8,6 @@ namespace EtcdNet.Conformance.WebConsole;
 
 /// <summary>Calls a member from the pages of other sites in Chromium.</summary>
 [Collection(ConsoleFixture.Name)]
-[Trait("needs", "tools")]
 public sealed class OtherSiteTests(ConsoleFixture console) : IAsyncLifetime
 {
     private const string Calls = """

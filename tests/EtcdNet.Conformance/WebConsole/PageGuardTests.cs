@@ -5,7 +5,6 @@ namespace EtcdNet.Conformance.WebConsole;
 
 /// <summary>Checks that the problems that <see cref="ConsolePage"/> collects fail a browser test.</summary>
 [Collection(ConsoleFixture.Name)]
-[Trait("needs", "tools")]
 public sealed class PageGuardTests(ConsoleFixture console)
 {
     [Fact]

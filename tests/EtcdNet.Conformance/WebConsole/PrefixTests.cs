@@ -9,7 +9,6 @@ namespace EtcdNet.Conformance.WebConsole;
 
 /// <summary>Exports and deletes the keys with a prefix.</summary>
 [Collection(ConsoleFixture.Name)]
-[Trait("needs", "tools")]
 public sealed class PrefixTests(ConsoleFixture console)
 {
     private ConsoleScenario Cluster => console.Open;

@@ -4,7 +4,6 @@ namespace EtcdNet.Conformance.WebConsole;
 
 /// <summary>Checks the console's conversions and layouts with random input, in the browser.</summary>
 [Collection(ConsoleFixture.Name)]
-[Trait("needs", "tools")]
 public sealed class ScriptPropertyTests(ConsoleFixture console)
 {
     [Fact]

@@ -5,7 +5,6 @@ namespace EtcdNet.Conformance.WebConsole;
 
 /// <summary>Finds, reads and restores keys as a user who may write /app/ and read /shared/.</summary>
 [Collection(ConsoleFixture.Name)]
-[Trait("needs", "tools")]
 public sealed class SearchAndRestoreTests(ConsoleFixture console) : IAsyncLifetime
 {
     private ConsoleScenario Cluster => console.Secured;

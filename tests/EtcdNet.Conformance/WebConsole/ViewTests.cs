@@ -12,7 +12,6 @@ namespace EtcdNet.Conformance.WebConsole;
 
 /// <summary>Opens each view of the console in Chromium.</summary>
 [Collection(ConsoleFixture.Name)]
-[Trait("needs", "tools")]
 public sealed class ViewTests(ConsoleFixture console)
 {
     [Theory]

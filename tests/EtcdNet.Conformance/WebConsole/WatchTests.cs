@@ -6,7 +6,6 @@ namespace EtcdNet.Conformance.WebConsole;
 
 /// <summary>Checks that the live watch shows every change, or says that it cannot.</summary>
 [Collection(ConsoleFixture.Name)]
-[Trait("needs", "tools")]
 public sealed class WatchTests(ConsoleFixture console)
 {
     [Fact]

@@ -15,7 +15,8 @@ public sealed class RandomPermissionTests(ITestOutputHelper output)
     [Fact]
     public async Task Everybody_may_do_what_the_rules_say_and_nothing_else()
     {
-        int seed = TestSeed.Next(), count = TestSeed.Setting("ETCDNET_PERMISSION_CHECKS", 100_000);
+        int seed = TestSeed.Next();
+        int count = Soak.Size("ETCDNET_PERMISSION_CHECKS", 100_000, soak: 1_000_000);
         output.WriteLine($"seed {seed}");
         // Each member has its own users. The members run concurrently so that their waits overlap.
         PermissionSession[] sessions = await Task.WhenAll(Enumerable.Range(0, Members).Select(number => Task.Run(() => RunAsync(seed + number, count / Members))));

@@ -109,7 +109,7 @@ public sealed class RootUserBootstrapTests
         await UseAsync(world[1], "a changed administrator");
         await EnableAndDisableAsync(world[1]);
         ulong disabled = world[1].Machine.AppliedIndex;
-        await Testing.Processes.Deadline.UntilAsync(
+        await Deadline.UntilAsync(
             async () =>
             {
                 await ClusterWorld.PutAsync(world[1], "k", new string('v', 32 << 10));

@@ -270,7 +270,7 @@ public sealed class BackupScheduleTests : IDisposable
     {
         target ??= new DirectoryTarget(Directory, () => _disk);
         var snapshots = new DatabaseSnapshots(
-            _machine, static action => { action(); return true; }, new ManualTimeProvider(), Logger.None);
+            _machine, static action => { action(); return true; }, new(), new ManualTimeProvider(), Logger.None);
         var plan = new BackupPlan("m", interval ?? s_hour, new BackupRetention(retention, default), [target]);
         var schedule = new BackupSchedule(plan, new BackupOwner("m", Cluster), target, null, _time, Logger.None)
         {

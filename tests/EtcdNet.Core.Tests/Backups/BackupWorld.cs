@@ -105,7 +105,7 @@ internal sealed class BackupWorld : IAsyncDisposable
             Memory = Memory,
             Finished = Results.Enqueue,
         };
-        var snapshots = new DatabaseSnapshots(Machine, RunAfterAdvance, new ManualTimeProvider(), Logger.None);
+        var snapshots = new DatabaseSnapshots(Machine, RunAfterAdvance, new(), new ManualTimeProvider(), Logger.None);
         _running = Task.Run(() => schedule.RunAsync(snapshots, _stop.Token));
         await IdleAsync();
     }

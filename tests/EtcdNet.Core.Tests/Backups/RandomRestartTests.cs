@@ -32,7 +32,7 @@ public sealed class RandomRestartTests(ITestOutputHelper output)
         var random = new Random(seed);
         // A simulated disk has no history file, so the history is inherited at every start except the first.
         await (await StartAsync(plan: null)).DisposeAsync();
-        for (int run = 0; run < TestSeed.Setting("ETCDNET_BACKUP_RESTARTS", 16); run++)
+        for (int run = 0; run < Soak.Size("ETCDNET_BACKUP_RESTARTS", 16, soak: 100); run++)
             await RunAsync(random, retention);
 
         await using RunningMember original = await RestartAndStopAsync(retention);

@@ -196,7 +196,7 @@ public sealed class UnreliableDestinationTests(ITestOutputHelper output)
     public async Task Random_faults_and_restarts_lose_nothing_that_was_reported_as_saved()
     {
         int seed = TestSeed.Next();
-        for (int round = 0; round < TestSeed.Setting("ETCDNET_BACKUP_ROUNDS", 20); round++)
+        for (int round = 0; round < Soak.Size("ETCDNET_BACKUP_ROUNDS", 20, soak: 100); round++)
         {
             output.WriteLine($"seed {seed + round}");
             var random = new Random(seed + round);

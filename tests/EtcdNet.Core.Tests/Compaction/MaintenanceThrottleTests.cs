@@ -1,36 +1,39 @@
-using System.Diagnostics;
 using EtcdNet.Core.Compaction;
+using EtcdNet.Testing;
 
 namespace EtcdNet.Core.Tests.Compaction;
 
-/// <summary>Tests that housekeeping pauses only while there are writes.</summary>
+/// <summary>Tests that housekeeping works in short slices, and pauses only while there are writes.</summary>
 public sealed class MaintenanceThrottleTests
 {
-    private readonly MaintenanceThrottle _pace = new();
+    private readonly ManualTimeProvider _time = new();
 
     [Fact]
-    public void A_slice_ends_and_rests_while_there_are_writes()
+    public void A_slice_ends_after_half_a_millisecond()
     {
-        Assert.Equal(TimeSpan.Zero, _pace.Rest);
-        WorkASlice();
-        long ended = Stopwatch.GetTimestamp();
-        _pace.End(yields: true);
-        // The rest takes three slices, and is over if this thread has paused for that long.
-        Assert.True(_pace.Rest > TimeSpan.Zero || Stopwatch.GetElapsedTime(ended).TotalMilliseconds >= 1.5);
-        Assert.True(SpinWait.SpinUntil(() => _pace.Rest == TimeSpan.Zero, TimeSpan.FromSeconds(30)));
+        var pace = new MaintenanceThrottle(_time);
+        _time.Advance(TimeSpan.FromSeconds(1));
+        pace.Begin();
+        _time.Advance(TimeSpan.FromMicroseconds(499));
+        Assert.True(pace.HasTime);
+        _time.Advance(TimeSpan.FromMicroseconds(1));
+        Assert.False(pace.HasTime);
     }
 
-    [Fact]
-    public void Without_writes_the_next_slice_may_begin_at_once()
+    [Theory]
+    [InlineData(true, 500, 1500)]
+    [InlineData(true, 4000, 12_000)]
+    [InlineData(false, 500, 0)]
+    public void It_rests_three_times_as_long_as_it_worked_if_there_are_writes(
+        bool hasWrites, int workMicroseconds, int restMicroseconds)
     {
-        WorkASlice();
-        _pace.End(yields: false);
-        Assert.Equal(TimeSpan.Zero, _pace.Rest);
-    }
-
-    private void WorkASlice()
-    {
-        _pace.Begin();
-        Assert.True(SpinWait.SpinUntil(() => !_pace.HasTime, TimeSpan.FromSeconds(30)));
+        var pace = new MaintenanceThrottle(_time);
+        Assert.Equal(TimeSpan.Zero, pace.Rest);
+        pace.Begin();
+        _time.Advance(TimeSpan.FromMicroseconds(workMicroseconds));
+        pace.End(yields: hasWrites);
+        Assert.Equal(TimeSpan.FromMicroseconds(restMicroseconds), pace.Rest);
+        _time.Advance(pace.Rest);
+        Assert.Equal(TimeSpan.Zero, pace.Rest);
     }
 }

@@ -30,7 +30,9 @@ internal sealed class CorruptionWorld : StubProposer
 
         Reads.Current = Reads.Current with { CommitIndex = 0 };
         _connections.Hashes = AnswerAsync;
-        Check = new CorruptionCheck(_machines[1], new LocalKvHasher(_machines[1], Logger.None), 1, Reads, Reads, this, () => _connections, TimeProvider.System, Logger.None);
+        Check = new CorruptionCheck(
+            _machines[1], new LocalKvHasher(_machines[1], new(), Logger.None), 1, Reads, Reads, this,
+            () => _connections, TimeProvider.System, Logger.None);
     }
 
     public CorruptionCheck Check { get; }
@@ -91,7 +93,8 @@ internal sealed class CorruptionWorld : StubProposer
         try
         {
             var receiver = new PeerReceiver(
-                null!, null!, null!, null!, _machines[member], new LocalKvHasher(_machines[member], Logger.None),
+                null!, null!, null!, null!, _machines[member],
+                new LocalKvHasher(_machines[member], new(), Logger.None),
                 static _ => false, static () => null, CancellationToken.None)
             {
                 Diverged = default,

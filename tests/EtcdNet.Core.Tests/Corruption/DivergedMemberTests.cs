@@ -70,7 +70,7 @@ public sealed class DivergedMemberTests
 
         async Task AgreeAsync()
         {
-            await Testing.Processes.Deadline.UntilAsync(async () =>
+            await Deadline.UntilAsync(async () =>
             {
                 var all = await Task.WhenAll(world.Running.Select(static one => one.Receiver.SummarizeAsync(default)));
                 return all.All(summaries => summaries[0].Checksum is not null && summaries[0] == all[0][0]);

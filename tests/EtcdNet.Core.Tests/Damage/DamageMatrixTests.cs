@@ -36,10 +36,9 @@ public sealed partial class DamageMatrixTests(ITestOutputHelper output)
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    [Trait("tier", "full")]
     public async Task Every_damage_is_repaired_or_refused(bool isRecycled)
     {
-        int cases = TestSeed.Setting("ETCDNET_DAMAGE_CASES", 1400);
+        int cases = Soak.Size("ETCDNET_DAMAGE_CASES", 1400, soak: 5000);
         output.WriteLine($"seed {_seed}, {cases} starts");
         var random = new Random(_seed);
         LeftBehind[] all = await MemberYard.LiveAsync(_seed, isRecycled);
@@ -81,7 +80,6 @@ public sealed partial class DamageMatrixTests(ITestOutputHelper output)
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    [Trait("tier", "full")]
     public async Task Every_cut_of_the_log_is_repaired_or_refused(bool isRecycled)
     {
         output.WriteLine($"seed {_seed}");

@@ -37,7 +37,7 @@ public sealed class FaultyLifeTests(ITestOutputHelper output)
     public async Task Every_operation_of_the_disk_may_fail()
     {
         int seed = TestSeed.Next();
-        int lives = TestSeed.Setting("ETCDNET_FAULT_LIVES", 60);
+        int lives = Soak.Size("ETCDNET_FAULT_LIVES", 60, soak: 300);
         var random = new Random(seed);
         (long operations, int answered) = await LiveAsync(new SimDisk(), failAt: long.MaxValue, random, null);
         Assert.Equal(Requests, answered);

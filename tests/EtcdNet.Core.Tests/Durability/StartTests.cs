@@ -33,7 +33,6 @@ public sealed class StartTests(ITestOutputHelper output)
     private readonly Warnings _warnings = new();
 
     [Fact]
-    [Trait("tier", "full")]
     public void A_first_start_can_be_interrupted_anywhere()
     {
         int seed = TestSeed.Next();

@@ -97,10 +97,11 @@ internal sealed class LeaseWorld : IDisposable
         Expirer = new LeaseExpirer(Leases, Proposer, Consensus, Consensus, Time, options ?? new LeaseExpirerOptions(), Logger.None);
         Monitor = new LeaderMonitor(Consensus, Time, TimeSpan.FromSeconds(1));
         Router = new LeaseRouter(
-            Expirer, Consensus, Consensus, () => forwarder, Time, TimeSpan.FromSeconds(7), TimeSpan.FromSeconds(1));
+            Expirer, Consensus, Consensus, () => forwarder, new(), Time, TimeSpan.FromSeconds(7),
+            TimeSpan.FromSeconds(1));
         Service = new LeaseService(
             Proposer, Consensus, Expirer, Router, History, Headers, Monitor, guard, static _ => default,
-            Stopping.Token);
+            new(), Stopping.Token);
     }
 
     public ManualTimeProvider Time { get; } = new();

@@ -8,7 +8,6 @@ using EtcdNet.Protocol.Health;
 using EtcdNet.StateMachine.Errors;
 using EtcdNet.Testing;
 using Serilog.Core;
-using Polling = EtcdNet.Testing.Processes.Deadline;
 using ServingStatus = EtcdNet.Protocol.Health.HealthCheckResponse.Types.ServingStatus;
 
 namespace EtcdNet.Core.Tests.Locks;
@@ -34,7 +33,7 @@ public sealed class HealthServiceTests
         Assert.Equal(ServingStatus.NotServing, await told.NextAsync());
         Assert.Equal(ServingStatus.NotServing, await StatusAsync(health));
 
-        await Polling.UntilAsync(
+        await Deadline.UntilAsync(
             async () =>
             {
                 var promote = new MemberPromoteRequest { ID = ClusterWorld.IdOf(2) };
@@ -61,7 +60,7 @@ public sealed class HealthServiceTests
             ServingStatus expected = state is ServingState.None or ServingState.Leaderless
                 ? ServingStatus.Serving
                 : ServingStatus.NotServing;
-            await Polling.UntilAsync(async () => await StatusAsync(world[1].Services.Health) == expected, s_limit);
+            await Deadline.UntilAsync(async () => await StatusAsync(world[1].Services.Health) == expected, s_limit);
         }
         world[1].Serving.SimulatedState = null;
     }

@@ -79,7 +79,7 @@ public sealed class MutualExclusionTests(ITestOutputHelper output) : IAsyncLifet
         int seed = TestSeed.Next();
         output.WriteLine($"seed {seed}");
         var random = new Random(seed);
-        for (int steps = TestSeed.Setting("ETCDNET_LOCK_STEPS", 1000); steps > 0; steps--)
+        for (int steps = Soak.Size("ETCDNET_LOCK_STEPS", 1000, soak: 10_000); steps > 0; steps--)
         {
             (int lease, int member) = (random.Next(Sessions) + 1, random.Next(Members) + 1);
             (int kind, bool campaigns, int rounds) = (random.Next(12), random.Next(2) == 0, random.Next(3));

@@ -25,7 +25,7 @@ public sealed class OldPeerMonitorTests
     [Theory]
     [InlineData("0.1.0")]
     [InlineData("0.2.0")]
-    [InlineData("0.3.0")]
+    [InlineData("0.4.0")]
     public async Task An_old_peer_is_named_as_soon_as_it_responds(string release)
     {
         await CheckAsync(null);
@@ -33,13 +33,13 @@ public sealed class OldPeerMonitorTests
 
         Assert.StartsWith(
             $"member b2 (http://127.0.0.1:2) runs EtcdNet {release}, which is too old to share a cluster with this "
-            + "member; upgrade it to 0.4.0 or later",
+            + "member; upgrade it to 0.5.0 or later",
             Assert.Single(_log.Containing(TooOld)), StringComparison.Ordinal);
     }
 
     [Theory]
-    [InlineData("0.4.0")]
-    [InlineData("0.4.0-rc.1")]
+    [InlineData("0.5.0")]
+    [InlineData("0.5.0-rc.1")]
     [InlineData("0.10.0")]
     [InlineData("1.0.0")]
     [InlineData("")]
@@ -54,15 +54,15 @@ public sealed class OldPeerMonitorTests
     [Fact]
     public async Task The_report_is_repeated_once_a_minute_until_the_peer_is_upgraded()
     {
-        await CheckAsync("0.3.0");
+        await CheckAsync("0.4.0");
         _time.Advance(TimeSpan.FromSeconds(59));
-        await CheckAsync("0.3.0");
+        await CheckAsync("0.4.0");
         Assert.Single(_log.Containing(TooOld));
 
         _time.Advance(TimeSpan.FromSeconds(1));
-        await CheckAsync("0.3.0");
-        _time.Advance(TimeSpan.FromMinutes(1));
         await CheckAsync("0.4.0");
+        _time.Advance(TimeSpan.FromMinutes(1));
+        await CheckAsync("0.5.0");
         Assert.Collection(_log.Containing(TooOld), Assert.NotEmpty, Assert.NotEmpty);
     }
 

@@ -3,10 +3,6 @@ using EtcdNet.Runtime;
 
 namespace EtcdNet.Core.Tests.Scheduling;
 
-/// <summary>The lanes belong to the process, so tests that fill one run alone.</summary>
-[CollectionDefinition(nameof(FillsLanes), DisableParallelization = true)]
-public sealed class FillsLanes;
-
 /// <summary>Starts each test in the thread pool. xunit starts it where the last one ended, possibly a lane.</summary>
 public abstract class StartsInPool : IAsyncLifetime
 {

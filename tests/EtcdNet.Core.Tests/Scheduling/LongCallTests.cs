@@ -47,28 +47,27 @@ public sealed class ManyKeys : IAsyncLifetime
 }
 
 /// <summary>Tests that long calls wait in the lane for their length, and that shorter calls pass them.</summary>
-[Collection(nameof(FillsLanes))]
 public sealed class LongCallTests(ManyKeys keys) : StartsInPool, IClassFixture<ManyKeys>
 {
     private const int MediumCount = LongWork.ShortItemsMax + 1;
 
-    private static readonly Dictionary<string, (LongWork Lane, Call Run)> s_calls = new()
+    private static readonly Dictionary<string, (Lane Lane, Call Run)> s_calls = new()
     {
-        ["list"] = (LongWork.Medium, (m, c) => ListAsync(m, All(), c)),
-        ["sorted list"] = (LongWork.Heavy, (m, c) => ListAsync(m, Newest("l"), c)),
-        ["short sorted list"] = (LongWork.Medium, (m, c) => ListAsync(m, Newest("k05"), c)),
-        ["filtered list"] = (LongWork.Heavy, (m, c) => ListAsync(m, All(r => r.MinModRevision = 1 << 20), c)),
-        ["list by value"] = (LongWork.Heavy, (m, c) => ListAsync(m, All(r => r.SortTarget = SortTarget.Value), c)),
-        ["first by value"] = (LongWork.Heavy, (m, c) => ListAsync(
+        ["list"] = (Medium, (m, c) => ListAsync(m, All(), c)),
+        ["sorted list"] = (Heavy, (m, c) => ListAsync(m, Newest("l"), c)),
+        ["short sorted list"] = (Medium, (m, c) => ListAsync(m, Newest("k05"), c)),
+        ["filtered list"] = (Heavy, (m, c) => ListAsync(m, All(r => r.MinModRevision = 1 << 20), c)),
+        ["list by value"] = (Heavy, (m, c) => ListAsync(m, All(r => r.SortTarget = SortTarget.Value), c)),
+        ["first by value"] = (Heavy, (m, c) => ListAsync(
             m, All(r => (r.SortTarget, r.Limit, r.RangeEnd) = (SortTarget.Value, 1, Text("k05"))), c)),
-        ["past count"] = (LongWork.Medium, (m, c) => ListAsync(m, All(r => (r.CountOnly, r.Revision) = (true, 2)), c)),
-        ["stream"] = (LongWork.Medium, (m, c) =>
+        ["past count"] = (Medium, (m, c) => ListAsync(m, All(r => (r.CountOnly, r.Revision) = (true, 2)), c)),
+        ["stream"] = (Medium, (m, c) =>
             m.Services.Kv.RangeStreamAsync(All(), new FakeResponses<RangeStreamResponse>(), c)),
-        ["many reads"] = (LongWork.Heavy, (m, c) => TxnAsync(m, c, new()
+        ["many reads"] = (Heavy, (m, c) => TxnAsync(m, c, new()
         {
             Success = { Enumerable.Repeat(new RequestOp { RequestRange = Newest("k005") }, 100) },
         })),
-        ["nested comparison"] = (LongWork.Heavy, (m, c) => TxnAsync(m, c, new()
+        ["nested comparison"] = (Heavy, (m, c) => TxnAsync(m, c, new()
         {
             Failure =
             {
@@ -78,36 +77,38 @@ public sealed class LongCallTests(ManyKeys keys) : StartsInPool, IClassFixture<M
                 },
             },
         })),
-        ["many counts"] = (LongWork.Medium, (m, c) => TxnAsync(m, c, Repeat(
+        ["many counts"] = (Medium, (m, c) => TxnAsync(m, c, Repeat(
             new() { RequestTxn = Repeat(new() { RequestRange = All(r => r.CountOnly = true) }, 50) }, 50))),
-        ["large values compared"] = (LongWork.Medium, (m, c) => TxnAsync(m, c, new()
+        ["large values compared"] = (Medium, (m, c) => TxnAsync(m, c, new()
         {
             Compare =
             {
                 Enumerable.Repeat(new Compare { Key = Text("large"), Target = Compare.Types.CompareTarget.Value }, 50),
             },
         })),
-        ["write with a read"] = (LongWork.Heavy, (m, c) => TxnAsync(m, c, new()
+        ["write with a read"] = (Heavy, (m, c) => TxnAsync(m, c, new()
         {
             Success = { new RequestOp { RequestRange = Newest("l") } },
             Failure = { new RequestOp { RequestPut = new() { Key = Text("w") } } },
         })),
-        ["keys of a lease"] = (LongWork.Heavy, (m, c) =>
+        ["keys of a lease"] = (Heavy, (m, c) =>
             m.Services.Lease.LeaseTimeToLiveAsync(new() { ID = 1, Keys = true }, c).AsTask()),
-        ["leases"] = (LongWork.Medium, (m, c) => m.Services.Lease.LeaseLeasesAsync(new(), c).AsTask()),
-        ["hash"] = (LongWork.Scans, (m, c) => m.Services.Maintenance.HashAsync(new(), c).AsTask()),
-        ["hash of keys"] = (LongWork.Scans, (m, c) => m.Services.Maintenance.HashKvAsync(new(), c).AsTask()),
-        ["snapshot"] = (LongWork.Scans, (m, c) =>
+        ["leases"] = (Medium, (m, c) => m.Services.Lease.LeaseLeasesAsync(new(), c).AsTask()),
+        ["hash"] = (Scans, (m, c) => m.Services.Maintenance.HashAsync(new(), c).AsTask()),
+        ["hash of keys"] = (Scans, (m, c) => m.Services.Maintenance.HashKvAsync(new(), c).AsTask()),
+        ["snapshot"] = (Scans, (m, c) =>
             m.Services.Maintenance.SnapshotAsync(new(), new FakeResponses<SnapshotResponse>(), c)),
-        ["browse"] = (LongWork.Medium, (m, c) => m.Keys.BrowseAsync(new(), c).AsTask()),
-        ["key history"] = (LongWork.Medium, (m, c) => m.Keys.KeyHistoryAsync(new() { Key = Text("k") }, c).AsTask()),
-        ["usage"] = (LongWork.Scans, (m, c) => m.Keys.UsageAsync(new(), c).AsTask()),
-        ["v2 tree"] = (LongWork.Heavy, (m, c) =>
+        ["browse"] = (Medium, (m, c) => m.Keys.BrowseAsync(new(), c).AsTask()),
+        ["key history"] = (Medium, (m, c) => m.Keys.KeyHistoryAsync(new() { Key = Text("k") }, c).AsTask()),
+        ["usage"] = (Scans, (m, c) => m.Keys.UsageAsync(new(), c).AsTask()),
+        ["v2 tree"] = (Heavy, (m, c) =>
             m.V2.DoAsync(new() { Method = "GET", Path = "/1", Recursive = true }, c.Cancellation).AsTask()),
-        ["watch"] = (LongWork.Medium, CatchUpAsync),
-        ["previous values"] = (LongWork.Medium, WatchDeletionAsync),
-        ["compressed backup"] = (LongWork.Medium, (_, c) => CompressAsync(c.Cancellation)),
+        ["watch"] = (Medium, CatchUpAsync),
+        ["previous values"] = (Medium, WatchDeletionAsync),
+        ["compressed backup"] = (Medium, CompressAsync),
     };
+
+    private delegate LongWork Lane(WorkLanes lanes);
 
     private delegate Task Call(RunningMember member, CallContext call);
 
@@ -119,14 +120,15 @@ public sealed class LongCallTests(ManyKeys keys) : StartsInPool, IClassFixture<M
     [MemberData(nameof(Calls))]
     public async Task A_long_call_waits_in_its_lane_while_shorter_calls_pass(string name)
     {
-        (LongWork lane, Call run) = s_calls[name];
+        (Lane choose, Call run) = s_calls[name];
+        LongWork lane = choose(Member.Lanes);
         Task call;
         using (await FullLane.OfAsync(lane))
         {
             call = run(Member, new CallContext());
             await keys.World.UntilAsync(() => lane.Waiting > 0 || call.IsCompleted, "the call is queued");
             await ShortCallsAsync().WaitAsync(Deadline.Limit);
-            if (lane != LongWork.Medium)
+            if (lane != Member.Lanes.Medium)
                 await ListAsync(Member, All(), new CallContext()).WaitAsync(Deadline.Limit);
             Assert.False(call.IsCompleted);
         }
@@ -134,13 +136,23 @@ public sealed class LongCallTests(ManyKeys keys) : StartsInPool, IClassFixture<M
     }
 
     [Fact]
+    public async Task The_long_work_of_another_member_in_the_process_delays_no_call()
+    {
+        await using var other = new ClusterWorld(1);
+        await other.StartAllAsync();
+        using FullLane full = await FullLane.OfAsync(other[1].Lanes.Medium);
+        RangeResponse list = await ListAsync(Member, All(), new CallContext()).WaitAsync(Deadline.Limit);
+        Assert.Equal(ManyKeys.Count, list.Kvs.Count);
+    }
+
+    [Fact]
     public async Task A_queued_read_holds_no_memory_and_ends_when_it_is_cancelled()
     {
-        using FullLane full = await FullLane.OfAsync(LongWork.Heavy);
+        using FullLane full = await FullLane.OfAsync(Member.Lanes.Heavy);
         using var cancellation = new CancellationTokenSource();
         var call = new CallContext { Cancellation = cancellation.Token };
         Task read = ListAsync(Member, Newest("l"), call);
-        Assert.Equal((1, 0L), (LongWork.Heavy.Waiting, call.Memory.Bytes));
+        Assert.Equal((1, 0L), (Member.Lanes.Heavy.Waiting, call.Memory.Bytes));
         await cancellation.CancelAsync();
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => read.WaitAsync(Deadline.Limit));
         Assert.Equal(0, Member.Machine.Store.Pins.Count);
@@ -153,10 +165,10 @@ public sealed class LongCallTests(ManyKeys keys) : StartsInPool, IClassFixture<M
         await leases.LeaseGrantAsync(new() { ID = 2, TTL = 3600 }, new CallContext());
         await ManyKeys.PutAsync(Member, "x", MediumCount, lease: 2);
         Task<LeaseTimeToLiveResponse> listing;
-        using (await FullLane.OfAsync(LongWork.Medium))
+        using (await FullLane.OfAsync(Member.Lanes.Medium))
         {
             listing = leases.LeaseTimeToLiveAsync(new() { ID = 2, Keys = true }, new CallContext()).AsTask();
-            await keys.World.UntilAsync(() => LongWork.Medium.Waiting > 0, "the call is queued");
+            await keys.World.UntilAsync(() => Member.Lanes.Medium.Waiting > 0, "the call is queued");
             await leases.LeaseRevokeAsync(new() { ID = 2 }, new CallContext());
         }
         Assert.Equal(-1, (await listing.WaitAsync(Deadline.Limit)).TTL);
@@ -215,7 +227,7 @@ public sealed class LongCallTests(ManyKeys keys) : StartsInPool, IClassFixture<M
                     .StartNew(ReadAsync, default, TaskCreationOptions.LongRunning, TaskScheduler.Default).Unwrap());
                 await world.UntilAsync(() => lanes.Count == reads.Count, "the read waits for the disk");
             }
-            Assert.Equal([.. new LongWork?[ReadLanes.InlineReadsMax], LongWork.Medium], lanes);
+            Assert.Equal([.. new LongWork?[ReadLanes.InlineReadsMax], world[1].Lanes.Medium], lanes);
             Assert.True(ClusterWorld.GetAsync(world[1], "missing", serializable: true).IsCompletedSuccessfully);
         }
         finally
@@ -258,7 +270,7 @@ public sealed class LongCallTests(ManyKeys keys) : StartsInPool, IClassFixture<M
                 watches.Add(WatchAsync($"k{watches.Count}"));
                 await world.UntilAsync(() => lanes.Count == watches.Count, "the watch waits for the disk");
             }
-            Assert.Equal([.. new LongWork?[ReadLanes.InlineReadsMax], LongWork.Medium], lanes);
+            Assert.Equal([.. new LongWork?[ReadLanes.InlineReadsMax], world[1].Lanes.Medium], lanes);
         }
         finally
         {
@@ -281,6 +293,12 @@ public sealed class LongCallTests(ManyKeys keys) : StartsInPool, IClassFixture<M
             await watch.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }
+
+    private static LongWork Medium(WorkLanes lanes) => lanes.Medium;
+
+    private static LongWork Heavy(WorkLanes lanes) => lanes.Heavy;
+
+    private static LongWork Scans(WorkLanes lanes) => lanes.Scans;
 
     private async Task ShortCallsAsync()
     {
@@ -321,12 +339,12 @@ public sealed class LongCallTests(ManyKeys keys) : StartsInPool, IClassFixture<M
         await watch.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 
-    private static async Task CompressAsync(CancellationToken cancellation)
+    private static async Task CompressAsync(RunningMember member, CallContext call)
     {
         using var target = new FaultyTarget();
         var name = new BackupName("m", default, 1, 1, 1) { IsCompressed = true };
-        await using var writer = new BackupWriter(target, name);
-        await writer.WriteAsync(new SnapshotResponse { Blob = Text("data") }, cancellation);
+        await using var writer = new BackupWriter(target, name, member.Lanes);
+        await writer.WriteAsync(new SnapshotResponse { Blob = Text("data") }, call.Cancellation);
     }
 
     private static async Task<RangeResponse> ListAsync(RunningMember member, RangeRequest request, CallContext call)

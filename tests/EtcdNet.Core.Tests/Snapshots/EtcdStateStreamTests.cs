@@ -121,7 +121,7 @@ public sealed class EtcdStateStreamTests(ITestOutputHelper output) : IAsyncLifet
     public void What_is_damaged_or_breaks_off_leaves_no_trace()
     {
         int seed = TestSeed.Next();
-        int rounds = TestSeed.Setting("ETCDNET_DAMAGE_ROUNDS", 90);
+        int rounds = Soak.Size("ETCDNET_DAMAGE_ROUNDS", 90, soak: 900);
         output.WriteLine($"seed {seed}, {rounds} rounds");
         var random = new Random(seed);
         string before = StateDump.Of(_storage.Machine);

@@ -115,7 +115,8 @@ public sealed class SlowSnapshotTests
     private Task SaveAsync(CallContext? call = null)
     {
         Logger log = new LoggerConfiguration().WriteTo.Sink(new Warnings(_warnings)).CreateLogger();
-        var snapshots = new DatabaseSnapshots(_machine, static action => { action(); return true; }, _time, log);
+        var snapshots =
+            new DatabaseSnapshots(_machine, static action => { action(); return true; }, new(), _time, log);
         Task saving = Task.Run(() => snapshots.SendAsync(_saved, call ?? new(), static () => Task.CompletedTask));
         Assert.True(SpinWait.SpinUntil(() => _time.ActiveTimers > 0 || saving.IsCompleted, Deadline.Limit));
         return saving;

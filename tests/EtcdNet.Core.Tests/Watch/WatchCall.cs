@@ -65,7 +65,7 @@ internal sealed class WatchWorld : IDisposable
     {
         Budget = new MemoryBudget(2 * dataBytes, () => false, MemoryTime);
         Store = store ?? new FakeStore();
-        Hub = new WatchHub(Store, options ?? new WatchOptions(), Budget, MemoryTime);
+        Hub = new WatchHub(Store, options ?? new WatchOptions(), Budget, new(), MemoryTime);
         Store.Sink = Hub;
         Monitor = new LeaderMonitor(Consensus, Time, TimeSpan.FromSeconds(1));
         Service = new WatchService(Hub, Store, Headers, Monitor, Time, guard, Stopping.Token) { Diverged = default };

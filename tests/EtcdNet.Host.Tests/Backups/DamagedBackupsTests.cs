@@ -27,10 +27,11 @@ public sealed class DamagedBackupsTests(ITestOutputHelper output)
     private string _endpoint = "";
 
     [Fact]
-    [Trait("tier", "full")]
     public async Task Every_revert_and_restore_gives_the_requested_state_or_writes_nothing()
     {
-        int seed = TestSeed.Next(), rounds = TestSeed.Setting("ETCDNET_DAMAGED_BACKUPS", 60), successes = 0;
+        int seed = TestSeed.Next();
+        int rounds = Soak.Size("ETCDNET_DAMAGED_BACKUPS", 60, soak: 600);
+        int successes = 0;
         output.WriteLine($"seed {seed}");
         var random = new Random(seed);
         await using EtcdMember live = await EtcdMember.StartAsync();

@@ -9,7 +9,6 @@ namespace EtcdNet.Host.Tests.Commands;
 /// Checks that the completion scripts and the man page are complete, and that the tools that read them report no
 /// errors.
 /// </summary>
-[Trait("needs", "tools")]
 public sealed class ManualTests
 {
     [Theory]

@@ -12,7 +12,6 @@ namespace EtcdNet.Host.Tests.Configuration;
 /// Tests etcd 3.4 and 3.5 flags with empty values, different case and old names. The expected behaviour was observed on
 /// etcd 3.5.30.
 /// </summary>
-[Trait("needs", "tools")]
 public sealed partial class EtcdFlagTests
 {
     /// <summary>Flags whose default in etcd's help is a value that etcd rejects.</summary>

@@ -9,7 +9,7 @@ internal static class FlagsPage
     public const string UpdateVariable = "UPDATE_FLAGS_PAGE";
 
     public const string UpdateCommand =
-        $"{UpdateVariable}=1 dotnet test tests/EtcdNet.Host.Tests -c Release --filter FlagsPageTests";
+        $"{UpdateVariable}=1 dotnet test --project tests/EtcdNet.Host.Tests -c Release --filter FlagsPageTests";
 
     private const int LineLengthMax = 120;
 

@@ -105,7 +105,7 @@ public sealed class ConsoleEndpointTests
         var endpoints = new HttpEndpoints(
             new AccessControl(new HashSet<string> { "*" }, new HashSet<string> { whitelist }), registry,
             new ServerMetrics(registry.Factory()), new HealthyProbe(), static () => new(null, null), Logger.None);
-        endpoints.Add(new ConsoleEndpoint([], Logger.None));
+        endpoints.Add(new ConsoleEndpoint([], new(), Logger.None));
         return endpoints;
     }
 

@@ -37,7 +37,8 @@ public sealed class DepartedClientTests
                 return new RangeResponse();
             }).Blocking().At("/v3/lock/lock"),
         ];
-        await using GrpcHost host = await StartAsync(methods, new JsonGateway(methods, Logger.None).HandleHttpAsync);
+        await using GrpcHost host =
+            await StartAsync(methods, new JsonGateway(methods, new(), Logger.None).HandleHttpAsync);
         using TcpClient client = await SendAsync(host, $"POST {path} HTTP/1.0\r\nContent-Length: 2\r\n\r\n{{}}");
         await started.Task.WaitAsync(s_limit);
 

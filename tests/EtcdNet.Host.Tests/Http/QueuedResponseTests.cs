@@ -2,24 +2,27 @@ using System.Buffers.Binary;
 using System.Net;
 using System.Text;
 using EtcdNet.Core.Tests.Scheduling;
-using EtcdNet.Embedded;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Runtime;
+using EtcdNet.Testing.Processes;
 using Google.Protobuf;
-using Deadline = EtcdNet.Core.Tests.Deadline;
 
 namespace EtcdNet.Host.Tests.Http;
 
 /// <summary>Tests requests that wait in a lane of <see cref="LongWork"/>, through a member's listener.</summary>
-[Collection(nameof(FillsLanes))]
-public sealed class QueuedResponseTests : StartsInPool
+public sealed class QueuedResponseTests : StartsInPool, IDisposable
 {
+    private readonly TempDirectory _directory = new();
+    private readonly string[] _urls = Array.ConvertAll(FreePorts.Take(2), static port => $"http://127.0.0.1:{port}");
+
+    public void Dispose() => _directory.Dispose();
+
     [Fact]
     public async Task A_v2_listing_is_denied_if_its_permission_is_revoked_while_it_waits()
     {
-        var options = new EtcdMemberOptions { Flags = { ["enable-v2"] = "true", ["bcrypt-cost"] = "4" } };
-        await using EtcdMember member = await EtcdMember.StartAsync(options);
-        using var root = new HttpClient { BaseAddress = new Uri(member.ClientUrl) };
+        await using DaemonRun run = Start("--enable-v2", "--bcrypt-cost=4");
+        WorkLanes lanes = await LanesAsync(run);
+        using var root = new HttpClient { BaseAddress = new Uri(_urls[0]) };
         using var guest = new HttpClient { BaseAddress = root.BaseAddress };
         root.DefaultRequestHeaders.Authorization = new("Basic", Convert.ToBase64String("root:secret"u8));
         string deep = string.Concat(Enumerable.Repeat("/d", 20));
@@ -29,10 +32,10 @@ public sealed class QueuedResponseTests : StartsInPool
         await PutAsync(root, "/v2/auth/enable", "");
 
         Task<HttpResponseMessage> listing;
-        using (await FullLane.OfAsync(LongWork.Heavy))
+        using (await FullLane.OfAsync(lanes.Heavy))
         {
             listing = guest.GetAsync("/v2/keys/tree?recursive=true");
-            await Deadline.UntilAsync(() => LongWork.Heavy.Waiting > 0, "the listing is queued");
+            await Deadline.UntilAsync(() => lanes.Heavy.Waiting > 0, "the listing is queued");
             await PutAsync(root, "/v2/auth/roles/guest", """{"role":"guest","revoke":{"kv":{"read":["/*"]}}}""");
             await PutAsync(root, "/v2/keys/tree/later?value=secret", "");
         }
@@ -44,10 +47,11 @@ public sealed class QueuedResponseTests : StartsInPool
     [Fact]
     public async Task A_large_message_is_serialized_in_a_lane()
     {
-        await using EtcdMember member = await EtcdMember.StartAsync();
+        await using DaemonRun run = Start();
+        WorkLanes lanes = await LanesAsync(run);
         using var http = new HttpClient
         {
-            BaseAddress = new Uri(member.ClientUrl),
+            BaseAddress = new Uri(_urls[0]),
             DefaultRequestVersion = HttpVersion.Version20,
             DefaultVersionPolicy = HttpVersionPolicy.RequestVersionExact,
         };
@@ -55,13 +59,26 @@ public sealed class QueuedResponseTests : StartsInPool
         await PutAsync(http, new PutRequest { Key = key, Value = value });
 
         Task<PutResponse> replacing;
-        using (await FullLane.OfAsync(LongWork.Medium))
+        using (await FullLane.OfAsync(lanes.Medium))
         {
             replacing = PutAsync(http, new PutRequest { Key = key, PrevKv = true });
-            await Deadline.UntilAsync(() => LongWork.Medium.Waiting > 0, "the response is queued");
+            await Deadline.UntilAsync(() => lanes.Medium.Waiting > 0, "the response is queued");
         }
 
         Assert.Equal(value, (await replacing).PrevKv.Value);
+    }
+
+    private DaemonRun Start(params string[] flags) => new(
+    [
+        $"--listen-client-urls={_urls[0]}", $"--advertise-client-urls={_urls[0]}",
+        $"--listen-peer-urls={_urls[1]}", $"--initial-advertise-peer-urls={_urls[1]}",
+        $"--initial-cluster=default={_urls[1]}", $"--data-dir={_directory.At("data")}", .. flags,
+    ]);
+
+    private static async Task<WorkLanes> LanesAsync(DaemonRun run)
+    {
+        await run.UntilReadyAsync();
+        return (await run.Member.Task).Lanes;
     }
 
     private static async Task PutAsync(HttpClient http, string path, string json)

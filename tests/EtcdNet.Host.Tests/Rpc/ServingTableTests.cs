@@ -95,7 +95,7 @@ public sealed class ServingTableTests
         ];
         methods = [.. methods, .. ReflectionMethods.Of(gate, methods)];
         HttpEndpoints endpoints = EndpointsOf(member, methods);
-        endpoints.Add(new JsonGateway(etcd, Logger.None));
+        endpoints.Add(new JsonGateway(etcd, new(), Logger.None));
         await using GrpcHost host = HostOf(methods, endpoints.HandleClientAsync);
         await host.StartAsync();
         using var channel = GrpcChannel.ForAddress($"http://{host.BoundEndPoints[0]}");
@@ -248,7 +248,7 @@ public sealed class ServingTableTests
         var endpoints = new HttpEndpoints(
             new AccessControl(any, any), registry, new ServerMetrics(registry.Factory()), new HealthProbe(member),
             () => ClusterVersions.Of(member.Machine.Members.ClusterVersion), Logger.None);
-        endpoints.Add(new ConsoleEndpoint(methods, Logger.None));
+        endpoints.Add(new ConsoleEndpoint(methods, new(), Logger.None));
         return endpoints;
     }
 

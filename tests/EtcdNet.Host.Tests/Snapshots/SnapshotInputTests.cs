@@ -124,7 +124,7 @@ public sealed class SnapshotInputTests(ITestOutputHelper output) : IDisposable
         int seed = TestSeed.Next();
         output.WriteLine($"seed {seed}");
         var random = new Random(seed);
-        int rounds = int.TryParse(Environment.GetEnvironmentVariable("ETCDNET_DAMAGE_ROUNDS"), out int n) ? n : 300;
+        int rounds = Soak.Size("ETCDNET_DAMAGE_ROUNDS", 300, soak: 3000);
         byte[][] forms = [.. s_accepted.Values.Select(static form => form())];
         int rejected = 0;
         for (int round = 0; round < rounds; round++)

@@ -15,7 +15,6 @@ namespace EtcdNet.Host.Tests.Tls;
 /// No session outlives its CA or a revocation. The other end is the <c>openssl</c> command, which reports whether a
 /// session was resumed. Control cases show that it does resume when that is allowed.
 /// </summary>
-[Trait("needs", "tools")]
 public sealed class OpenSslResumptionTests : IDisposable
 {
     private const string Served = "the request was served";

@@ -35,7 +35,7 @@ internal sealed class Watchers : IDisposable
         {
             FragmentBytes = 200, QueuedResponsesMax = 4, RecentRevisionsMax = 8, InboxRevisionsMax = 16, CatchUpEventsMax = 7, ResponseRevisionsMax = 20,
         };
-        _hub = new WatchHub(replica.Machine.Store, options, MemoryBudget.Unlimited, TimeProvider.System);
+        _hub = new WatchHub(replica.Machine.Store, options, MemoryBudget.Unlimited, new(), TimeProvider.System);
         replica.Machine.Store.WatchSink = _hub;
         // No call here requires a leader, so the monitor is never queried.
         _monitor = new LeaderMonitor(null!, TimeProvider.System, TimeSpan.FromSeconds(1));

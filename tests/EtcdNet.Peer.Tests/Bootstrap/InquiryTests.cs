@@ -20,7 +20,7 @@ public sealed class InquiryTests
         using var inquiry = new ClusterInfoClient(TimeSpan.FromSeconds(10));
         var refusals = new List<string>();
         var answers = await inquiry.AskAsync([$"http://127.0.0.1:{((IPEndPoint)listener.LocalEndpoint).Port}"], (_, reason) => refusals.Add(reason), CancellationToken.None);
-        await served.WaitAsync(Wait.Limit);
+        await served.WaitAsync(Deadline.Limit);
         RunningCluster answer = Assert.Single(answers);
         Assert.Equal((0xabcul, "one", (string?)null), (answer.ClusterId, Assert.Single(answer.Members).Name, answer.ServerVersion));
         Assert.Single(refusals);

@@ -76,7 +76,7 @@ internal sealed class ClusterMember(int port, IReadOnlyList<int> cluster) : IAsy
         _web.Run(endpoints.HandleAsync);
         await _web.StartAsync();
         _member.Connect(_transport, Client);
-        using var limit = new CancellationTokenSource(Support.Wait.Limit);
+        using var limit = new CancellationTokenSource(Deadline.Limit);
         await _member.StartAsync(limit.Token);
     }
 
@@ -103,7 +103,7 @@ internal sealed class ClusterMember(int port, IReadOnlyList<int> cluster) : IAsy
     public async Task<string?> TryGetAsync(string key)
     {
         Assert.Null(_fatal);
-        using var limit = new CancellationTokenSource(Support.Wait.Limit);
+        using var limit = new CancellationTokenSource(Deadline.Limit);
         try
         {
             var answer = await _member!.Services.Kv.RangeAsync(

@@ -104,7 +104,7 @@ public sealed class PromotionTests
                     return false;
                 }
             },
-            Wait.Limit, "the promotion");
+            Deadline.Limit, "the promotion");
     }
 
     private static async Task EnableAuthAsync(AuthService auth)

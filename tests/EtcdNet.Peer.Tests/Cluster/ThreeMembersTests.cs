@@ -48,7 +48,7 @@ public sealed class ThreeMembersTests(ITestOutputHelper output)
     {
         // Start with a short timeout so that a lost attempt is cheap, and double it for busy machines.
         var limit = TimeSpan.FromMilliseconds(50);
-        return Deadline.UntilAsync(() => member.TryPutAsync(key, value, limit *= 2), Wait.Limit, $"put {key}");
+        return Deadline.UntilAsync(() => member.TryPutAsync(key, value, limit *= 2), Deadline.Limit, $"put {key}");
     }
 
     private static async Task AssertHoldsAsync(ClusterMember member, params (string Key, string Value)[] expected)
@@ -56,7 +56,7 @@ public sealed class ThreeMembersTests(ITestOutputHelper output)
         foreach (var (key, value) in expected)
         {
             string? found = null;
-            await Deadline.UntilAsync(async () => (found = await member.TryGetAsync(key)) is not null, Wait.Limit, $"get {key}");
+            await Deadline.UntilAsync(async () => (found = await member.TryGetAsync(key)) is not null, Deadline.Limit, $"get {key}");
             Assert.Equal(value, found);
         }
     }

@@ -99,6 +99,6 @@ public sealed class PeerReportTests
     {
         asker.Knows(peer);
         peer.Knows(asker);
-        return new PeerReportClient(asker.Transport).ObserveAsync(peer.Id, Wait.Limit, CancellationToken.None);
+        return new PeerReportClient(asker.Transport).ObserveAsync(peer.Id, Deadline.Limit, CancellationToken.None);
     }
 }

@@ -50,7 +50,7 @@ public sealed class RenewalTests
 
         leases.Revoked = new TaskCompletionSource<long>().Task;
         Task<long[]> delayed = client.RenewLeasesAsync(2, [5, Expiring, 6], default).AsTask();
-        await Wait.UntilAsync(() =>
+        await Deadline.UntilAsync(() =>
         {
             _time.Advance(TimeSpan.FromMilliseconds(10));
             return delayed.IsCompleted;

@@ -161,7 +161,7 @@ public sealed class StateConfirmationTests : IAsyncLifetime
         using var abandoned = new CancellationTokenSource();
         Task[] running = [.. Enumerable.Range(0, SenderVerifier.ConcurrencyMax).Select(_ => VerifyAsync(default))];
         Task<VerificationFailure?> waiting = VerifyAsync(abandoned.Token);
-        await Wait.UntilAsync(() => Volatile.Read(ref callbacks) >= SenderVerifier.ConcurrencyMax);
+        await Deadline.UntilAsync(() => Volatile.Read(ref callbacks) >= SenderVerifier.ConcurrencyMax);
         await abandoned.CancelAsync();
         // A canceled wait can still take a slot that is freed at the same moment.
         VerificationFailure? failure = await waiting;

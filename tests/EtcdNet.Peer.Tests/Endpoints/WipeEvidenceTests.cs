@@ -1,3 +1,4 @@
+using EtcdNet.Core.History;
 using EtcdNet.Peer.Endpoints.Access;
 using EtcdNet.StateMachine.Cluster;
 using EtcdNet.Testing;
@@ -7,7 +8,12 @@ namespace EtcdNet.Peer.Tests.Endpoints;
 /// <summary>Member 1 began alone at second 100, and member 2 calls it. Nothing is dialled.</summary>
 public sealed class WipeEvidenceTests
 {
-    private const long Began = 100;
+    private static readonly EmptyBeginning s_began = new(100, 100_500);
+
+    // Those without matching milliseconds come from release 0.5.0.
+    private static readonly EmptyBeginning[] s_older = [default, new(99, 0), new(99, 100_900), new(100, 100_499)];
+    private static readonly EmptyBeginning[] s_notOlder =
+        [s_began, new(100, 0), new(100, 99_100), new(100, 100_501), new(101, 0)];
 
     private readonly ManualTimeProvider _time = new();
     private readonly Dictionary<string, Task<SurveyResponse?>> _responses = [];
@@ -28,7 +34,7 @@ public sealed class WipeEvidenceTests
             (bool isSilent, bool omitsSelf, bool omitsCaller) = (Rarely(), Rarely(), Rarely());
             (bool isYounger, bool isContradicted, bool isRemoved, bool hasGrown) =
                 (Rarely(), Rarely(), Rarely(), Rarely());
-            long began = isYounger ? Began + random.Next(2) : random.Next(2) * (Began - 1);
+            EmptyBeginning began = random.GetItems(isYounger ? s_notOlder : s_older, 1)[0];
             ulong[] listed = [omitsSelf ? 7UL : 1, omitsCaller ? 8UL : 2, 3];
             Respond(2, isSilent ? null : listed, began);
             // The third member may also be down, or withhold its list.
@@ -38,7 +44,7 @@ public sealed class WipeEvidenceTests
             _members.RemoveRange(1, _members.Count - 1);
             _members.Add(Of(5) with { IsLearner = !hasGrown });
 
-            bool isProven = await Evidence.IsProvenAsync(2, 1, Of(2).PeerUrls, Began);
+            bool isProven = await Evidence.IsProvenAsync(2, 1, Of(2).PeerUrls, s_began);
 
             bool isInnocent =
                 isSilent || omitsSelf || omitsCaller || isYounger || isContradicted || isRemoved || hasGrown;
@@ -55,15 +61,15 @@ public sealed class WipeEvidenceTests
     {
         _responses[Of(2).PeerUrls[0]] =
             Task.FromResult<SurveyResponse?>(new(null, [Of(ownerOfUrl) with { Id = 7 }, Of(2)]));
-        Assert.Equal(isProven, await Evidence.IsProvenAsync(2, 7, Of(2).PeerUrls, Began));
+        Assert.Equal(isProven, await Evidence.IsProvenAsync(2, 7, Of(2).PeerUrls, s_began));
     }
 
     [Fact]
     public async Task A_hanging_member_delays_the_verdict_only_briefly()
     {
-        Respond(2, [1, 2, 3], 0);
+        Respond(2, [1, 2, 3], default);
         _responses[Of(3).PeerUrls[0]] = new TaskCompletionSource<SurveyResponse?>().Task;
-        Task<bool> verdict = Evidence.IsProvenAsync(2, 1, Of(2).PeerUrls, Began);
+        Task<bool> verdict = Evidence.IsProvenAsync(2, 1, Of(2).PeerUrls, s_began);
         Assert.False(verdict.IsCompleted);
         _time.Advance(WipeEvidence.ObjectionTimeout);
         Assert.True(await verdict);
@@ -74,7 +80,7 @@ public sealed class WipeEvidenceTests
     {
         var response = new TaskCompletionSource<SurveyResponse?>();
         _responses[Of(2).PeerUrls[0]] = response.Task;
-        Task<bool> verdict = Evidence.IsProvenAsync(2, 1, Of(2).PeerUrls, Began);
+        Task<bool> verdict = Evidence.IsProvenAsync(2, 1, Of(2).PeerUrls, s_began);
         _members.Add(Of(2) with { IsLearner = true });
         response.SetResult(new SurveyResponse(null, [Of(1), Of(2)]));
         Assert.False(await verdict);
@@ -87,13 +93,13 @@ public sealed class WipeEvidenceTests
     public async Task A_member_with_tls_asks_only_hosts_that_prove_their_identity(string url)
     {
         _responses[url] = Task.FromResult<SurveyResponse?>(new(null, [Of(1), Of(2)]));
-        Assert.False(await Evidence.IsProvenAsync(2, 1, [url], Began));
+        Assert.False(await Evidence.IsProvenAsync(2, 1, [url], s_began));
         Assert.Empty(_asked);
     }
 
     private static Member Of(ulong id) => new() { Id = id, PeerUrls = [$"https://m{id}.invalid:1"] };
 
-    private void Respond(ulong id, ulong[]? listed, long began) => _responses[Of(id).PeerUrls[0]] =
+    private void Respond(ulong id, ulong[]? listed, EmptyBeginning began) => _responses[Of(id).PeerUrls[0]] =
         Task.FromResult(listed is null ? null : new SurveyResponse(null, [.. listed.Select(Of)], began));
 
     private Task<SurveyResponse?> Ask(string url)

@@ -31,7 +31,7 @@ internal sealed class RawHttp : IDisposable
 
     public static async Task<RawHttp> AcceptAsync(TcpListener listener)
     {
-        using var limit = new CancellationTokenSource(Wait.Limit);
+        using var limit = new CancellationTokenSource(Deadline.Limit);
         var http = new RawHttp(await listener.AcceptTcpClientAsync(limit.Token));
         await http.ReadHeadAsync();
         return http;
@@ -41,7 +41,7 @@ internal sealed class RawHttp : IDisposable
 
     public async Task WriteAsync(byte[] bytes)
     {
-        using var limit = new CancellationTokenSource(Wait.Limit);
+        using var limit = new CancellationTokenSource(Deadline.Limit);
         await _stream.WriteAsync(bytes, limit.Token);
     }
 
@@ -107,7 +107,7 @@ internal sealed class RawHttp : IDisposable
     /// <summary>Discards the remaining input and returns whether the peer has closed or reset the connection.</summary>
     public async Task<bool> IsClosedAsync()
     {
-        using var limit = new CancellationTokenSource(Wait.Limit);
+        using var limit = new CancellationTokenSource(Deadline.Limit);
         var buffer = new byte[4096];
         try
         {
@@ -147,7 +147,7 @@ internal sealed class RawHttp : IDisposable
 
     private async Task<int> ReadSomeAsync(Memory<byte> into)
     {
-        using var limit = new CancellationTokenSource(Wait.Limit);
+        using var limit = new CancellationTokenSource(Deadline.Limit);
         var count = await _stream.ReadAsync(into, limit.Token);
         return count > 0 ? count : throw new EndOfStreamException("the other side closed the connection");
     }

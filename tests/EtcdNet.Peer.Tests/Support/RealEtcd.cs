@@ -64,7 +64,7 @@ internal sealed class RealEtcd : IAsyncDisposable
                 return false;
             }
         },
-        Wait.Limit);
+        Deadline.Limit);
 
     public async ValueTask DisposeAsync()
     {

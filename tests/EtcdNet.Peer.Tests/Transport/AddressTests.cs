@@ -35,7 +35,7 @@ public sealed class AddressTests
         Assert.Equal(IPAddress.Loopback, second.Address);
         Assert.Same(winner, await connecting);
         silent.Result.SetResult(late);
-        await Wait.UntilAsync(() => !late.CanRead);
+        await Deadline.UntilAsync(() => !late.CanRead);
         Assert.True(winner.CanRead);
     }
 
@@ -57,13 +57,13 @@ public sealed class AddressTests
         own.Knows((2, wrong.Url));
         PeerLink link = own.Transport.FindMember(2)!.Link;
 
-        await Testing.Processes.Deadline.UntilAsync(
+        await Deadline.UntilAsync(
             async () =>
             {
                 using HttpRequestMessage request = link.Request(HttpMethod.Get, wrong.Url, "/raft/probing");
                 using HttpResponseMessage response = await link.Http.SendAsync(request);
                 return response.Headers.ConnectionClose == true;
             },
-            Wait.Limit);
+            Deadline.Limit);
     }
 }

@@ -23,7 +23,7 @@ public sealed class ConnectionTests
             two.Transport.Send(new Message { Type = MessageType.AppResp, From = 2, To = 1, Term = 1, Index = (ulong)i });
         }
 
-        await Wait.UntilAsync(() => two.Receiver.Messages.Count == 2 * count && one.Receiver.Messages.Count == count);
+        await Deadline.UntilAsync(() => two.Receiver.Messages.Count == 2 * count && one.Receiver.Messages.Count == count);
         var appends = two.Receiver.Messages.Select(m => m.Message).Where(m => m.Type == MessageType.App).ToList();
         Assert.Equal(Enumerable.Range(1, count), appends.Select(m => (int)m.Entries[0].Index));
         Assert.Equal(Enumerable.Range(1, count).Select(i => i % 300), appends.Select(m => m.Entries[0].Data.Length));
@@ -74,7 +74,7 @@ public sealed class ConnectionTests
             using var stream = await fake.AcceptStreamAsync("message");
             await stream.WriteChunkAsync(Heartbeat(i));
             var expected = i;
-            await Wait.UntilAsync(() => peer.Receiver.Messages.Count == expected);
+            await Deadline.UntilAsync(() => peer.Receiver.Messages.Count == expected);
         }
     }
 
@@ -88,7 +88,7 @@ public sealed class ConnectionTests
         await first.WriteChunkAsync(Convert.FromHexString("ffffffffffffffff"));
         using var second = await fake.AcceptStreamAsync("message");
         await second.WriteChunkAsync(Heartbeat(1));
-        await Wait.UntilAsync(() => peer.Receiver.Messages.Count == 1);
+        await Deadline.UntilAsync(() => peer.Receiver.Messages.Count == 1);
     }
 
     [Fact]
@@ -109,11 +109,11 @@ public sealed class ConnectionTests
         using var fake = new FakeMember();
         peer.Knows((FakeMember.Id, fake.Url));
         var (messages, appends) = await FakeMemberTests.AcceptBothAsync(fake);
-        await Wait.UntilAsync(() => peer.Transport.ActiveSince(FakeMember.Id) is not null);
+        await Deadline.UntilAsync(() => peer.Transport.ActiveSince(FakeMember.Id) is not null);
         fake.StopListening();
         messages.Dispose();
         appends.Dispose();
-        await Wait.UntilAsync(() => peer.Receiver.Gone > 0 && peer.Transport.ActiveSince(FakeMember.Id) is null);
+        await Deadline.UntilAsync(() => peer.Receiver.Gone > 0 && peer.Transport.ActiveSince(FakeMember.Id) is null);
     }
 
     [Fact]
@@ -126,7 +126,7 @@ public sealed class ConnectionTests
             await first.WriteChunkAsync(Heartbeat(1));
         using var second = await fake.AcceptStreamAsync("message");
         await second.WriteChunkAsync(Heartbeat(2));
-        await Wait.UntilAsync(() => peer.Receiver.Messages.Count == 2);
+        await Deadline.UntilAsync(() => peer.Receiver.Messages.Count == 2);
         Assert.Equal(0, peer.Receiver.Gone);
     }
 
@@ -138,7 +138,7 @@ public sealed class ConnectionTests
         peer.Knows((FakeMember.Id, fake.Url));
         using var old = await fake.DialStreamAsync(peer.Url, "message", Self);
         // The server responds before it attaches the stream.
-        await Wait.UntilAsync(() => peer.Transport.ActiveSince(FakeMember.Id) is not null);
+        await Deadline.UntilAsync(() => peer.Transport.ActiveSince(FakeMember.Id) is not null);
         using var current = await fake.DialStreamAsync(peer.Url, "message", Self);
         Assert.True(await old.IsClosedAsync());
         peer.Transport.Send(new Message { Type = MessageType.TimeoutNow, From = Self, To = FakeMember.Id, Term = 1 });
@@ -153,8 +153,8 @@ public sealed class ConnectionTests
         peer.Knows((FakeMember.Id, fake.Url));
         using var messages = await fake.DialStreamAsync(peer.Url, "message", Self);
         using var appends = await fake.DialStreamAsync(peer.Url, "msgapp", Self);
-        await Wait.UntilAsync(() => peer.Transport.HasStreamsTo(FakeMember.Id));
-        await Wait.UntilAsync(() => peer.MetricsText().Contains("etcd_network_active_peers{Local=\"71405583d3e2d5ce\",Remote=\"321b4ccd5c32edea\"} 1", StringComparison.Ordinal));
+        await Deadline.UntilAsync(() => peer.Transport.HasStreamsTo(FakeMember.Id));
+        await Deadline.UntilAsync(() => peer.MetricsText().Contains("etcd_network_active_peers{Local=\"71405583d3e2d5ce\",Remote=\"321b4ccd5c32edea\"} 1", StringComparison.Ordinal));
 
         // The fake reads no entries, so the socket and the send buffer fill up. The excess is dropped and reported.
         for (var i = 0; i < 200; i++)
@@ -173,10 +173,10 @@ public sealed class ConnectionTests
         using var fake = new FakeMember();
         peer.Knows((FakeMember.Id, fake.Url));
         using var appends = await fake.DialStreamAsync(peer.Url, "msgapp", Self);
-        await Wait.UntilAsync(() => peer.Transport.ActiveSince(FakeMember.Id) is not null);
+        await Deadline.UntilAsync(() => peer.Transport.ActiveSince(FakeMember.Id) is not null);
         for (var i = 0; i < 100; i++)
             peer.Transport.Send(Append(Self, FakeMember.Id, (ulong)i, new byte[1_000_000]));
-        await Wait.UntilAsync(() => peer.Receiver.Unreachable.Contains(FakeMember.Id) && peer.Transport.ActiveSince(FakeMember.Id) is null);
+        await Deadline.UntilAsync(() => peer.Receiver.Unreachable.Contains(FakeMember.Id) && peer.Transport.ActiveSince(FakeMember.Id) is null);
         Assert.True(await appends.IsClosedAsync());
     }
 
@@ -188,7 +188,7 @@ public sealed class ConnectionTests
         await ConnectAsync(one, two);
         one.Receiver.Removed[2] = true;
         one.Transport.MembersChanged([one.Member], [2]);
-        await Wait.UntilAsync(() => two.Receiver.RemovedFromClusterCalls > 0 && one.Transport.ActiveSince(2) is null);
+        await Deadline.UntilAsync(() => two.Receiver.RemovedFromClusterCalls > 0 && one.Transport.ActiveSince(2) is null);
         Assert.Equal(0, two.Receiver.Gone);
         one.Transport.Send(new Message { Type = MessageType.Heartbeat, From = 1, To = 2, Term = 1 });
         Assert.Contains(2ul, one.Receiver.Unreachable);
@@ -207,7 +207,7 @@ public sealed class ConnectionTests
         first.Dispose();
         using var second = await moved.AcceptStreamAsync("message");
         await second.WriteChunkAsync(Heartbeat(1));
-        await Wait.UntilAsync(() => peer.Receiver.Messages.Count == 1);
+        await Deadline.UntilAsync(() => peer.Receiver.Messages.Count == 1);
     }
 
     [Fact]
@@ -217,10 +217,10 @@ public sealed class ConnectionTests
         await using var two = await TestPeer.StartAsync(2);
         await ConnectAsync(one, two);
         one.Transport.Send(new Message { Type = MessageType.Heartbeat, From = 1, To = 2, Term = 1 });
-        await Wait.UntilAsync(() => two.Receiver.Messages.Count == 1);
-        await Wait.UntilAsync(() => System.Text.RegularExpressions.Regex.IsMatch(one.MetricsText(), "etcd_network_peer_round_trip_time_seconds_count\\{To=\"2\"\\} [1-9]"));
+        await Deadline.UntilAsync(() => two.Receiver.Messages.Count == 1);
+        await Deadline.UntilAsync(() => System.Text.RegularExpressions.Regex.IsMatch(one.MetricsText(), "etcd_network_peer_round_trip_time_seconds_count\\{To=\"2\"\\} [1-9]"));
         Assert.Matches("etcd_network_peer_sent_bytes_total\\{To=\"2\"\\} [1-9]", one.MetricsText());
-        await Wait.UntilAsync(() => System.Text.RegularExpressions.Regex.IsMatch(two.MetricsText(), "etcd_network_peer_received_bytes_total\\{From=\"1\"\\} [1-9]"));
+        await Deadline.UntilAsync(() => System.Text.RegularExpressions.Regex.IsMatch(two.MetricsText(), "etcd_network_peer_received_bytes_total\\{From=\"1\"\\} [1-9]"));
     }
 
     private static async Task ConnectAsync(TestPeer one, TestPeer two)
@@ -230,7 +230,7 @@ public sealed class ConnectionTests
         foreach (var (a, b) in new[] { (one, two), (two, one) })
         {
             // Wait until both streams are attached.
-            await Wait.UntilAsync(() => a.Transport.HasStreamsTo(b.Id));
+            await Deadline.UntilAsync(() => a.Transport.HasStreamsTo(b.Id));
         }
     }
 

@@ -25,7 +25,7 @@ public sealed class FakeMemberTests
         Assert.Equal("HTTP/1.1 200 OK", stream.StartLine);
         Assert.Equal(("chunked", "8d9fa1f3dd2c1d34", "3.6.14"),
             (stream.Headers["Transfer-Encoding"], stream.Headers["X-Etcd-Cluster-Id"], stream.Headers["X-Server-Version"]));
-        await Wait.UntilAsync(() => peer.Transport.ActiveSince(FakeMember.Id) is not null);
+        await Deadline.UntilAsync(() => peer.Transport.ActiveSince(FakeMember.Id) is not null);
         peer.Transport.Send(Heartbeat);
         var length = bytes.Length / 2;
         Assert.Equal($"{length:x16}{bytes}", Convert.ToHexStringLower(await stream.ReadBodyAsync(8 + length)));
@@ -38,7 +38,7 @@ public sealed class FakeMemberTests
         using var fake = new FakeMember();
         peer.Knows((FakeMember.Id, fake.Url));
         using var appends = await fake.DialStreamAsync(peer.Url, "msgapp", Self);
-        await Wait.UntilAsync(() => peer.Transport.ActiveSince(FakeMember.Id) is not null);
+        await Deadline.UntilAsync(() => peer.Transport.ActiveSince(FakeMember.Id) is not null);
         peer.Transport.Send(Append(logTerm: 1, index: 2, commit: 2, new Entry(EntryType.Normal, 2, 3, default)));
         peer.Transport.Send(Append(logTerm: 2, index: 3, commit: 3, new Entry(EntryType.Normal, 2, 4, "a"u8.ToArray())));
         peer.Transport.Send(Append(logTerm: 2, index: 4, commit: 4));
@@ -93,10 +93,10 @@ public sealed class FakeMemberTests
             await messages.WriteChunkAsync(Convert.FromHexString("0000000000000014" + "0808100018002000280030004000500058006800" + "00000000000000"));
             await messages.WriteChunkAsync(Convert.FromHexString("24" + "081110ceab8b9fbdb095a07118eadbcbe1d599d38d32"));
             await messages.WriteChunkAsync(Convert.FromHexString("2002280130024000500058006800"));
-            await Wait.UntilAsync(() => peer.Receiver.Messages.Count == 1);
+            await Deadline.UntilAsync(() => peer.Receiver.Messages.Count == 1);
             await appends.WriteChunkAsync(Convert.FromHexString("00" + "02" + "000000000000002c" + "080310ceab8b9fbdb095a07118eadbcbe1d599d38d322002280130023a060800100218034002500058006800"));
             await appends.WriteChunkAsync(Convert.FromHexString("01" + "0000000000000001" + "0000000000000009" + "080010021804220161" + "0000000000000003"));
-            await Wait.UntilAsync(() => peer.Receiver.Messages.Count == 3);
+            await Deadline.UntilAsync(() => peer.Receiver.Messages.Count == 3);
         }
 
         var received = peer.Receiver.Messages.ToArray();
@@ -137,13 +137,13 @@ public sealed class FakeMemberTests
         using var connection = await fake.AcceptAsync("POST /raft ");
         await connection.ReadWholeBodyAsync();
         await connection.WriteAsync("HTTP/1.1 204 No Content\r\n\r\n");
-        await Wait.UntilAsync(() => peer.MetricsText().Contains("etcd_network_peer_sent_bytes_total{To=\"321b4ccd5c32edea\"} 5", StringComparison.Ordinal));
+        await Deadline.UntilAsync(() => peer.MetricsText().Contains("etcd_network_peer_sent_bytes_total{To=\"321b4ccd5c32edea\"} 5", StringComparison.Ordinal));
         peer.Transport.Send(Proposal("second"));
         await connection.ReadHeadAsync();
         Assert.Equal("POST /raft HTTP/1.1", connection.StartLine);
         Assert.True((await connection.ReadWholeBodyAsync()).AsSpan().IndexOf("second"u8) >= 0);
         connection.Dispose();
-        await Wait.UntilAsync(() => peer.Receiver.Unreachable.Count == 1);
+        await Deadline.UntilAsync(() => peer.Receiver.Unreachable.Count == 1);
         peer.Transport.Send(Proposal("third"));
         using var next = await fake.AcceptAsync("POST /raft ");
         Assert.True((await next.ReadWholeBodyAsync()).AsSpan().IndexOf("third"u8) >= 0);
@@ -187,7 +187,7 @@ public sealed class FakeMemberTests
         peer.Transport.Send(Heartbeat);
         using var request = await fake.AcceptAsync("POST /raft HTTP/1.1");
         await request.WriteAsync("HTTP/1.1 500 Internal Server Error\r\nContent-Length: 0\r\n\r\n");
-        await Wait.UntilAsync(() => peer.Receiver.Unreachable.Contains(FakeMember.Id));
+        await Deadline.UntilAsync(() => peer.Receiver.Unreachable.Contains(FakeMember.Id));
         Assert.Equal(0, peer.Receiver.RemovedFromClusterCalls);
     }
 
@@ -202,7 +202,7 @@ public sealed class FakeMemberTests
         peer.Transport.Send(Heartbeat);
         using var request = await fake.AcceptAsync(method);
         await request.WriteAsync($"HTTP/1.1 {status}\r\nContent-Length: {text.Length}\r\n\r\n{text}");
-        await Wait.UntilAsync(() => peer.Receiver.RemovedFromClusterCalls > 0);
+        await Deadline.UntilAsync(() => peer.Receiver.RemovedFromClusterCalls > 0);
     }
 
     [Fact]
@@ -215,7 +215,7 @@ public sealed class FakeMemberTests
         using var request = await fake.AcceptAsync("POST /raft ");
         const string text = "{\"message\":\"cannot process message to mismatch member\"}";
         await request.WriteAsync($"HTTP/1.1 403 Forbidden\r\nContent-Length: {text.Length}\r\n\r\n{text}");
-        await Wait.UntilAsync(() => peer.Receiver.Unreachable.Contains(FakeMember.Id));
+        await Deadline.UntilAsync(() => peer.Receiver.Unreachable.Contains(FakeMember.Id));
         Assert.Equal(0, peer.Receiver.RemovedFromClusterCalls);
     }
 
@@ -247,12 +247,12 @@ public sealed class FakeMemberTests
         receiver.Meanwhile = () =>
         {
             removal.Start();
-            Assert.True(SpinWait.SpinUntil(() => (removal.ThreadState & (ThreadState.Stopped | ThreadState.WaitSleepJoin)) != 0, Wait.Limit));
+            Assert.True(SpinWait.SpinUntil(() => (removal.ThreadState & (ThreadState.Stopped | ThreadState.WaitSleepJoin)) != 0, Deadline.Limit));
         };
 
         peer.Transport.AddRemote(FakeMember.Id, fake.Url.ToString());
 
-        Assert.True(removal.Join(Wait.Limit));
+        Assert.True(removal.Join(Deadline.Limit));
         Assert.Contains($"etcd_network_known_peers{{Local=\"{Self:x}\",Remote=\"{FakeMember.Id:x}\"}} 0", peer.MetricsText(), StringComparison.Ordinal);
     }
 

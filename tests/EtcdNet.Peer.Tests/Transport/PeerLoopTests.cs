@@ -63,7 +63,7 @@ public sealed class PeerLoopTests
         byte[] bytes = Convert.FromHexString(Append + Append + Append + rest);
         await stream.WriteAsync([.. "100\r\n"u8, .. bytes]);
 
-        Assert.Equal(3, await receiver.Ran.Task.WaitAsync(Wait.Limit));
+        Assert.Equal(3, await receiver.Ran.Task.WaitAsync(Deadline.Limit));
     }
 
     private static Task<TestPeer> StartAsync() => TestPeer.StartAsync(1, static options => new PeerTransportOptions

@@ -55,7 +55,7 @@ public sealed class ReaderThreadStreamTests : IDisposable
         Assert.IsAssignableFrom(
             cancels ? typeof(OperationCanceledException) : typeof(IOException),
             await Record.ExceptionAsync(() => read.WaitAsync(s_limit)));
-        await Wait.UntilAsync(() => !thread.IsAlive);
+        await Deadline.UntilAsync(() => !thread.IsAlive);
     }
 
     public void Dispose()

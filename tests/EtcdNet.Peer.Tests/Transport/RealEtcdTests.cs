@@ -10,7 +10,6 @@ namespace EtcdNet.Peer.Tests.Transport;
 /// Tests a two-member cluster of etcd and EtcdNet's Raft core and transport. A commit needs both members, so each write
 /// verifies the wire format.
 /// </summary>
-[Trait("needs", "tools")]
 public sealed class RealEtcdTests
 {
     [Fact]
@@ -27,13 +26,13 @@ public sealed class RealEtcdTests
         using var raft = member = new RaftMember(ours.Id, new SnapshotMetadata(new ConfState { Voters = [.. new[] { ours.Id, etcd.Id }.Order()] }, 2, 1), () => peer!.Transport);
         ours.Knows((etcd.Id, new Uri(etcd.PeerUrl)));
         etcd.Start(ours.Url.ToString().TrimEnd('/'));
-        await Wait.UntilAsync(() => raft.Leader == etcd.Id);
+        await Deadline.UntilAsync(() => raft.Leader == etcd.Id);
         await PutAsync(etcd, "followed", raft);
         Assert.Equal(etcd.Id, raft.Leader);
 
         // Transfer leadership from etcd, which then forwards its clients' writes as proposals.
         raft.Post(r => r.TransferLeader(ours.Id));
-        await Wait.UntilAsync(() => raft.Leader == ours.Id);
+        await Deadline.UntilAsync(() => raft.Leader == ours.Id);
         await PutAsync(etcd, "led", raft);
         Assert.Equal(ours.Id, raft.Leader);
         Assert.Equal("led", (await etcd.Client.RangeAsync("led")).Answer.Kvs.Single().Value.ToStringUtf8());
@@ -46,7 +45,7 @@ public sealed class RealEtcdTests
     private static async Task PutAsync(RealEtcd etcd, string key, RaftMember raft)
     {
         await etcd.PutAsync(key);
-        await Wait.UntilAsync(() => raft.Applied.Any(entry => entry.AsSpan().IndexOf(Encoding.ASCII.GetBytes(key)) >= 0));
+        await Deadline.UntilAsync(() => raft.Applied.Any(entry => entry.AsSpan().IndexOf(Encoding.ASCII.GetBytes(key)) >= 0));
     }
 
     /// <summary>

@@ -32,7 +32,7 @@ public sealed class SnapshotTests
         Assert.Equal($"{MessageBytes.Length / 2:x16}{MessageBytes}" + Convert.ToHexStringLower("the database"u8), Convert.ToHexStringLower(await request.ReadWholeBodyAsync()));
         Assert.Empty(peer.Receiver.SnapshotReports);
         await request.WriteAsync("HTTP/1.1 204 No Content\r\n\r\n");
-        await Wait.UntilAsync(() => peer.Receiver.SnapshotReports.Count == 1);
+        await Deadline.UntilAsync(() => peer.Receiver.SnapshotReports.Count == 1);
         Assert.Equal((FakeMember.Id, true), peer.Receiver.SnapshotReports.Single());
         Assert.Equal(1, state.Disposals);
     }
@@ -50,7 +50,7 @@ public sealed class SnapshotTests
         using var request = await fake.AcceptAsync("POST /raft/snapshot ");
         await request.ReadWholeBodyAsync();
         await request.WriteAsync($"HTTP/1.1 {status}\r\nContent-Length: 0\r\n\r\n");
-        await Wait.UntilAsync(() => peer.Receiver.SnapshotReports.Count == 1);
+        await Deadline.UntilAsync(() => peer.Receiver.SnapshotReports.Count == 1);
         Assert.Equal((FakeMember.Id, false), peer.Receiver.SnapshotReports.Single());
         Assert.Equal(1, state.Disposals);
     }
@@ -68,7 +68,7 @@ public sealed class SnapshotTests
 
         await revocation.CancelAsync();
 
-        await Wait.UntilAsync(() => peer.Receiver.SnapshotReports.Count == 1);
+        await Deadline.UntilAsync(() => peer.Receiver.SnapshotReports.Count == 1);
         Assert.Equal((FakeMember.Id, false), peer.Receiver.SnapshotReports.Single());
         Assert.Equal(1, state.Disposals);
     }
@@ -81,7 +81,7 @@ public sealed class SnapshotTests
         peer.Knows((FakeMember.Id, fake.Url));
         var state = new FakeState(_ => throw new InvalidDataException("the disk is bad"));
         peer.Transport.SendSnapshot(Snap, state);
-        await Wait.UntilAsync(() => peer.Receiver.SnapshotReports.Count == 1);
+        await Deadline.UntilAsync(() => peer.Receiver.SnapshotReports.Count == 1);
         Assert.Equal((false, 1), (peer.Receiver.SnapshotReports.Single().Ok, state.Disposals));
     }
 
@@ -94,7 +94,7 @@ public sealed class SnapshotTests
         fake.StopListening();
         var (first, second) = (new FakeState(_ => { }), new FakeState(_ => { }));
         peer.Transport.SendSnapshot(Snap, first);
-        await Wait.UntilAsync(() => peer.Receiver.SnapshotReports.Count == 1 && first.Disposals == 1);
+        await Deadline.UntilAsync(() => peer.Receiver.SnapshotReports.Count == 1 && first.Disposals == 1);
         peer.Knows(Array.Empty<TestPeer>());
         peer.Transport.SendSnapshot(Snap, second);
         Assert.Equal((2, 1), (peer.Receiver.SnapshotReports.Count, second.Disposals));
@@ -114,7 +114,7 @@ public sealed class SnapshotTests
         Assert.Equal((false, 1), (Assert.Single(peer.Receiver.SnapshotReports).Ok, second.Disposals));
         await request.ReadWholeBodyAsync();
         await request.WriteAsync("HTTP/1.1 204 No Content\r\n\r\n");
-        await Wait.UntilAsync(() => peer.Receiver.SnapshotReports.Count == 2);
+        await Deadline.UntilAsync(() => peer.Receiver.SnapshotReports.Count == 2);
     }
 
     [Fact]
@@ -128,7 +128,7 @@ public sealed class SnapshotTests
         {
             stream.Write("x"u8);
             stream.Flush();
-            goOn.Wait(Wait.Limit);
+            goOn.Wait(Deadline.Limit);
         });
         peer.Transport.SendSnapshot(Snap, state);
         using var request = await fake.AcceptAsync("POST /raft/snapshot ");
@@ -138,7 +138,7 @@ public sealed class SnapshotTests
         Assert.True(await request.IsClosedAsync());
         Assert.False(ending.IsCompleted);
         goOn.Release();
-        await ending.WaitAsync(Wait.Limit);
+        await ending.WaitAsync(Deadline.Limit);
         Assert.Equal((1, false), (state.Disposals, Assert.Single(peer.Receiver.SnapshotReports).Ok));
     }
 
@@ -156,16 +156,16 @@ public sealed class SnapshotTests
             stream.Write("x"u8);
             stream.Flush();
             flushed.SetResult();
-            goOn.Task.Wait(2 * Wait.Limit);
+            goOn.Task.Wait(2 * Deadline.Limit);
         });
         peer.Transport.SendSnapshot(Snap, state);
         using var request = await fake.AcceptAsync("POST /raft/snapshot ");
         await request.ReadBodyAsync(1);
         // A cancellation during the flush would end the read.
-        await Wait.UntilAsync(() => flushed.Task.IsCompleted);
+        await Deadline.UntilAsync(() => flushed.Task.IsCompleted);
 
         Task ending = peer.Transport.DisposeAsync().AsTask();
-        await Wait.UntilAsync(() =>
+        await Deadline.UntilAsync(() =>
         {
             time.Advance(TimeSpan.FromSeconds(10));
             return ending.IsCompleted;
@@ -174,7 +174,7 @@ public sealed class SnapshotTests
         Assert.Equal(0, state.Disposals);
         Assert.Single(lines.Texts, static text => text.Contains("still being read 00:00:30 after it was cancelled", StringComparison.Ordinal));
         goOn.SetResult();
-        await Wait.UntilAsync(() => state.Disposals == 1);
+        await Deadline.UntilAsync(() => state.Disposals == 1);
     }
 
     [Fact]
@@ -208,7 +208,7 @@ public sealed class SnapshotTests
                     s.Write(piece);
             }));
         one.Transport.Send(new Message { Type = MessageType.Heartbeat, From = 1, To = 2, Term = 1 });
-        await Wait.UntilAsync(() => two.Receiver.Messages.Count == 2 && one.Receiver.SnapshotReports.Count == 1);
+        await Deadline.UntilAsync(() => two.Receiver.Messages.Count == 2 && one.Receiver.SnapshotReports.Count == 1);
         Assert.True(one.Receiver.SnapshotReports.Single().Ok);
         Assert.Equal(pieces * piece.Length, two.Receiver.State.Length);
         for (var i = 0; i < pieces; i++)
@@ -227,9 +227,9 @@ public sealed class SnapshotTests
         await request.ReadWholeBodyAsync();
 
         // The rate limit allows the last of eight chunks after 7/8 of a second.
-        Assert.InRange(started.Elapsed, TimeSpan.FromSeconds(0.8), Wait.Limit);
+        Assert.InRange(started.Elapsed, TimeSpan.FromSeconds(0.8), Deadline.Limit);
         await request.WriteAsync("HTTP/1.1 204 No Content\r\n\r\n");
-        await Wait.UntilAsync(() => peer.Receiver.SnapshotReports.Count == 1);
+        await Deadline.UntilAsync(() => peer.Receiver.SnapshotReports.Count == 1);
     }
 
     [Fact]

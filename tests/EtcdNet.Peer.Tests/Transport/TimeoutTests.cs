@@ -39,7 +39,7 @@ public sealed class TimeoutTests
         peer.Knows((FakeMember.Id, fake.Url));
         using RawHttp stream = await fake.DialStreamAsync(peer.Url, "msgapp", Self);
         using RawHttp other = await fake.DialStreamAsync(peer.Url, "message", Self);
-        await Wait.UntilAsync(() => peer.Transport.HasStreamsTo(FakeMember.Id));
+        await Deadline.UntilAsync(() => peer.Transport.HasStreamsTo(FakeMember.Id));
 
         _time.Advance(TimeSpan.FromSeconds(4));
         Assert.Equal([0], await stream.ReadBodyAsync(1));
@@ -59,7 +59,7 @@ public sealed class TimeoutTests
         _time.Advance(TimeSpan.FromSeconds(delay));
         await first.WriteAsync("HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n");
 
-        await Wait.UntilAsync(() => peer.Transport.ActiveSince(FakeMember.Id) is not null);
+        await Deadline.UntilAsync(() => peer.Transport.ActiveSince(FakeMember.Id) is not null);
     }
 
     [Fact]
@@ -70,16 +70,16 @@ public sealed class TimeoutTests
         using var http = new HttpClient(BoundDialer.NewHandler(
             null, () => new SslClientAuthenticationOptions { TargetHost = "domain.test" }, null, Options().Connect));
         Task<HttpResponseMessage> request = http.GetAsync(new Uri($"https://{listener.LocalEndpoint}/"));
-        using Socket accepted = await listener.AcceptSocketAsync().WaitAsync(Wait.Limit);
+        using Socket accepted = await listener.AcceptSocketAsync().WaitAsync(Deadline.Limit);
         byte[] hello = new byte[4096];
-        int length = await accepted.ReceiveAsync(hello).WaitAsync(Wait.Limit);
+        int length = await accepted.ReceiveAsync(hello).WaitAsync(Deadline.Limit);
         Assert.True(hello.AsSpan(0, length).IndexOf("domain.test"u8) > 0);
 
         _time.Advance(TimeSpan.FromSeconds(9.9));
         Assert.Equal(1, _time.ActiveTimers);
         _time.Advance(TimeSpan.FromSeconds(0.1));
 
-        var error = await Assert.ThrowsAsync<HttpRequestException>(() => request.WaitAsync(Wait.Limit));
+        var error = await Assert.ThrowsAsync<HttpRequestException>(() => request.WaitAsync(Deadline.Limit));
         Assert.Equal("TLS handshake timeout after 10 s", error.InnerException?.Message);
     }
 
@@ -96,7 +96,7 @@ public sealed class TimeoutTests
         await sender.WriteAsync([0, 0, 0, 0, 0, 8, 0, 0, .. new byte[100_000]]);
 
         Task<bool> closed = sender.IsClosedAsync();
-        await Wait.UntilAsync(() =>
+        await Deadline.UntilAsync(() =>
         {
             _time.Advance(TimeSpan.FromSeconds(5));
             return closed.IsCompleted;
@@ -112,12 +112,12 @@ public sealed class TimeoutTests
         peer.Knows((FakeMember.Id, fake.Url));
         using RawHttp silent = await fake.AcceptAsync();
         await silent.WriteAsync("HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n");
-        await Wait.UntilAsync(() => peer.Transport.ActiveSince(FakeMember.Id) is not null);
+        await Deadline.UntilAsync(() => peer.Transport.ActiveSince(FakeMember.Id) is not null);
         using RawHttp appends = await fake.DialStreamAsync(peer.Url, "msgapp", Self);
         using RawHttp messages = await fake.DialStreamAsync(peer.Url, "message", Self);
-        await Wait.UntilAsync(() => peer.Transport.HasStreamsTo(FakeMember.Id));
+        await Deadline.UntilAsync(() => peer.Transport.HasStreamsTo(FakeMember.Id));
 
-        await Wait.UntilAsync(() =>
+        await Deadline.UntilAsync(() =>
         {
             _time.Advance(TimeSpan.FromSeconds(1));
             return !peer.Transport.HasStreamsTo(FakeMember.Id);

@@ -32,7 +32,6 @@ public sealed class RecordedStreamTests
     }
 
     [Fact]
-    [Trait("needs", "tools")]
     public async Task The_stream_of_a_live_member_is_written_again_to_the_byte()
     {
         await using var etcd = new RealEtcd();
@@ -41,7 +40,7 @@ public sealed class RecordedStreamTests
         var self = RealEtcd.IdOf(ourUrl);
         etcd.Start(ourUrl);
         using var tap = new StreamTap(new Uri(etcd.PeerUrl), self, etcd.Id, etcd.ClusterWith(self), ourUrl);
-        await EtcdNet.Testing.Processes.Deadline.UntilAsync(
+        await Deadline.UntilAsync(
             async () =>
             {
                 try
@@ -53,9 +52,9 @@ public sealed class RecordedStreamTests
                     return false;
                 }
             },
-            Wait.Limit);
+            Deadline.Limit);
         await etcd.PutAsync("recorded");
-        await Wait.UntilAsync(() => tap.Count(t => t.Messages.Count(LinkHeartbeat.Is)) > 0 && tap.Count(t => t.Appends.Count(LinkHeartbeat.Is)) > 0);
+        await Deadline.UntilAsync(() => tap.Count(t => t.Messages.Count(LinkHeartbeat.Is)) > 0 && tap.Count(t => t.Appends.Count(LinkHeartbeat.Is)) > 0);
         await tap.StopAsync();
 
         var form = PeerHeaders.FormFor(tap.Version);

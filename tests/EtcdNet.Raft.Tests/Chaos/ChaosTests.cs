@@ -13,7 +13,7 @@ public sealed class ChaosTests
     [Fact]
     public void Promises_hold_under_faults_and_all_catch_up_afterwards()
     {
-        var (first, count) = (TestSeed.Next(), TestSeed.Setting("ETCDNET_CHAOS_RUNS", Seeds));
+        var (first, count) = (TestSeed.Next(), Soak.Size("ETCDNET_CHAOS_RUNS", Seeds, soak: 10 * Seeds));
         var (applied, reads) = (0, 0);
         for (var i = 0; i < count; i++)
         {

@@ -18,7 +18,7 @@ public sealed class CarelessOperatorTests(ITestOutputHelper output)
     public void Members_that_replicate_never_disagree_and_a_correct_procedure_then_works()
     {
         int first = TestSeed.Next() / 2, majorities = 0, unconfirmed = 0, risks = 0;
-        foreach (int seed in Enumerable.Range(first, TestSeed.Setting("ETCDNET_OPERATOR_SEEDS", 60)))
+        foreach (int seed in Enumerable.Range(first, Soak.Size("ETCDNET_OPERATOR_SEEDS", 60, soak: 1000)))
         {
             try
             {

@@ -11,7 +11,7 @@ public sealed class JoiningTests(ITestOutputHelper output)
     [Fact]
     public void There_is_one_cluster_which_keeps_its_writes_and_recovers()
     {
-        int seeds = TestSeed.Setting("ETCDNET_JOIN_SEEDS", Seeds);
+        int seeds = Soak.Size("ETCDNET_JOIN_SEEDS", Seeds, soak: 2000);
         List<int[]> counts = [];
         List<string> failures = [];
         foreach (int seed in Enumerable.Range(TestSeed.Next() / 2, seeds))

@@ -14,7 +14,6 @@ namespace EtcdNet.Storage.Tests.Faults;
 /// unreadable.
 /// </summary>
 [SupportedOSPlatform("linux")]
-[Trait("needs", "tools")]
 public sealed class RealDiskFaultTests
 {
     [Theory]

@@ -50,7 +50,6 @@ public sealed partial class WalRecyclingTests
     [Theory]
     [InlineData(SegmentBytes, 3000, 900)]
     [InlineData(300_000, 90_000, 150)]
-    [Trait("tier", "full")]
     public void What_was_saved_survives_a_failure_at_every_step(int segmentBytes, int entryBytesMax, int rounds)
     {
         int seed = TestSeed.Next(), recycled = 0;

@@ -86,6 +86,29 @@ public static class ClusterQueries
         return (Array.FindIndex(statuses, static one => one!.Header.MemberId == one.Leader), statuses[0]!.RaftTerm);
     }
 
+    /// <summary>
+    /// Waits until the cluster is healthy and has finished the background work of its start. Every member then knows
+    /// the cluster version and, in a cluster without etcd, the ID of the history.
+    /// </summary>
+    public static async Task SettledAsync(this ProcessCluster cluster)
+    {
+        await cluster.HealthyAsync();
+        using var http = new HttpClient(new SocketsHttpHandler { SslOptions = cluster.RootEndpoints.Tls ?? new() });
+        foreach (ServerProcess server in cluster)
+        {
+            // The version is 3.0.0 until the leader has heard from all members.
+            await UntilAsync(server, "/version", static text => !text.Contains("\"etcdcluster\":\"not_decided\"")
+                && !text.Contains("\"etcdcluster\":\"3.0.0\""));
+            if (cluster.All(static member => member.Target.IsEtcdNet))
+                await UntilAsync(server, "/metrics", static text => text.Contains("\netcdnet_server_history_info{"));
+        }
+
+        Task UntilAsync(ServerProcess server, string path, Func<string, bool> isSettled) => Deadline.UntilAsync(
+            async () => isSettled(await http.GetStringAsync(new Uri(server.ClientUrl, path))),
+            ProcessCluster.Limit,
+            $"{path} of {server.Name} to show a settled cluster");
+    }
+
     /// <summary>Retries a call on each member in turn until one returns OK. The client does not log in.</summary>
     public static async Task<T> AskAnyAsync<T>(this ProcessCluster cluster, Func<EtcdClient, Task<GrpcReply<T>>> call)
         where T : class

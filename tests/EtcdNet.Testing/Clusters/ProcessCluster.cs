@@ -19,11 +19,18 @@ public sealed class ProcessCluster : IReadOnlyList<ServerProcess>, IAsyncDisposa
     /// <summary>The flag that makes a learner a replica.</summary>
     public const string ReplicaFlag = "--etcdnet-role=replica";
 
+    /// <summary>
+    /// The flag of clusters whose test <see cref="TestPhaseAttribute.SharesCores">shares the cores</see>, so that a
+    /// busy machine causes no election. A later flag overrides it.
+    /// </summary>
+    public const string LongElectionTimeout = "--election-timeout=3000";
+
     private const int DiskMebibytes = 1024;
     private static readonly Lock s_logsGate = new();
     private readonly List<ClusterMember> _members = [];
     private readonly List<ClusterMember> _dropped = [];
     private readonly string _directory;
+    private readonly bool _hasLongElectionTimeout = TestPhaseAttribute.SharesCores;
     private ClusterSecurity? _security;
     private NamespaceNetwork? _network;
     private SlowSyncs? _syncs;
@@ -101,11 +108,11 @@ public sealed class ProcessCluster : IReadOnlyList<ServerProcess>, IAsyncDisposa
     public static Task<ProcessCluster> CreateAsync(ClusterOptions options) =>
         CreateAsync(options, static _ => Task.CompletedTask);
 
-    /// <summary>Starts a cluster and waits until it is healthy.</summary>
+    /// <summary>Starts a cluster and waits until it is <see cref="ClusterQueries.SettledAsync">settled</see>.</summary>
     public static Task<ProcessCluster> StartAsync(ClusterOptions options) => CreateAsync(options, async cluster =>
     {
         await cluster.StartAllAsync(cluster.JoinFlags);
-        await cluster.HealthyAsync();
+        await cluster.SettledAsync();
         for (int i = 0; i < options.Replicas; i++)
             await cluster.AddReplicaAsync();
         if (options.HasAuthentication)
@@ -335,6 +342,8 @@ public sealed class ProcessCluster : IReadOnlyList<ServerProcess>, IAsyncDisposa
         _members.Add(member);
         if (Options.Replicas > 0 && member.Target.IsEtcdNet)
             member.Flags.Add($"--max-learners={Options.Replicas + 1}");
+        if (_hasLongElectionTimeout)
+            member.Flags.Add(LongElectionTimeout);
         member.Flags.AddRange([.. _tlsFlags, .. Options.Flags]);
         if (Options is { HasAuthentication: true, HasTls: false })
             member.Flags.Add("--bcrypt-cost=4");

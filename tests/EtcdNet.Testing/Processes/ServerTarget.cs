@@ -48,6 +48,9 @@ public sealed partial record ServerTarget(string Name, string Binary, Version Ve
     /// <summary>The etcd that is installed on the system. Skips the test if there is none.</summary>
     public static ServerTarget Installed => EtcdAt(Require.Program(DebianEtcd));
 
+    /// <summary>The previous release, as <c>previous_release</c> in tests/tools.sh names it.</summary>
+    public static ServerTarget PreviousRelease => ReleasedAt("5998b6a7");
+
     /// <summary>Returns the EtcdNet that tests/run has built from a released commit, or skips the test.</summary>
     public static ServerTarget ReleasedAt(string commit)
     {

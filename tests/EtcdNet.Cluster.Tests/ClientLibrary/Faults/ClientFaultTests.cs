@@ -10,19 +10,22 @@ namespace EtcdNet.Cluster.Tests.ClientLibrary.Faults;
 /// the store's history. The seed determines the faults and the operations, but not their timing.
 /// ETCDNET_CLIENT_ROUNDS sets the least number of faults.
 /// </summary>
+[DependsOnTime]
 public sealed class ClientFaultTests(ITestOutputHelper output)
 {
     private const int TokenSeconds = 3;
     private const int ExtraRoundsMax = 8;
 
+    public static TheoryData<string, string> Rows =>
+        [.. Soak.Rows([("etcdnet", "simple"), ("etcd", "jwt")], ("etcdnet", "jwt"), ("etcd", "simple"))];
+
     [Theory]
-    [InlineData("etcdnet", "simple")]
-    [InlineData("etcd", "jwt")]
+    [MemberData(nameof(Rows))]
     public async Task Writes_events_and_locks_stay_correct_through_faults(string server, string tokens)
     {
         int seed = TestSeed.Next();
         Fault[] faults = Enum.GetValues<Fault>();
-        int rounds = TestSeed.Setting("ETCDNET_CLIENT_ROUNDS", faults.Length);
+        int rounds = Soak.Size("ETCDNET_CLIENT_ROUNDS", faults.Length, soak: 24);
         output.WriteLine($"seed {seed}, at least {rounds} rounds");
         var random = new Random(seed + server.Length);
         using var files = new TempDirectory();
@@ -64,11 +67,4 @@ public sealed class ClientFaultTests(ITestOutputHelper output)
 
         Assert.Empty(run.Missing);
     }
-
-    [Theory]
-    [Trait("tier", "release")]
-    [InlineData("etcdnet", "jwt")]
-    [InlineData("etcd", "simple")]
-    public Task The_same_holds_with_the_other_kind_of_token(string server, string tokens) =>
-        Writes_events_and_locks_stay_correct_through_faults(server, tokens);
 }

@@ -37,11 +37,11 @@ public sealed class AgingTests(ITestOutputHelper output)
     private string _phase = "setup";
 
     [Fact]
-    [Trait("tier", "release")]
     public async Task Sizes_and_memory_stay_level_and_the_members_agree()
     {
         ServerTarget.RequireEtcdNet();
-        int seed = TestSeed.Next(), rounds = TestSeed.Setting("ETCDNET_AGING_ROUNDS", s_roundsMin);
+        int seed = TestSeed.Next();
+        int rounds = Soak.Size("ETCDNET_AGING_ROUNDS", s_roundsMin, soak: 200);
         Assert.True(rounds >= s_roundsMin, $"ETCDNET_AGING_ROUNDS must be at least {s_roundsMin}");
         output.WriteLine($"seed {seed}, {rounds} rounds");
         await using ProcessCluster cluster = await ProcessCluster.StartAsync(new()

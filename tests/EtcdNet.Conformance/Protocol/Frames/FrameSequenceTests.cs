@@ -22,7 +22,7 @@ public sealed class FrameSequenceTests(ITestOutputHelper output)
     public async Task Connections_watches_and_calls_survive_whatever_they_survive_on_etcd()
     {
         int first = TestSeed.Next();
-        int count = TestSeed.Setting("ETCDNET_FRAME_SEEDS", 3 * Sequence.Cycle);
+        int count = Soak.Size("ETCDNET_FRAME_SEEDS", 3 * Sequence.Cycle, soak: 2000);
         output.WriteLine($"seed {first}, {count} sequences");
         using var authority = new TestCertificates();
         await using var etcd = new FrameServer("etcd", ServerTarget.Oracle, authority);

@@ -31,7 +31,7 @@ internal sealed class GatewayServer : IAsyncDisposable
             GrpcMethod.Duplex<WatchRequest, WatchResponse>(
                 "/etcdserverpb.Watch/Watch", WatchRequest.Parser, (_, call) => respond(call)).At("/v3/watch"),
         ];
-        var gateway = new JsonGateway(methods, log) { WebSocketCloseTimeout = closeTimeout };
+        var gateway = new JsonGateway(methods, new(), log) { WebSocketCloseTimeout = closeTimeout };
         (string certificateFile, string keyFile) = _authority.Issue("server");
         _certificate = X509Certificate2.CreateFromPemFile(certificateFile, keyFile);
         var tls = new HttpsConnectionAdapterOptions { ServerCertificate = _certificate };

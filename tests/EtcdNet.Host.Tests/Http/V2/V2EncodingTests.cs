@@ -69,7 +69,7 @@ public sealed class V2EncodingTests
         using var body = new MemoryStream();
         DefaultHttpContext context = new() { Response = { Body = body } };
 
-        await new EventWriter(context, TimeProvider.System, CancellationToken.None)
+        await new EventWriter(context, new(), TimeProvider.System, CancellationToken.None)
             .WriteAsync(new V2Event { Action = "get", Node = node, PrevNode = node });
 
         Assert.Equal(body.Length, context.Response.ContentLength);

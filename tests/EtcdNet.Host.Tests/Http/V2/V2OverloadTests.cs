@@ -25,7 +25,7 @@ public sealed class V2OverloadTests
         context.Features.Set<IHttpResponseBodyFeature>(client);
         var change = new V2Event { Action = "get", Node = new V2Node { Value = new string('v', 1 << 20) } };
 
-        Task write = new EventWriter(context, time, CancellationToken.None).WriteAsync(change).AsTask();
+        Task write = new EventWriter(context, new(), time, CancellationToken.None).WriteAsync(change).AsTask();
         time.Advance(WriteDeadline.Limit / 2);
         Assert.False(client.IsAborted);
         time.Advance(WriteDeadline.Limit / 2);
@@ -84,7 +84,8 @@ public sealed class V2OverloadTests
 
         V2Responses.WriteKeyError(first, error.Code, error.Cause, index: 7);
         await first.Response.BodyWriter.FlushAsync();
-        await new EventWriter(second, TimeProvider.System, CancellationToken.None).WriteErrorAsync(error, index: 7);
+        await new EventWriter(second, new(), TimeProvider.System, CancellationToken.None)
+            .WriteErrorAsync(error, index: 7);
 
         Assert.Equal(412, second.Response.StatusCode);
         Assert.Equal(whole.ToArray(), chunked.ToArray());
@@ -106,7 +107,8 @@ public sealed class V2OverloadTests
             }
             using var body = new MemoryStream();
             DefaultHttpContext context = new() { Response = { Body = body } };
-            var writer = new EventWriter(context, TimeProvider.System, CancellationToken.None) { WritesChunk = true };
+            var writer =
+                new EventWriter(context, new(), TimeProvider.System, CancellationToken.None) { WritesChunk = true };
 
             await writer.WriteAsync(new V2Event { Action = "get", Node = directory });
 

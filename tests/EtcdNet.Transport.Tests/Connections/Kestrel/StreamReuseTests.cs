@@ -28,7 +28,7 @@ public sealed class StreamReuseTests
         using RawHttp2 client = await RawHttp2.ConnectAsync(host.Port);
         await client.SendAsync(InitialWindow(1), WindowUpdate(0, 1 << 30));
         int last = -1;
-        for (int round = TestSeed.Setting("ETCDNET_REUSE_ROUNDS", 3000); round > 0; round--)
+        for (int round = Soak.Size("ETCDNET_REUSE_ROUNDS", 3000, soak: 100_000); round > 0; round--)
         {
             int size = random.Next(1, 40);
             int[] ids = [.. Enumerable.Range(0, Streams).Select(_ => last += 2)];

@@ -4,7 +4,7 @@ using System.Text.RegularExpressions;
 using System.Xml.Linq;
 using EtcdNet.Testing.Processes;
 
-namespace EtcdNet.Embedded.Tests;
+namespace EtcdNet.Examples.Tests;
 
 /// <summary>
 /// Packs the NuGet packages, and builds the examples of the pages against them in one solution outside the repository.

@@ -5,7 +5,7 @@ using System.Xml.Linq;
 using EtcdNet.Client;
 using EtcdNet.Testing.Processes;
 
-namespace EtcdNet.Embedded.Tests;
+namespace EtcdNet.Examples.Tests;
 
 /// <summary>Checks the NuGet packages, and runs the examples of their pages as they are written.</summary>
 public sealed partial class PackageTests(PackageFeed feed) : IClassFixture<PackageFeed>
@@ -104,12 +104,12 @@ public sealed partial class PackageTests(PackageFeed feed) : IClassFixture<Packa
     {
         await using EtcdMember member = await StartMemberAsync();
         using EtcdClient client = member.CreateClient();
-        using var port = new FreePort();
-        using var app = new ExampleProcess(feed.FolderOf("Discovery"), member, "--urls", port.Url);
+        string url = $"http://127.0.0.1:{FreePorts.Take(1)[0]}";
+        using var app = new ExampleProcess(feed.FolderOf("Discovery"), member, "--urls", url);
         using HttpClient http = await app.ConnectAsync();
         await Deadline.UntilAsync(
             async () =>
-                await client.ListAsync("services/orders/").AnyAsync(entry => entry.Value == port.Url), s_timeout);
+                await client.ListAsync("services/orders/").AnyAsync(entry => entry.Value == url), s_timeout);
         Assert.Equal("3 orders", await http.GetStringAsync("/shop"));
         await app.StopAsync();
         Assert.Empty(await client.ListAsync("services/").ToListAsync());

@@ -2,7 +2,7 @@ using System.Collections.Concurrent;
 using System.Diagnostics;
 using EtcdNet.Testing.Processes;
 
-namespace EtcdNet.Embedded.Tests;
+namespace EtcdNet.Examples.Tests;
 
 /// <summary>A running program of the <see cref="PackageFeed"/>.</summary>
 internal sealed class ExampleProcess : IDisposable
