@@ -55,12 +55,11 @@ internal sealed class MembershipChanges(
             throw new EtcdException(
                 GrpcStatus.ResourceExhausted, "etcdserver: too many members have been removed; raise the memory limit");
         }
-        // The timestamp ensures that the ID differs from that of a removed member with the same URLs.
-        var member = new Member
-        {
-            Id = MemberIds.OfMember(urls, "", WallClock.Now(time).ToUnixTimeSeconds()),
-            PeerUrls = urls, IsLearner = asLearner,
-        };
+        // As in etcd, the ID derives from the URLs and the second. A member with the same URLs may have been added and
+        // removed in this second, and the next one is then used.
+        ulong id = Enumerable.InfiniteSequence(WallClock.Now(time).ToUnixTimeSeconds(), 1)
+            .Select(second => MemberIds.OfMember(urls, "", second)).First(next => !members.Removed.Contains(next));
+        var member = new Member { Id = id, PeerUrls = urls, IsLearner = asLearner };
         int? limit = null;
         // A rejected entry stays in the log, and etcd would add the learner if it replayed that with a higher limit.
         if (asLearner)
