@@ -8,10 +8,13 @@ public sealed partial class HygieneTests
     [Fact]
     public void No_todo_markers() => AssertNowhere(Promise(), "src");
 
-    /// <summary>Simulated delays are exempt: network latency, a client's backoff and the length of a fault.</summary>
+    /// <summary>
+    /// The pause between two polls is exempt, and so are simulated delays: network latency, a client's backoff and the
+    /// length of a fault.
+    /// </summary>
     [Fact]
     public void Tests_wait_for_conditions_and_not_for_time() =>
-        AssertNowhere(Sleep(), "tests", except: ["DelayingProxy.cs", "SimulatedDelay.cs"]);
+        AssertNowhere(Sleep(), "tests", except: ["Deadline.cs", "DelayingProxy.cs", "SimulatedDelay.cs"]);
 
     /// <summary>A timer paces a loop. One whose tick is awaited right after its creation is a sleep.</summary>
     [Fact]

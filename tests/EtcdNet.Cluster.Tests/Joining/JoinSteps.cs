@@ -79,22 +79,8 @@ internal static class JoinSteps
         }
 
         /// <summary>Repeats an observation until it meets a condition. A failure includes the members' logs.</summary>
-        public async Task<T> UntilAsync<T>(Func<Task<T>> observe, Func<T, bool> condition)
-        {
-            // Most observations start a process, so this polls less often than Deadline.
-            using var timer = new PeriodicTimer(TimeSpan.FromMilliseconds(250));
-            using var limit = new CancellationTokenSource(s_limit);
-            T seen;
-            while (!condition(seen = await observe()))
-            {
-                if (limit.IsCancellationRequested)
-                {
-                    Assert.Fail($"Last seen: {seen}\n" + string.Join('\n', cluster.Members
-                        .SelectMany(static member => member.Log.Split('\n').TakeLast(25).Prepend($"{member}:"))));
-                }
-                await timer.WaitForNextTickAsync();
-            }
-            return seen;
-        }
+        public Task<T> UntilAsync<T>(Func<Task<T>> observe, Func<T, bool> condition) => Deadline.UntilAsync(
+            observe, condition, s_limit, seen => $"something other than {seen}\n" + string.Join('\n', cluster.Members
+                .SelectMany(static member => member.Log.Split('\n').TakeLast(25).Prepend($"{member}:"))));
     }
 }

@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using System.Text.RegularExpressions;
 using EtcdNet.Protocol.Etcdnetpb;
 using EtcdNet.Testing.Processes;
@@ -10,9 +9,6 @@ namespace EtcdNet.Conformance.Diagnostics;
 internal sealed class DoctorClient(params string[] flags)
 {
     public static readonly TimeSpan Limit = TimeSpan.FromSeconds(40);
-
-    // Each attempt starts a process, so this class polls less often than Deadline.
-    private static readonly TimeSpan s_interval = TimeSpan.FromMilliseconds(300);
 
     private static readonly Lazy<ServerTarget> s_etcdNet = new(static () => ServerTarget.EtcdNet);
     private static readonly Lazy<ServerTarget> s_etcd = new(static () => ServerTarget.Oracle);
@@ -26,11 +22,8 @@ internal sealed class DoctorClient(params string[] flags)
     public static DoctorClient Of(ServerProcess member, params string[] flags) =>
         new(["--endpoints", member.Endpoint, .. flags]);
 
-    /// <summary>
-    /// Waits until the doctor reports problems, applies their fix, and waits until they are gone. A repository rule
-    /// requires such a call for each problem.
-    /// </summary>
-    /// <param name="problems">A literal with the IDs of the problems, separated by spaces.</param>
+    /// <summary>Waits until the doctor reports problems, applies their fix, and waits until they are gone.</summary>
+    /// <param name="problems">The IDs of the problems, separated by spaces.</param>
     /// <param name="apply">Does what the fix says and runs its commands. By default, it only runs the commands.</param>
     public async Task CureAsync(string problems, Func<Fix, Task>? apply = null)
     {
@@ -65,19 +58,8 @@ internal sealed class DoctorClient(params string[] flags)
     }
 
     /// <summary>Runs the doctor until its output meets a condition.</summary>
-    public async Task<OverviewResponse> UntilAsync(Func<OverviewResponse, bool> condition)
-    {
-        var watch = Stopwatch.StartNew();
-        using var timer = new PeriodicTimer(s_interval);
-        while (true)
-        {
-            OverviewResponse overview = await ExamineAsync();
-            if (condition(overview))
-                return overview;
-            Assert.True(watch.Elapsed < Limit, $"Unexpected findings:\n{string.Join('\n', overview.Findings)}");
-            await timer.WaitForNextTickAsync();
-        }
-    }
+    public Task<OverviewResponse> UntilAsync(Func<OverviewResponse, bool> condition) => Deadline.UntilAsync(
+        ExamineAsync, condition, Limit, static seen => $"other findings than\n{string.Join('\n', seen.Findings)}");
 
     /// <summary>Waits until the most severe finding of a check has a severity and contains a text.</summary>
     public async Task<DoctorFinding> UntilAsync(string check, string severity, string measured = "")
@@ -93,19 +75,11 @@ internal sealed class DoctorClient(params string[] flags)
         && overview.Findings.All(static finding => finding.Severity != "error"));
 
     /// <summary>Runs a command until it succeeds and a line of its output matches a pattern.</summary>
-    public async Task<CommandResult> UntilLineAsync(string command, string pattern)
-    {
-        var watch = Stopwatch.StartNew();
-        using var timer = new PeriodicTimer(s_interval);
-        while (true)
-        {
-            CommandResult result = await RunAsync(command);
-            if (result.ExitCode == 0 && Array.Exists(result.Lines, line => Regex.IsMatch(line, pattern)))
-                return result;
-            Assert.True(watch.Elapsed < Limit, $"Expected exit code 0 and a line that matches {pattern}: {result}");
-            await timer.WaitForNextTickAsync();
-        }
-    }
+    public Task<CommandResult> UntilLineAsync(string command, string pattern) => Deadline.UntilAsync(
+        () => RunAsync(command),
+        result => result.ExitCode == 0 && Array.Exists(result.Lines, line => Regex.IsMatch(line, pattern)),
+        Limit,
+        result => $"exit code 0 and a line that matches {pattern}: {result}");
 }
 
 /// <summary>Looks up findings.</summary>

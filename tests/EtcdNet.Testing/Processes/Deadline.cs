@@ -9,6 +9,7 @@ namespace EtcdNet.Testing.Processes;
 public static class Deadline
 {
     private const int YieldsMax = 100;
+    private const int PauseMillisecondsMax = 500;
 
     /// <summary>The timeout for something that normally happens at once. It is generous on a busy machine.</summary>
     public static TimeSpan Limit { get; } = TimeSpan.FromSeconds(60);
@@ -31,7 +32,7 @@ public static class Deadline
         await PollAsync(() => Task.FromResult(condition()), limit ?? Limit, () => awaited, pauseMilliseconds: 2);
     }
 
-    /// <summary>Polls a condition in another process every 20 ms until it is true.</summary>
+    /// <summary>Polls a condition in another process until it is true.</summary>
     /// <exception cref="TimeoutException">The condition did not hold within <paramref name="limit"/>.</exception>
     public static Task UntilAsync(
         Func<Task<bool>> condition,
@@ -44,16 +45,27 @@ public static class Deadline
     public static Task UntilAsync(Func<Task<bool>> condition, TimeSpan limit, Func<string> describe) =>
         PollAsync(condition, limit, describe, pauseMilliseconds: 20);
 
+    /// <summary>Repeats an observation until it meets a condition, and returns it.</summary>
+    /// <exception cref="TimeoutException">The condition did not hold within <paramref name="limit"/>.</exception>
+    public static async Task<T> UntilAsync<T>(
+        Func<Task<T>> observe, Func<T, bool> condition, TimeSpan limit, Func<T, string> describe)
+    {
+        T seen = default!;
+        await UntilAsync(async () => condition(seen = await observe()), limit, () => describe(seen));
+        return seen;
+    }
+
     private static async Task PollAsync(
         Func<Task<bool>> condition, TimeSpan limit, Func<string> describe, int pauseMilliseconds)
     {
         var watch = Stopwatch.StartNew();
-        using var timer = new PeriodicTimer(TimeSpan.FromMilliseconds(pauseMilliseconds));
-        while (!await condition())
+        for (long began = 0; !await condition(); began = watch.ElapsedMilliseconds)
         {
             if (watch.Elapsed > limit)
                 throw new TimeoutException($"waited {limit.TotalSeconds:0.#} s in vain for: {describe()}");
-            await timer.WaitForNextTickAsync();
+            // An attempt that starts a process or a TLS connection must leave most of the processor to other work.
+            long pause = 3 * (watch.ElapsedMilliseconds - began);
+            await Task.Delay((int)Math.Clamp(pause, pauseMilliseconds, PauseMillisecondsMax));
         }
     }
 }
