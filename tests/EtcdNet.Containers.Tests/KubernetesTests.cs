@@ -14,12 +14,12 @@ public sealed class KubernetesTests(DockerEngine engine, ITestOutputHelper outpu
     {
         ["short"] =
         [
-            "validate_options", "upgrade_without_a_policy", "install_with_a_replica", "start_witness",
+            "validate_options", "upgrade_without_a_policy", "install_with_a_replica", "has_no_ipv4", "start_witness",
             "lose_volume_beside_a_replica", "witness check kept", "remove_the_last_replica",
             "lose_quorum leave_survivor_behind", "witness check kept lost", "restore_to_a_revision", "witness stop",
-            "restart_all", "scale_up 4", "scale_down_to_three",
+            "scale_up 4", "scale_down_to_three",
         ],
-        ["ipv6"] = ["install_with_defaults", "has_no_ipv4", "clone", "add_tls"],
+        ["clone"] = ["install_with_defaults", "clone", "add_tls"],
         ["full"] =
         [
             "install_one_secure_member", "scale_up 3", "scale_up 5", "scale_down_to_three", "scale_up 5",
@@ -35,7 +35,7 @@ public sealed class KubernetesTests(DockerEngine engine, ITestOutputHelper outpu
         ],
     };
 
-    public static TheoryData<string> Scenarios => [.. Soak.Rows(["short", "ipv6"], s_scenarios.Keys)];
+    public static TheoryData<string> Scenarios => [.. Soak.Rows(["short"], s_scenarios.Keys)];
 
     [Theory]
     [MemberData(nameof(Scenarios))]
@@ -47,7 +47,8 @@ public sealed class KubernetesTests(DockerEngine engine, ITestOutputHelper outpu
         await using Shell shell = await Shell.OpenAsync(engine);
         try
         {
-            await RunAsync(shell, scenario == "ipv6" ? "start_cluster ipv6" : "start_cluster");
+            // A control plane is expensive, so the only one of an ordinary run has the less forgiving network.
+            await RunAsync(shell, scenario == "short" ? "start_cluster ipv6" : "start_cluster");
             foreach (string step in s_scenarios[scenario])
                 await RunAsync(shell, step);
         }
