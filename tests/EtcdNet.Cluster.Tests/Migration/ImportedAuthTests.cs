@@ -66,16 +66,16 @@ public sealed class ImportedAuthTests
     {
         await using ProcessCluster cluster = await StartEtcdAsync(1);
         ClusterMember member = cluster.Members[0];
-        await SwitchAsync(cluster, ServerTarget.PreviousRelease);
-        await member.StartAsync();
         const string Describe = "etcdctl user list; etcdctl role list; etcdctl role get app";
         string root = $"export ETCDCTL_USER=root:{cluster.RootPassword}", backup = cluster.At("backup.db");
         // Release 0.4.0 stored this name for one that was not UTF-8.
         await SucceedsAsync(member, $"""
             {root}; name=$'m\xef\xbf\xbdller'
             etcdctl role add "$name"; etcdctl user add "$name:pw"; etcdctl user grant-role "$name" "$name"
-            etcdctl snapshot save '{backup}'
             """);
+        await SwitchAsync(cluster, ServerTarget.PreviousRelease);
+        await member.StartAsync();
+        await SucceedsAsync(member, $"{root}; etcdctl snapshot save '{backup}'");
         string stored = (await RunAsync(member, $"{root}; {Describe}")).Output;
         Assert.Contains("m\uFFFDller", stored, StringComparison.Ordinal);
         await SwitchAsync(cluster, ServerTarget.EtcdNet);
