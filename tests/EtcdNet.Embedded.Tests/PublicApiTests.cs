@@ -14,7 +14,13 @@ public sealed class PublicApiTests
     {
         string recorded = $"tests/EtcdNet.Embedded.Tests/PublicApi/{assembly}.txt";
         string found = Assembly.Load(assembly).GeneratePublicApi(
-            new ApiGeneratorOptions { IncludeAssemblyAttributes = false, DenyNamespacePrefixes = [] });
+            new ApiGeneratorOptions
+            {
+                IncludeAssemblyAttributes = false,
+                DenyNamespacePrefixes = [],
+                // It names a generated class, whose number changes with every new private member.
+                ExcludeAttributes = ["System.Runtime.CompilerServices.AsyncIteratorStateMachineAttribute"],
+            });
         string path = Path.Combine(AppContext.BaseDirectory, "PublicApi", $"{assembly}.txt");
         string proposal = Path.Combine(AppContext.BaseDirectory, $"{assembly}.txt");
         File.WriteAllText(proposal, found);

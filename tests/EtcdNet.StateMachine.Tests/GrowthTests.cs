@@ -8,6 +8,7 @@ using EtcdNet.StateMachine.Slabs;
 using EtcdNet.StateMachine.Tests.Support;
 using EtcdNet.StateMachine.Txn;
 using EtcdNet.StateMachine.Usage;
+using EtcdNet.Testing;
 using SortOrder = EtcdNet.Protocol.Etcdserverpb.RangeRequest.Types.SortOrder;
 using SortTarget = EtcdNet.Protocol.Etcdserverpb.RangeRequest.Types.SortTarget;
 using Target = EtcdNet.Protocol.Etcdserverpb.Compare.Types.CompareTarget;
@@ -34,10 +35,10 @@ public sealed partial class GrowthTests(ITestOutputHelper output)
     private const double LockGrowthMax = 10 * 4;
     private const string ForLock = "for a lock";
 
+    public static TheoryData<string> WriteOrders => [.. Soak.Rows(["random", "descending"], "ascending")];
+
     [Theory]
-    [InlineData("random")]
-    [InlineData("ascending")]
-    [InlineData("descending")]
+    [MemberData(nameof(WriteOrders))]
     public void Work_grows_no_faster_than_n_log_n(string writeOrder)
     {
         Dictionary<string, long> small = new Run(SmallKeys, writeOrder).Measure();

@@ -2,6 +2,7 @@ using EtcdNet.Cluster.Tests.Installers;
 using EtcdNet.Cluster.Tests.Overload;
 using EtcdNet.Protocol;
 using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Testing;
 using EtcdNet.Testing.Clients;
 using EtcdNet.Testing.Clusters;
 using EtcdNet.Testing.Load;
@@ -20,6 +21,13 @@ public sealed class UpgradeTests
     private const string TooOld = "too old to share a cluster";
     private const long LeaseId = 0x1ea5e;
     private int _written;
+
+    public static TheoryData<string> Installers =>
+    [
+        .. Soak.Rows(
+            [nameof(InstallerSetups.Kubeadm), nameof(InstallerSetups.InitAsync)],
+            nameof(InstallerSetups.Pigsty), nameof(InstallerSetups.Separate)),
+    ];
 
     [Fact]
     public async Task A_cluster_that_ran_etcd_gets_an_ID_and_a_member_that_lost_the_file_adopts_it()
@@ -85,10 +93,7 @@ public sealed class UpgradeTests
     }
 
     [Theory]
-    [InlineData(nameof(InstallerSetups.Kubeadm))]
-    [InlineData(nameof(InstallerSetups.Pigsty))]
-    [InlineData(nameof(InstallerSetups.InitAsync))]
-    [InlineData(nameof(InstallerSetups.Separate))]
+    [MemberData(nameof(Installers))]
     public async Task An_installers_cluster_is_upgraded_under_load_without_a_changed_setting(string installer)
     {
         ServerTarget released = ServerTarget.PreviousRelease;

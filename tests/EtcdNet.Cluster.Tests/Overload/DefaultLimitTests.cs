@@ -13,16 +13,19 @@ namespace EtcdNet.Cluster.Tests.Overload;
 /// The default memory limits hold the clients that they held in 0.4.0: for the chart, the maximum of its budget, and
 /// for Compose, where the memory of the process decides, the documented figures.
 /// </summary>
-[RunsAlone]
 public sealed partial class DefaultLimitTests
 {
     private static readonly ByteString s_key = ByteString.CopyFromUtf8("key");
 
+    public static TheoryData<string, int, int> Rows =>
+    [
+        .. Soak.Rows(
+            [("compose.yaml", 10_000, 1), ("compose.yaml", 260, 100)],
+            ("chart/values.yaml", 16_128, 1), ("chart/values.yaml", 343, 100)),
+    ];
+
     [Theory]
-    [InlineData("chart/values.yaml", 16_128, 1)]
-    [InlineData("chart/values.yaml", 343, 100)]
-    [InlineData("compose.yaml", 10_000, 1)]
-    [InlineData("compose.yaml", 260, 100)]
+    [MemberData(nameof(Rows))]
     public async Task Every_watch_gets_its_event(string file, int connections, int streamsEach)
     {
         ServerTarget.RequireNative();

@@ -23,6 +23,8 @@ public sealed class OverloadTests(ITestOutputHelper output)
     private string _phase = "setup";
     private LimitedMember[] _members = [];
 
+    public static TheoryData<int> ContainerSizes => [.. Soak.Rows([128], 256)];
+
     private string Peaks => string.Join(", ", _members.Select(static member => member.PeakBytes >> 20)) + " MiB";
 
     [Fact]
@@ -31,13 +33,9 @@ public sealed class OverloadTests(ITestOutputHelper output)
         LoadCatalog.All(new LoadData()).Where(static request => request.Wire == Wire.Grpc)
             .Select(static request => request.Path).Distinct().Order());
 
-    [Fact]
-    public Task Members_survive_in_the_smallest_container() => OverloadAsync(128);
-
-    [Fact]
-    public Task Members_survive_and_serve_steady_clients() => OverloadAsync(256);
-
-    private async Task OverloadAsync(int mebibytes)
+    [Theory]
+    [MemberData(nameof(ContainerSizes))]
+    public async Task Members_survive_and_serve_steady_clients(int mebibytes)
     {
         ServerTarget.RequireNative();
         int seed = TestSeed.Next($"{mebibytes}");

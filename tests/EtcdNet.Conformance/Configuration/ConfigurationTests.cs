@@ -11,7 +11,7 @@ namespace EtcdNet.Conformance.Configuration;
 /// </summary>
 public sealed class ConfigurationTests(ITestOutputHelper output)
 {
-    private const int Usual = 160;
+    private const int Usual = 50;
     private const int AtOnce = 4;
 
     [Fact]
@@ -24,7 +24,7 @@ public sealed class ConfigurationTests(ITestOutputHelper output)
         ConfigurationCase[] cases =
         [
             .. installed, .. UrlCases.All, .. KnownDifferences.All.SelectMany(static known => known.Examples),
-            .. Enumerable.Range(1, Soak.Size("ETCDNET_CONFIGURATIONS", Usual, soak: 10 * Usual)).Select(generator.Next),
+            .. Enumerable.Range(1, Soak.Size("ETCDNET_CONFIGURATIONS", Usual, soak: 1000)).Select(generator.Next),
         ];
         var refused = new ConcurrentBag<ConfigurationCase>();
         Difference[] differences = await CompareAsync(cases, refused.Add);

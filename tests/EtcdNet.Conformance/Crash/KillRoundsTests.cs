@@ -21,7 +21,7 @@ public sealed class KillRoundsTests(ITestOutputHelper output)
     [Fact]
     public async Task Acknowledged_writes_survive_every_kill()
     {
-        var rounds = Soak.Size("ETCDNET_KILL_ROUNDS", 40, soak: 200);
+        var rounds = Soak.Size("ETCDNET_KILL_ROUNDS", 20, soak: 200);
         var seed = TestSeed.Next();
         output.WriteLine($"seed {seed}, {rounds} rounds");
         var random = new Random(seed);

@@ -36,8 +36,8 @@ public sealed class SessionTests
         string program = isNewer ? EtcdCtlPrograms.Newer : EtcdCtlPrograms.Debian;
         var session = SessionLine.ReadAll(Path.Combine(_folder, file)).Where(l => !l.OnlyNewer || isNewer).ToList();
         Assert.NotEmpty(session);
-        await using var etcd = await ServerProcess.StartAsync(ServerTarget.Oracle);
-        await using var server = await ServerProcess.StartAsync();
+        await using var etcd = await ServerProcess.StartAsync(ServerTarget.Oracle, null, "--bcrypt-cost=4");
+        await using var server = await ServerProcess.StartAsync(null, null, "--bcrypt-cost=4");
         using var http = new HttpClient();
         SessionSide there = new(etcd, program, http), here = new(server, program, http);
         await there.BeginAsync();

@@ -17,7 +17,7 @@ public sealed class RecordedHttpTests(ITestOutputHelper output)
 
     private static readonly HashSet<string> _headersNotCompared = new(
         ["Date", "Content-Length", "Transfer-Encoding", "X-Etcd-Cluster-Id", "X-Server-Version",
-            "X-Etcdnet-Key", "X-Etcdnet-Began-Empty-At", "Connection", "Keep-Alive"],
+            "X-Etcdnet-Key", "X-Etcdnet-Began-Empty-At", "X-Etcdnet-Began-Empty-At-Ms", "Connection", "Keep-Alive"],
         StringComparer.OrdinalIgnoreCase);
 
     /// <summary>The intentional differences and their reasons, keyed by the start of the request.</summary>

@@ -16,16 +16,23 @@ public sealed class KeptLogTests
         await world.StartAllAsync();
         RunningMember member = world[1];
         var needed = new ConcurrentQueue<ulong>();
-        member.Housekeeping.Checkpointed += result => needed.Enqueue(result.LowestNeededIndex);
+        ulong newest = 0;
+        member.Housekeeping.Checkpointed += result =>
+        {
+            newest = result.Checkpoint.Image.AppliedIndex;
+            needed.Enqueue(result.LowestNeededIndex);
+        };
         ulong before = member.Status.Current.AppliedIndex;
         await ClusterWorld.PutAsync(member, "k", new string('v', 1 << 20));
         await Deadline.UntilAsync(() => !needed.IsEmpty && !member.Housekeeping.IsReclaimingSpace, "the checkpoint after the put");
         Assert.Single(needed);
+        // The log is released once two checkpoints have the put. The first one may have begun before it was applied.
+        int expected = newest > before ? 2 : 3;
 
         world.DiskOf(1).Free = TightBytes;
 
         await Deadline.UntilAsync(() => needed.Last() > before && !member.Housekeeping.IsReclaimingSpace, "a checkpoint that lets go of the log");
-        Assert.Equal(2, needed.Count);
+        Assert.Equal(expected, needed.Count);
     }
 
     [Fact]

@@ -17,7 +17,7 @@ public sealed class ClientFaultTests(ITestOutputHelper output)
     private const int ExtraRoundsMax = 8;
 
     public static TheoryData<string, string> Rows =>
-        [.. Soak.Rows([("etcdnet", "simple"), ("etcd", "jwt")], ("etcdnet", "jwt"), ("etcd", "simple"))];
+        [.. Soak.Rows([("etcdnet", "jwt")], ("etcdnet", "simple"), ("etcd", "jwt"), ("etcd", "simple"))];
 
     [Theory]
     [MemberData(nameof(Rows))]

@@ -27,7 +27,7 @@ public sealed class AgingTests(ITestOutputHelper output)
         ("store on disk", static used => used.Store, 8 << 20),
         // One segment, which is allocated at once.
         ("WAL on disk", static used => used.Wal, 64 << 20),
-        // The pages of the index fill differently after a snapshot, by about 150 KiB. A generation takes over 1 MiB.
+        // The pages of the index fill differently after a snapshot, by about 150 KiB. 10,000 keys take over 1 MiB.
         ("memory quota", static used => used.Quota, 512 << 10),
         // The heap keeps the room for a second store, whose buffer takes 8 MiB, and as much for garbage.
         ("anonymous memory", static used => used.Memory, 16 << 20),

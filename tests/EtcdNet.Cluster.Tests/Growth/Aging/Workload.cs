@@ -1,5 +1,6 @@
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.Mvccpb;
+using EtcdNet.Testing;
 using EtcdNet.Testing.Clusters;
 using Google.Protobuf;
 
@@ -12,7 +13,6 @@ namespace EtcdNet.Cluster.Tests.Growth.Aging;
 internal sealed class Workload
 {
     private const int Generations = 3;
-    private const int KeysPerGeneration = 10_000;
     private const int ColdKeys = 2_000;
     private const int HotKeys = 64;
     private const int HotValueBytes = 16 << 10;
@@ -22,6 +22,8 @@ internal sealed class Workload
 
     /// <summary>Every transaction compares and changes this key, so that a repeated one has no effect.</summary>
     private const string GuardKey = "guard";
+
+    private static readonly int s_keysPerGeneration = Soak.IsOn ? 10_000 : 3_000;
 
     private readonly AgingClient _client;
     private readonly Random _random;
@@ -79,7 +81,7 @@ internal sealed class Workload
     private async Task AddGenerationAsync(ClusterMember member)
     {
         await PutAsync(member, "hot/", HotKeys, static _ => HotValueBytes);
-        await PutAsync(member, PrefixOf(_generations++), KeysPerGeneration, SmallValueBytes);
+        await PutAsync(member, PrefixOf(_generations++), s_keysPerGeneration, SmallValueBytes);
     }
 
     private Task DeleteOldestGenerationAsync(ClusterMember member)

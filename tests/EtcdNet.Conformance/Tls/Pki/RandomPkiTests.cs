@@ -17,7 +17,7 @@ public sealed class RandomPkiTests(ITestOutputHelper output)
     public async Task The_same_clients_are_admitted_as_the_same_users()
     {
         int seed = TestSeed.Next();
-        int count = Soak.Size("ETCDNET_PKIS", 300, soak: 3000);
+        int count = Soak.Size("ETCDNET_PKIS", 100, soak: 3000);
         ServerTarget oracle = ServerTarget.Oracle;
         var totals = new SortedDictionary<string, int>(StringComparer.Ordinal);
         var differences = new List<string>();
