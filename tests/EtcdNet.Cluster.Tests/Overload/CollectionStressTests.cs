@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using EtcdNet.Cluster.Tests.Histories;
 using EtcdNet.Protocol.Authpb;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Testing;
@@ -19,7 +20,7 @@ namespace EtcdNet.Cluster.Tests.Overload;
 public sealed class CollectionStressTests(ITestOutputHelper output)
 {
     private const string User = "app";
-    private const int Roles = 100;
+    private const int Roles = 255;
     private const int KeysPerTxn = 125;
     private const int Callers = 6;
 
@@ -28,6 +29,17 @@ public sealed class CollectionStressTests(ITestOutputHelper output)
         ["DOTNET_GCgen0size"] = "10000",
         ["DOTNET_GCgen0MaxBudget"] = "10000",
     };
+
+    /// <summary>Calls that check many permissions, and a read whose long key causes collections.</summary>
+    private static readonly LoadRequest[] s_busy =
+    [
+        Busy("KV/Txn", new TxnRequest
+        {
+            Success = { Enumerable.Repeat(new RequestOp { RequestRange = Read("load/none") }, KeysPerTxn) },
+        }),
+        Busy("Lease/LeaseKeepAlive", new LeaseKeepAliveRequest { ID = RivalLease }) with { StreamBytes = 1 },
+        Busy("KV/Range", Read(new string('k', 80_000))),
+    ];
 
     [Fact]
     public async Task Members_survive_every_call_of_an_ordinary_user_under_frequent_collections()
@@ -54,12 +66,17 @@ public sealed class CollectionStressTests(ITestOutputHelper output)
         using var stop = new CancellationTokenSource();
         var succeeded = new ConcurrentDictionary<string, int>();
 
-        Task background = Task.WhenAll(Enumerable.Range(0, Callers).Select(number =>
-            CallAsync(number, ManyChecks(), stop.Token)));
+        // One member gets these calls, so that several of its threads are busy at each collection.
+        int busy = (await cluster.LeaderAsync()).Number;
+        Task background = Task.WhenAll(Enumerable.Range(0, 2 * Callers).Select(number =>
+            CallAsync(busy, Enumerable.Repeat(s_busy[number % s_busy.Length], int.MaxValue), stop.Token)));
         try
         {
-            for (int round = Soak.Size("ETCDNET_COLLECTION_ROUNDS", 2, soak: 60); round > 0; round--)
+            // With fast tail calls, a member crashed about once in 600 collections.
+            int collections = Soak.Size("ETCDNET_COLLECTIONS", 3000, soak: 30_000);
+            for (int round = 0; await CountCollectionsAsync(cluster[busy]) < collections; round++)
             {
+                Assert.True(round <= collections / 50, "the member collects garbage too rarely");
                 await Task.WhenAll(all.Chunk((all.Length / Callers) + 1)
                     .Select((part, number) => CallAsync(number + round, part, stop.Token)));
             }
@@ -72,8 +89,12 @@ public sealed class CollectionStressTests(ITestOutputHelper output)
 
         output.WriteLine(string.Join(", ", succeeded));
         Assert.Superset(
-            new HashSet<string> { "small", "watch", "lease", "lock", "gateway", "websocket", "console", "checks" },
+            new HashSet<string> { "small", "watch", "lease", "lock", "gateway", "websocket", "console", "busy" },
             succeeded.Keys.ToHashSet());
+
+        async Task<int> CountCollectionsAsync(ServerProcess member) => int.Parse(
+            (await member.MetricsAsync(cluster.Security.Root))
+            .Split("etcdnet_gc_collections{generation=\"0\"} ")[1].Split('\n')[0]);
 
         async Task CallAsync(int number, IEnumerable<LoadRequest> requests, CancellationToken cancellation)
         {
@@ -86,34 +107,27 @@ public sealed class CollectionStressTests(ITestOutputHelper output)
                 if (await call.RunAsync(TimeSpan.FromSeconds(2), cancellation) == Outcome.Succeeded)
                     succeeded.AddOrUpdate(request.Kind, 1, static (_, count) => count + 1);
                 foreach (ClusterMember member in cluster.Members.Where(static member => !member.IsRunning))
-                    Assert.Fail($"{member} has ended: {string.Join('\n', member.Log.Split('\n').TakeLast(20))}");
+                    Assert.Fail($"{member} has ended:\n{CrashReportOf(member)}");
             }
         }
     }
 
-    /// <summary>Returns an endless sequence of calls that each check thousands of permissions.</summary>
-    private static IEnumerable<LoadRequest> ManyChecks()
-    {
-        var read = new RequestOp { RequestRange = new() { Key = Text("load/none"), Serializable = true } };
-        LoadRequest[] requests =
-        [
-            Call("KV/Txn", new TxnRequest { Success = { Enumerable.Repeat(read, KeysPerTxn) } }),
-            Call("Lease/LeaseTimeToLive", new LeaseTimeToLiveRequest { ID = RivalLease, Keys = true }),
-            Call("Lease/LeaseKeepAlive", new LeaseKeepAliveRequest { ID = RivalLease }) with { StreamBytes = 1 },
-        ];
-        return Enumerable.InfiniteSequence(0, 1).Select(turn => requests[turn % requests.Length]);
+    /// <summary>Returns the output of the runtime, which unlike the member's log is not JSON.</summary>
+    private static string CrashReportOf(ClusterMember member) =>
+        string.Join('\n', member.Log.Split('\n').Where(static line => !line.StartsWith('{')).Take(10));
 
-        static LoadRequest Call(string method, IMessage message) =>
-            new("checks", HttpMethod.Post, RpcSamples.PathOf(method), () => GrpcFrames.Encode(message))
-            {
-                Wire = Wire.Grpc,
-            };
+    private static RangeRequest Read(string key) => new() { Key = Text(key), Serializable = true };
+
+    private static LoadRequest Busy(string method, IMessage message)
+    {
+        byte[] body = GrpcFrames.Encode(message);
+        return new("busy", HttpMethod.Post, RpcSamples.PathOf(method), () => body) { Wire = Wire.Grpc };
     }
 
     /// <summary>Creates a user who may use all keys of the load, and a lease with many keys. Returns a token.</summary>
     private static async Task<string> CreateUserAsync(ClusterMember member)
     {
-        for (int batch = 0; batch < 40; batch++)
+        for (int batch = 0; batch < 160; batch++)
         {
             TxnRequest puts = Puts($"load/leased/{batch}/", KeysPerTxn, bytes: 1);
             foreach (RequestOp put in puts.Success)
@@ -123,8 +137,8 @@ public sealed class CollectionStressTests(ITestOutputHelper output)
 
         await member.CallAsync<AuthUserAddResponse>(
             "Auth/UserAdd", new AuthUserAddRequest { Name = User, Password = User });
-        // Only the last role has a permission, so each check searches all of them.
-        string[] roles = [.. Enumerable.Range(0, Roles).Select(static number => $"{number:d3}")];
+        // Each check searches the names of the roles.
+        string[] roles = [.. Enumerable.Range(0, Roles).Select(static number => $"{number:x2}")];
         foreach (string role in roles)
         {
             await member.CallAsync<AuthRoleAddResponse>("Auth/RoleAdd", new AuthRoleAddRequest { Name = role });
@@ -137,7 +151,7 @@ public sealed class CollectionStressTests(ITestOutputHelper output)
             PermType = Permission.Types.Type.Readwrite, Key = Text("a"), RangeEnd = Text("z"),
         };
         await member.CallAsync<AuthRoleGrantPermissionResponse>(
-            "Auth/RoleGrantPermission", new AuthRoleGrantPermissionRequest { Name = roles[^1], Perm = permission });
+            "Auth/RoleGrantPermission", new AuthRoleGrantPermissionRequest { Name = roles[0], Perm = permission });
         var login = new AuthenticateRequest { Name = User, Password = User };
         return (await member.CallAsync<AuthenticateResponse>("Auth/Authenticate", login)).Token;
     }

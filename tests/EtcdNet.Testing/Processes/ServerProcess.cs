@@ -170,7 +170,7 @@ public sealed partial class ServerProcess : IAsyncDisposable
         string[] commandLine = [.. _place.Launcher, Target.Binary, .. Arguments];
         var start = new ProcessStartInfo(commandLine[0], commandLine[1..]) { RedirectStandardOutput = true, RedirectStandardError = true };
         InheritedSettings.RemoveFrom(start);
-        foreach (var (name, value) in _place.Environment)
+        foreach (var (name, value) in Target.Variables.Concat(_place.Environment))
             start.Environment[name] = value;
         // etcd 3.4 logs plain text by default. The ready message appears in both log formats.
         var process = _process = new Process { StartInfo = start, EnableRaisingEvents = true };

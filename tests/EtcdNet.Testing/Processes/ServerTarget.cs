@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using System.Collections.Frozen;
 using System.Diagnostics;
 using System.Text.RegularExpressions;
 using Xunit;
@@ -14,6 +15,10 @@ public sealed partial record ServerTarget(string Name, string Binary, Version Ve
 {
     private const string DebianEtcd = "/usr/bin/etcd";
     private static readonly ConcurrentDictionary<string, ServerTarget> s_releases = new();
+
+    // A managed member that lives for seconds would spend a third of its CPU time on optimizing its code.
+    private static readonly Dictionary<string, string> s_withoutRecompiling =
+        new() { ["DOTNET_TC_CallCountingDelayMs"] = "7FFFFF" };
 
     /// <summary>
     /// The server that the tests examine, chosen by the environment variable ETCDNET_TEST_TARGET: <c>etcdnet</c> (default),
@@ -49,7 +54,10 @@ public sealed partial record ServerTarget(string Name, string Binary, Version Ve
     public static ServerTarget Installed => EtcdAt(Require.Program(DebianEtcd));
 
     /// <summary>The previous release, as <c>previous_release</c> in tests/tools.sh names it.</summary>
-    public static ServerTarget PreviousRelease => ReleasedAt("5998b6a7");
+    public static ServerTarget PreviousRelease => ReleasedAt("5998b6a7") with { Variables = s_withoutRecompiling };
+
+    /// <summary>Environment variables for every process of this program.</summary>
+    public IReadOnlyDictionary<string, string> Variables { get; init; } = FrozenDictionary<string, string>.Empty;
 
     /// <summary>Returns the EtcdNet that tests/run has built from a released commit, or skips the test.</summary>
     public static ServerTarget ReleasedAt(string commit)
