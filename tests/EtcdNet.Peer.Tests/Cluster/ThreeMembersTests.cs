@@ -56,7 +56,8 @@ public sealed class ThreeMembersTests(ITestOutputHelper output)
         foreach (var (key, value) in expected)
         {
             string? found = null;
-            await Deadline.UntilAsync(async () => (found = await member.TryGetAsync(key)) is not null, Deadline.Limit, $"get {key}");
+            await Deadline.UntilAsync(async () =>
+                (found = await member.TryGetAsync(key)) is not null, Deadline.Limit, $"get {key}");
             Assert.Equal(value, found);
         }
     }

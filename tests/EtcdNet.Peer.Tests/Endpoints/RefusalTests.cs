@@ -143,7 +143,8 @@ public sealed class RefusalTests
         {
             using var fake = new FakeMember();
             peer.Transport.MembersChanged([new() { Id = 0x77, PeerUrls = [url] }, new() { Id = FakeMember.Id, PeerUrls = [fake.Url.ToString()] }], []);
-            await Deadline.UntilAsync(() => lines.Texts.Any(static text => text.StartsWith("added peer", StringComparison.Ordinal)));
+            await Deadline.UntilAsync(() =>
+                lines.Texts.Any(static text => text.StartsWith("added peer", StringComparison.Ordinal)));
         }
         Assert.Contains("peer 77 has no usable peer URL", lines.Texts);
         using var inquiry = new ClusterInfoClient(TimeSpan.FromSeconds(5));
@@ -168,7 +169,8 @@ public sealed class RefusalTests
         using var connected = await fake.DialStreamAsync(peer.Url, "message", Self);
         await Deadline.UntilAsync(() => lines.Texts.Contains("peer became active"));
         await early.WriteAsync("HTTP/1.1 404 Not Found\r\nContent-Length: 23\r\nConnection: close\r\n\r\nerror sender not found\n");
-        await Deadline.UntilAsync(() => lines.Texts.Any(static text => text.Contains("error sender not found", StringComparison.Ordinal)));
+        await Deadline.UntilAsync(() =>
+            lines.Texts.Any(static text => text.Contains("error sender not found", StringComparison.Ordinal)));
         Assert.DoesNotContain(lines.Events, static line => line.Level >= LogEventLevel.Warning);
     }
 
@@ -184,7 +186,8 @@ public sealed class RefusalTests
         var url = fake.Url;
         fake.StopListening();
         peer.Knows((FakeMember.Id, url));
-        await Deadline.UntilAsync(() => lines.Texts.Any(text => text.StartsWith("waiting for peer ", StringComparison.Ordinal)));
+        await Deadline.UntilAsync(() =>
+            lines.Texts.Any(text => text.StartsWith("waiting for peer ", StringComparison.Ordinal)));
         Assert.DoesNotContain(lines.Events, static line => line.Level >= LogEventLevel.Warning);
         // The prober may be the first to warn.
         await Deadline.UntilAsync(() =>

@@ -58,7 +58,8 @@ public sealed class StateEndpointTests
             () => download.Open(2, TestPeer.ClusterId, 1, $"http://{listener.LocalEndpoint}"));
         using RawHttp asker = await RawHttp.AcceptAsync(listener);
         await asker.WriteAsync("HTTP/1.1 200 OK\r\nX-Server-Version: 3.8.1\r\nX-Min-Cluster-Version: 3.7.0\r\nContent-Length: 0\r\n\r\n");
-        StateRefusedException refused = await Assert.ThrowsAsync<StateRefusedException>(() => opening.WaitAsync(Deadline.Limit));
+        StateRefusedException refused = await Assert.ThrowsAsync<StateRefusedException>(() =>
+            opening.WaitAsync(Deadline.Limit));
         Assert.StartsWith("the peer runs release 3.8.1, whose state can be read by 3.7.0 and later; this is 3.6.", refused.Message, StringComparison.Ordinal);
     }
 

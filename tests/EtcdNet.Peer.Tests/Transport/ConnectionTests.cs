@@ -23,7 +23,8 @@ public sealed class ConnectionTests
             two.Transport.Send(new Message { Type = MessageType.AppResp, From = 2, To = 1, Term = 1, Index = (ulong)i });
         }
 
-        await Deadline.UntilAsync(() => two.Receiver.Messages.Count == 2 * count && one.Receiver.Messages.Count == count);
+        await Deadline.UntilAsync(() => two.Receiver.Messages.Count == 2 * count
+            && one.Receiver.Messages.Count == count);
         var appends = two.Receiver.Messages.Select(m => m.Message).Where(m => m.Type == MessageType.App).ToList();
         Assert.Equal(Enumerable.Range(1, count), appends.Select(m => (int)m.Entries[0].Index));
         Assert.Equal(Enumerable.Range(1, count).Select(i => i % 300), appends.Select(m => m.Entries[0].Data.Length));
@@ -154,7 +155,10 @@ public sealed class ConnectionTests
         using var messages = await fake.DialStreamAsync(peer.Url, "message", Self);
         using var appends = await fake.DialStreamAsync(peer.Url, "msgapp", Self);
         await Deadline.UntilAsync(() => peer.Transport.HasStreamsTo(FakeMember.Id));
-        await Deadline.UntilAsync(() => peer.MetricsText().Contains("etcd_network_active_peers{Local=\"71405583d3e2d5ce\",Remote=\"321b4ccd5c32edea\"} 1", StringComparison.Ordinal));
+        await Deadline.UntilAsync(() =>
+            peer.MetricsText().Contains(
+            "etcd_network_active_peers{Local=\"71405583d3e2d5ce\",Remote=\"321b4ccd5c32edea\"} 1",
+            StringComparison.Ordinal));
 
         // The fake reads no entries, so the socket and the send buffer fill up. The excess is dropped and reported.
         for (var i = 0; i < 200; i++)
@@ -176,7 +180,8 @@ public sealed class ConnectionTests
         await Deadline.UntilAsync(() => peer.Transport.ActiveSince(FakeMember.Id) is not null);
         for (var i = 0; i < 100; i++)
             peer.Transport.Send(Append(Self, FakeMember.Id, (ulong)i, new byte[1_000_000]));
-        await Deadline.UntilAsync(() => peer.Receiver.Unreachable.Contains(FakeMember.Id) && peer.Transport.ActiveSince(FakeMember.Id) is null);
+        await Deadline.UntilAsync(() => peer.Receiver.Unreachable.Contains(FakeMember.Id)
+            && peer.Transport.ActiveSince(FakeMember.Id) is null);
         Assert.True(await appends.IsClosedAsync());
     }
 
@@ -188,7 +193,8 @@ public sealed class ConnectionTests
         await ConnectAsync(one, two);
         one.Receiver.Removed[2] = true;
         one.Transport.MembersChanged([one.Member], [2]);
-        await Deadline.UntilAsync(() => two.Receiver.RemovedFromClusterCalls > 0 && one.Transport.ActiveSince(2) is null);
+        await Deadline.UntilAsync(() => two.Receiver.RemovedFromClusterCalls > 0
+            && one.Transport.ActiveSince(2) is null);
         Assert.Equal(0, two.Receiver.Gone);
         one.Transport.Send(new Message { Type = MessageType.Heartbeat, From = 1, To = 2, Term = 1 });
         Assert.Contains(2ul, one.Receiver.Unreachable);
@@ -218,9 +224,13 @@ public sealed class ConnectionTests
         await ConnectAsync(one, two);
         one.Transport.Send(new Message { Type = MessageType.Heartbeat, From = 1, To = 2, Term = 1 });
         await Deadline.UntilAsync(() => two.Receiver.Messages.Count == 1);
-        await Deadline.UntilAsync(() => System.Text.RegularExpressions.Regex.IsMatch(one.MetricsText(), "etcd_network_peer_round_trip_time_seconds_count\\{To=\"2\"\\} [1-9]"));
+        await Deadline.UntilAsync(() =>
+            System.Text.RegularExpressions.Regex.IsMatch(one.MetricsText(),
+            "etcd_network_peer_round_trip_time_seconds_count\\{To=\"2\"\\} [1-9]"));
         Assert.Matches("etcd_network_peer_sent_bytes_total\\{To=\"2\"\\} [1-9]", one.MetricsText());
-        await Deadline.UntilAsync(() => System.Text.RegularExpressions.Regex.IsMatch(two.MetricsText(), "etcd_network_peer_received_bytes_total\\{From=\"1\"\\} [1-9]"));
+        await Deadline.UntilAsync(() =>
+            System.Text.RegularExpressions.Regex.IsMatch(two.MetricsText(),
+            "etcd_network_peer_received_bytes_total\\{From=\"1\"\\} [1-9]"));
     }
 
     private static async Task ConnectAsync(TestPeer one, TestPeer two)

@@ -22,7 +22,8 @@ public sealed class DialTests
 
         var handler = BoundDialer.NewHandler(null, null, static socket => new NetworkStream(socket, ownsSocket: true));
         using var http = new HttpClient(handler);
-        await Assert.ThrowsAsync<HttpRequestException>(() => http.GetAsync(PeerUri.Parse($"unix://{path}")).WaitAsync(Deadline.Limit));
+        await Assert.ThrowsAsync<HttpRequestException>(() =>
+            http.GetAsync(PeerUri.Parse($"unix://{path}")).WaitAsync(Deadline.Limit));
         File.Delete(path);
     }
 }

@@ -137,7 +137,9 @@ public sealed class FakeMemberTests
         using var connection = await fake.AcceptAsync("POST /raft ");
         await connection.ReadWholeBodyAsync();
         await connection.WriteAsync("HTTP/1.1 204 No Content\r\n\r\n");
-        await Deadline.UntilAsync(() => peer.MetricsText().Contains("etcd_network_peer_sent_bytes_total{To=\"321b4ccd5c32edea\"} 5", StringComparison.Ordinal));
+        await Deadline.UntilAsync(() =>
+            peer.MetricsText().Contains("etcd_network_peer_sent_bytes_total{To=\"321b4ccd5c32edea\"} 5",
+            StringComparison.Ordinal));
         peer.Transport.Send(Proposal("second"));
         await connection.ReadHeadAsync();
         Assert.Equal("POST /raft HTTP/1.1", connection.StartLine);
@@ -247,7 +249,8 @@ public sealed class FakeMemberTests
         receiver.Meanwhile = () =>
         {
             removal.Start();
-            Assert.True(SpinWait.SpinUntil(() => (removal.ThreadState & (ThreadState.Stopped | ThreadState.WaitSleepJoin)) != 0, Deadline.Limit));
+            Assert.True(SpinWait.SpinUntil(() =>
+                (removal.ThreadState & (ThreadState.Stopped | ThreadState.WaitSleepJoin)) != 0, Deadline.Limit));
         };
 
         peer.Transport.AddRemote(FakeMember.Id, fake.Url.ToString());

@@ -45,7 +45,8 @@ public sealed class RealEtcdTests
     private static async Task PutAsync(RealEtcd etcd, string key, RaftMember raft)
     {
         await etcd.PutAsync(key);
-        await Deadline.UntilAsync(() => raft.Applied.Any(entry => entry.AsSpan().IndexOf(Encoding.ASCII.GetBytes(key)) >= 0));
+        await Deadline.UntilAsync(() =>
+            raft.Applied.Any(entry => entry.AsSpan().IndexOf(Encoding.ASCII.GetBytes(key)) >= 0));
     }
 
     /// <summary>

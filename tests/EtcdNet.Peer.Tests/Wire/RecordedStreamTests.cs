@@ -54,7 +54,8 @@ public sealed class RecordedStreamTests
             },
             Deadline.Limit);
         await etcd.PutAsync("recorded");
-        await Deadline.UntilAsync(() => tap.Count(t => t.Messages.Count(LinkHeartbeat.Is)) > 0 && tap.Count(t => t.Appends.Count(LinkHeartbeat.Is)) > 0);
+        await Deadline.UntilAsync(() => tap.Count(t => t.Messages.Count(LinkHeartbeat.Is)) > 0
+            && tap.Count(t => t.Appends.Count(LinkHeartbeat.Is)) > 0);
         await tap.StopAsync();
 
         var form = PeerHeaders.FormFor(tap.Version);
