@@ -1,4 +1,5 @@
 using System.Text.Json;
+using EtcdNet.Testing;
 
 namespace EtcdNet.Containers.Tests;
 
@@ -13,15 +14,20 @@ public sealed class DropInTests(DockerEngine engine)
 
     private static Task? s_images;
 
+    public static TheoryData<string, string, string, string> Shapes =>
+    [
+        .. Soak.Rows(
+            [
+                ("milvus", DropIn, DropIn, ""), ("apisix", Default, Default, ""),
+                ("bitnami-secret", DropIn, DropIn, "--user root:secret"), ("kubeadm", Etcd, DropIn, Certificates),
+                ("statefulset", DropIn, DropIn, ""),
+            ],
+            ("apisix", DropIn, DropIn, ""), ("kubeadm", DropIn, DropIn, Certificates),
+            ("statefulset", Etcd, DropIn, "")),
+    ];
+
     [Theory]
-    [InlineData("milvus", DropIn, DropIn, "")]
-    [InlineData("apisix", DropIn, DropIn, "")]
-    [InlineData("apisix", Default, Default, "")]
-    [InlineData("bitnami-secret", DropIn, DropIn, "--user root:secret")]
-    [InlineData("kubeadm", DropIn, DropIn, Certificates)]
-    [InlineData("kubeadm", Etcd, DropIn, Certificates)]
-    [InlineData("statefulset", DropIn, DropIn, "")]
-    [InlineData("statefulset", Etcd, DropIn, "")]
+    [MemberData(nameof(Shapes))]
     public async Task Data_and_access_rules_survive_down_and_up(string shape, string first, string second, string login)
     {
         await using Shell shell = await OpenAsync(shape, first);

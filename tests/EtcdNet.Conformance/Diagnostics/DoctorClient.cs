@@ -1,5 +1,6 @@
 using System.Text.RegularExpressions;
 using EtcdNet.Protocol.Etcdnetpb;
+using EtcdNet.Testing;
 using EtcdNet.Testing.Processes;
 using Google.Protobuf;
 
@@ -14,7 +15,7 @@ internal sealed class DoctorClient(params string[] flags)
     private static readonly Lazy<ServerTarget> s_etcd = new(static () => ServerTarget.Oracle);
 
     /// <summary>The servers that the commands support, as arguments of <see cref="Target"/>.</summary>
-    public static TheoryData<string> Products => ["etcdnet", "etcd"];
+    public static TheoryData<string> Products => [.. Soak.Rows(["etcdnet"], "etcd")];
 
     public static ServerTarget Target(string product) => product == "etcd" ? s_etcd.Value : s_etcdNet.Value;
 

@@ -19,7 +19,8 @@ public sealed class DoctorClusterTests
     ];
 
     [Theory]
-    [MemberData(nameof(DoctorClient.Products), MemberType = typeof(DoctorClient))]
+    [InlineData("etcdnet")]
+    [InlineData("etcd")]
     public async Task A_healthy_cluster_has_no_errors_and_repeated_leader_changes_are_reported(string product)
     {
         ServerTarget target = DoctorClient.Target(product);

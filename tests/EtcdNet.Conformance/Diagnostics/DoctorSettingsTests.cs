@@ -1,4 +1,5 @@
 using EtcdNet.Protocol.Etcdnetpb;
+using EtcdNet.Testing;
 using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Conformance.Diagnostics;
@@ -73,7 +74,7 @@ public sealed class DoctorSettingsTests : IAsyncLifetime
             ("sed -i '/^listen-client/s/127.0.0.2/192.0.2.1/' hosts/m2/etcdnet.yml", "does not have the address"),
             ("echo 'force-new-cluster: true' >> hosts/m2/etcdnet.yml", "would remove all other members"),
         ];
-        foreach ((string mistake, string found) in mistakes)
+        foreach ((string mistake, string found) in Soak.Rows(mistakes[..3], mistakes))
         {
             await RunAsync(mistake);
             DoctorFinding finding = await Doctor.UntilAsync("restart", "error", found);
@@ -157,7 +158,7 @@ public sealed class DoctorSettingsTests : IAsyncLifetime
             ("etcdnet.yml", "initial-cluster-token: other", "differ in initial-cluster-token"),
             ("jwt.key", Secret + " either", "differ in auth-token"),
         ];
-        foreach ((string file, string text, string found) in differences)
+        foreach ((string file, string text, string found) in Soak.Rows(differences[^1..], differences))
         {
             await RunAsync($"echo '{text}' {(file == "etcdnet.yml" ? ">>" : ">")} hosts/m2/{file}");
             await Doctor.CureAsync("setting-differs", async fix =>

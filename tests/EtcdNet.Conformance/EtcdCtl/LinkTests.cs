@@ -19,7 +19,7 @@ public sealed partial class LinkTests
             var rows = new TheoryData<string, string>();
             foreach (string file in (string[])["auth", "cluster", "keys", "leases", "Link/scripts"])
                 rows.Add(file, "");
-            foreach (string format in (string[])["simple", "simple --hex", "json", "fields", "table", "protobuf"])
+            foreach (string format in Soak.Rows(["json", "fields", "table"], "simple", "simple --hex", "protobuf"))
                 rows.Add("Link/formats", $"-w {format}");
             return rows;
         }

@@ -1,9 +1,9 @@
 using System.Diagnostics;
-using System.Globalization;
 using System.Net.Sockets;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Testing;
 using EtcdNet.Testing.Clients;
+using EtcdNet.Testing.Load;
 using EtcdNet.Testing.Processes;
 using Google.Protobuf;
 
@@ -32,13 +32,28 @@ public sealed class GarbageTests(ITestOutputHelper output)
         int seconds = Soak.Size("ETCDNET_GARBAGE_SECONDS", 15, soak: 120);
         output.WriteLine($"seed {_seed}");
         await using var server = await ServerProcess.StartAsync(ServerTarget.EtcdNet);
-        using var end = new CancellationTokenSource(TimeSpan.FromSeconds(seconds));
         var ports = new[] { server.ClientUrl.Port, new Uri(server.PeerUrl).Port };
-        var attacks = Enumerable.Range(0, Attackers).Select(i => AttackAsync(ports, new Random(_seed + i), end.Token)).ToArray();
         var writer = SteadyWriter.Start(server.ClientUrl, "/etcdserverpb.KV/Put", new PutRequest { Key = _honest, Value = _honest }, int.MaxValue);
         await using (writer)
         {
-            await Task.WhenAll(attacks);
+            using var end = new CancellationTokenSource();
+            // A loop whose sockets never make it wait must not keep the others from starting.
+            Task attacks = Task.WhenAll(Enumerable.Range(0, Attackers).Select(number =>
+                Task.Run(() => AttackAsync(ports, new Random(_seed + number), end.Token))));
+            try
+            {
+                await SimulatedDelay.PassAsync(TimeSpan.FromSeconds(seconds));
+                Assert.True(server.IsRunning, $"seed {_seed}: the server has ended\n{server.Log}");
+                long before = await CountPutsAsync(server);
+                await Deadline.UntilAsync(
+                    async () => await CountPutsAsync(server) > before + 1, _limit, () => $"a put\n{server.Log}");
+            }
+            finally
+            {
+                await end.CancelAsync();
+                await attacks;
+            }
+
             double[] times = await writer.StopAsync();
             output.WriteLine($"{_connections} connections; {times.Length} puts: median {times[times.Length / 2]:0.0} ms, 99 % {times[times.Length * 99 / 100]:0.0} ms, "
                 + $"longest {times[^1]:0.0} ms; over 100 ms: {times.Count(time => time > 100)}");
@@ -73,10 +88,15 @@ public sealed class GarbageTests(ITestOutputHelper output)
     /// </summary>
     private async Task AssertWrittenAsync(ServerProcess server, int answered)
     {
+        long versions = await CountPutsAsync(server);
+        Assert.True(versions >= answered && versions <= answered + 2, $"seed {_seed}: {answered} puts were answered, {versions} were made\n{server.Log}");
+    }
+
+    private static async Task<long> CountPutsAsync(ServerProcess server)
+    {
         using var client = new EtcdClient(server.ClientUrl);
         RangeResponse found = (await client.RangeAsync(new RangeRequest { Key = _honest }).WaitAsync(_limit)).Answer;
-        long versions = found.Kvs.Count == 0 ? 0 : found.Kvs[0].Version;
-        Assert.True(versions >= answered && versions <= answered + 2, $"seed {_seed}: {answered} puts were answered, {versions} were made\n{server.Log}");
+        return found.Kvs.Count == 0 ? 0 : found.Kvs[0].Version;
     }
 
     private async Task AttackAsync(int[] ports, Random random, CancellationToken end)

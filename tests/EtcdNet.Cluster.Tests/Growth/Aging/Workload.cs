@@ -17,13 +17,16 @@ internal sealed class Workload
     private const int HotKeys = 64;
     private const int HotValueBytes = 16 << 10;
 
-    /// <summary>A transaction has at most 128 operations, and one of them updates <see cref="GuardKey"/>.</summary>
-    private const int PutsPerTxn = 127;
-
     /// <summary>Every transaction compares and changes this key, so that a repeated one has no effect.</summary>
     private const string GuardKey = "guard";
 
     private static readonly int s_keysPerGeneration = Soak.IsOn ? 10_000 : 3_000;
+
+    /// <summary>
+    /// A generation takes 80 entries, so that a member that misses them needs a snapshot. A transaction has at most 128
+    /// operations, and one of them updates <see cref="GuardKey"/>.
+    /// </summary>
+    private static readonly int s_putsPerTxn = s_keysPerGeneration / 80;
 
     private readonly AgingClient _client;
     private readonly Random _random;
@@ -100,7 +103,7 @@ internal sealed class Workload
     {
         int[] numbers = [.. Enumerable.Range(0, keys)];
         _random.Shuffle(numbers);
-        foreach (int[] batch in numbers.Chunk(PutsPerTxn))
+        foreach (int[] batch in numbers.Chunk(s_putsPerTxn))
         {
             TxnRequest txn = BeginTxn();
             foreach (int number in batch)
