@@ -32,6 +32,7 @@ install_packages() {
   need() { command -v "$1" >/dev/null || missing+=("$2"); }
   [ -e /etc/ssl/certs/ca-certificates.crt ] || missing+=(ca-certificates)
   need jq jq
+  need /bin/kill procps
   need ip iproute2
   if runs unit cluster conformance containers; then
     need mkfs.ext4 e2fsprogs
@@ -42,7 +43,6 @@ install_packages() {
   fi
   if runs windows; then need /usr/lib/wine/wine64 wine64; fi
   if runs cluster conformance containers; then
-    need /bin/kill procps
     need h2load nghttp2-client
     need /usr/sbin/haproxy haproxy
     need promtool prometheus

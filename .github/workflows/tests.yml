@@ -46,7 +46,7 @@ jobs:
         part: [unit, cluster, conformance, containers, examples windows]
     env:
       PART: ${{ matrix.part }}
-      SOAK: ${{ (github.event_name == 'schedule' || inputs.soak) && '--soak' || '' }}
+      SOAK: ${{ github.event_name == 'schedule' || inputs.soak }}
     defaults:
       run:
         shell: bash
@@ -69,8 +69,13 @@ jobs:
       - name: Run the tests
         run: |
           git config --global --add safe.directory "$PWD"
-          read -ra arguments <<< "$SOAK $PART"
-          .ci/run "${arguments[@]}"
+          read -ra parts <<< "$PART"
+          if [ "$SOAK" = true ]; then
+            # Unlike CI, the soak fails if Debian unstable has replaced the reference etcd or the Docker engine.
+            tests/run --soak --expected-skips tests/expected-skips "${parts[@]}"
+          else
+            .ci/run "${parts[@]}"
+          fi
       - uses: actions/upload-artifact@v6
         if: failure()
         with:

@@ -25,6 +25,19 @@ public sealed partial class BuildTests
             solution.Split(".All|Any CPU.Build.0 = Release|").Length - 1);
     }
 
+    /// <summary>Any other test project would be built, but never run.</summary>
+    [Fact]
+    public void Every_test_project_is_in_the_default_configuration_or_is_a_part_of_the_script()
+    {
+        string solution = File.ReadAllText(Path.Combine(Repository.Root, "EtcdNet.sln"));
+        string script = File.ReadAllText(Path.Combine(Repository.Root, "tests", "run"));
+        MatchCollection projects = TestProject().Matches(solution);
+        Assert.NotEmpty(projects);
+        Assert.All(projects, project => Assert.NotEqual(
+            solution.Contains($"{project.Groups["id"]}.Release|Any CPU.Build.0", StringComparison.Ordinal),
+            script.Contains($"]={project.Groups["name"]}", StringComparison.Ordinal)));
+    }
+
     /// <summary>The native compiler also takes its settings from these properties.</summary>
     [Fact]
     public void No_project_or_Dockerfile_makes_the_build_of_a_user_strict()
@@ -60,4 +73,7 @@ public sealed partial class BuildTests
 
     [GeneratedRegex(@"(?m)^\t\t(\w+)\|.* = ")]
     private static partial Regex Configuration();
+
+    [GeneratedRegex("""= "(?<name>EtcdNet\.(?:\w+\.Tests|Conformance))", ".*", "(?<id>\{.*\})""")]
+    private static partial Regex TestProject();
 }

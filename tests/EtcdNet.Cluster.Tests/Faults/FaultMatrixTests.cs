@@ -8,26 +8,38 @@ namespace EtcdNet.Cluster.Tests.Faults;
 /// Runs a selection of the fault matrix, which the benchmark <c>faults</c> shares. The soak runs all rows.
 /// ETCDNET_MATRIX selects other rows by parts of their names, separated by commas.
 /// </summary>
-[DependsOnTime]
 public sealed class FaultMatrixTests(ITestOutputHelper output)
 {
     /// <summary>Outlasts the time after which a member counts as stalled.</summary>
     private static readonly TimeSpan s_duration = TimeSpan.FromSeconds(6);
 
-    [Fact]
-    public Task Clients_keep_working_and_health_checks_agree_with_them() =>
-        RunAsync("frozen-wal-leader,partition-follower,wrong-mtu-leader,all-paused", redirectsEarly: true);
+    public static TheoryData<bool> Redirections => [.. Soak.Rows([true], false)];
 
     [Fact]
+    [DependsOnTime]
+    public Task Clients_keep_working_and_health_checks_agree_with_them() =>
+        RunAsync("frozen-wal-leader,partition-follower,wrong-mtu-leader", redirectsEarly: true);
+
+    [Fact]
+    [DependsOnTime]
     public Task Clients_keep_working_with_the_default_settings() =>
         RunAsync("frozen-wal-leader,partition-follower", redirectsEarly: false);
 
-    private async Task RunAsync(string selection, bool redirectsEarly)
+    /// <summary>One of these rows loads both cores, and an election fails most of them.</summary>
+    [Theory]
+    [RunsAlone]
+    [MemberData(nameof(Redirections))]
+    public Task Clients_outlast_a_fault_of_all_members(bool redirectsEarly) =>
+        RunAsync("all-paused", redirectsEarly, affectsAll: true);
+
+    private async Task RunAsync(string selection, bool redirectsEarly, bool affectsAll = false)
     {
         ServerTarget.RequireEtcdNet();
         int seed = TestSeed.Next();
         string wanted = Environment.GetEnvironmentVariable("ETCDNET_MATRIX") ?? "";
         string[] words = wanted.Length > 0 ? wanted.Split(',') : Soak.IsOn ? [] : selection.Split(',');
+        MatrixRow[] rows = [.. MatrixRow.Matching(words).Where(row => (row.Scope == FaultScope.All) == affectsAll)];
+        Assert.SkipWhen(rows.Length == 0, "ETCDNET_MATRIX selects no row of this test");
         await using var matrix = new FaultMatrix(ServerTarget.UnderTest, seed)
         {
             DuringFault = (run, elapsed) => DuringFaultAsync(run, elapsed, redirectsEarly),
@@ -35,7 +47,7 @@ public sealed class FaultMatrixTests(ITestOutputHelper output)
             RedirectsEarly = redirectsEarly,
         };
         var failures = new List<string>();
-        foreach (MatrixRow row in MatrixRow.Matching(words))
+        foreach (MatrixRow row in rows)
         {
             try
             {

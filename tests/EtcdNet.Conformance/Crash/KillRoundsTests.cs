@@ -11,7 +11,7 @@ namespace EtcdNet.Conformance.Crash;
 /// Repeatedly sends SIGKILL to a server under concurrent writes: at random moments and during compactions, checkpoints,
 /// WAL segment switches and recovery. After each restart, every acknowledged write must be at its revision, every other
 /// write must be applied fully or not at all, and old revisions and hashes must be unchanged. Environment:
-/// ETCDNET_KILL_ROUNDS (default 40), ETCDNET_SEED.
+/// ETCDNET_KILL_ROUNDS (default 20), ETCDNET_SEED.
 /// </summary>
 public sealed class KillRoundsTests(ITestOutputHelper output)
 {

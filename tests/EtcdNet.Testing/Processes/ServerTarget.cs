@@ -64,7 +64,8 @@ public sealed partial record ServerTarget(string Name, string Binary, Version Ve
     {
         string binary = Path.Combine(Artifacts(), "releases", commit, "etcdnet");
         Assert.SkipUnless(
-            File.Exists(binary), $"needs the release {commit}, which tests/run builds from the Git history");
+            File.Exists(binary),
+            $"needs the release {commit}, which tests/run builds; in a shallow clone, run: git fetch --unshallow");
         return FromBinary($"etcdnet-{commit}", binary, true);
     }
 

@@ -5,7 +5,7 @@ namespace EtcdNet.Conformance.Tls.Pki;
 
 /// <summary>
 /// Gives the same generated PKIs to etcd and to EtcdNet, and compares which clients are admitted and as which user.
-/// Environment: ETCDNET_PKIS (number of PKIs, default 300), ETCDNET_SEED. To repeat one PKI and see why the servers
+/// Environment: ETCDNET_PKIS (number of PKIs, default 100), ETCDNET_SEED. To repeat one PKI and see why the servers
 /// reject it, set ETCDNET_SEED to its number and ETCDNET_PKIS to 1.
 /// </summary>
 public sealed class RandomPkiTests(ITestOutputHelper output)
