@@ -8,8 +8,6 @@ namespace EtcdNet.Containers.Tests;
 /// </summary>
 public sealed class DockerEngine : IAsyncLifetime
 {
-    private static readonly TimeSpan s_limit = TimeSpan.FromMinutes(20);
-
     private readonly string _directory = Directory.CreateTempSubdirectory("etcdnet-engine-").FullName;
     private readonly string _host = Environment.GetEnvironmentVariable("ETCDNET_DOCKER_HOST") ?? "";
     private Command? _engine;
@@ -30,7 +28,7 @@ public sealed class DockerEngine : IAsyncLifetime
         if (_engine is not null)
         {
             _engine.Input.Close();
-            await _engine.FinishAsync(s_limit);
+            await _engine.FinishAsync(Deadline.BuildLimit);
             await _engine.DisposeAsync();
         }
         Directory.Delete(_directory, recursive: true);
@@ -45,7 +43,7 @@ public sealed class DockerEngine : IAsyncLifetime
         string[] launcher = IsPrivate
             ? [Script, "run", _directory]
             : ["env", "-i", $"DOCKER_HOST={_host}", Inherit("PATH"), Inherit("HOME"), Inherit("DOCKER_CONFIG")];
-        return Command.RunAsync(launcher[0], [.. launcher[1..], .. command], limit: s_limit);
+        return Command.RunAsync(launcher[0], [.. launcher[1..], .. command], limit: Deadline.BuildLimit);
 
         static string Inherit(string name) => $"{name}={Environment.GetEnvironmentVariable(name)}";
     }
@@ -57,7 +55,7 @@ public sealed class DockerEngine : IAsyncLifetime
         ServerTarget.RequireNative();
         string etcd = Path.GetDirectoryName(ServerTarget.Oracle.Tool("etcdutl"))!;
         _engine = Command.Start(Script, ["serve", _directory]);
-        Assert.Equal("ready", await _engine.ReadLineAsync(s_limit));
+        Assert.Equal("ready", await _engine.ReadLineAsync(Deadline.BuildLimit));
         CommandResult images = await RunAsync(Path.Combine(Project, "stand-ins"), ServerTarget.EtcdNet.Binary, etcd);
         Assert.True(images.ExitCode == 0, images.Error);
     }

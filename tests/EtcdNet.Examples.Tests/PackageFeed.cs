@@ -123,7 +123,7 @@ public sealed partial class PackageFeed : IAsyncLifetime
         start.Environment["NuGetAudit"] = "false";
         using Process process = Process.Start(start)!;
         string[] output = await Task.WhenAll(process.StandardOutput.ReadToEndAsync(),
-            process.StandardError.ReadToEndAsync()).WaitAsync(TimeSpan.FromMinutes(5));
+            process.StandardError.ReadToEndAsync()).WaitAsync(Deadline.BuildLimit);
         await process.WaitForExitAsync();
         Assert.True(process.ExitCode == 0,
             $"dotnet {string.Join(' ', arguments)} in {folder}:\n{string.Concat(output)}");

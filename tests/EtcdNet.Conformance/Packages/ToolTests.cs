@@ -27,7 +27,8 @@ public sealed class ToolTests : IDisposable
     private async Task<string> DotnetAsync(params string[] arguments)
     {
         var environment = new Dictionary<string, string> { ["NUGET_PACKAGES"] = _directory.At("cache"), ["DOTNET_CLI_TELEMETRY_OPTOUT"] = "1", ["DOTNET_NOLOGO"] = "1" };
-        CommandResult result = await Command.RunAsync("dotnet", arguments, environment: environment, limit: TimeSpan.FromSeconds(300));
+        CommandResult result = await Command.RunAsync(
+            "dotnet", arguments, environment: environment, limit: Deadline.BuildLimit);
         Assert.True(result.ExitCode == 0, result.Error + result.Output);
         return result.Output;
     }

@@ -14,6 +14,12 @@ public static class Deadline
     /// <summary>The timeout for something that normally happens at once. It is generous on a busy machine.</summary>
     public static TimeSpan Limit { get; } = TimeSpan.FromSeconds(60);
 
+    /// <summary>
+    /// The timeout for a program that compiles or packages. It needs up to a minute of CPU time on a fast machine, and
+    /// may get only an eighth of a core beside the other tests.
+    /// </summary>
+    public static TimeSpan BuildLimit { get; } = TimeSpan.FromMinutes(20);
+
     /// <summary>Waits until another thread makes a condition true, by default for the <see cref="Limit"/>.</summary>
     /// <exception cref="TimeoutException">The condition did not hold in time.</exception>
     public static async Task UntilAsync(
